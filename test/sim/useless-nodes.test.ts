@@ -103,3 +103,27 @@ t.test('a node is not reset for a machine that ends because its storage is back'
   t.same(world.resets, []);
   t.equal(world.where('vm:1').length, 1);
 });
+
+t.test('a paused machine goes on although it arrives while its new node looks for it', async (t) => {
+  const all = await cluster('move');
+  all.world.setBehaviour('vm:1', { monitorMs: [8_000, 8_000] });
+  all.world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.not(await leaves(all, 300), null);
+  await all.world.runFor(30_000);
+  t.same([...all.world.supplies.suspended.keys()], []);
+});
+
+t.test('a machine that somebody has paused stays paused on a node that once expected it', async (t) => {
+  const all = await cluster('move', 2);
+  const { world, host } = all;
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.failedMoves === 1, world.nowMs + 120_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(60_000);
+  world.setBehaviour('vm:1', null);
+  world.supplies.suspended.set('vm:1', { oldBootId: host.bootId, atMs: world.nowMs });
+  world.supplies.setUplink(1, 'unplugged');
+  t.not(await leaves(all, 300), null);
+  t.same([...world.supplies.suspended.keys()], ['vm:1']);
+});

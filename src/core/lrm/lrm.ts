@@ -307,6 +307,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
     addLocalService(lrm, service);
     return;
   }
+  if (!isArriving(lrm, service)) known.arrivesHalted = false;
   if (known.service === service) return;
   if (!sameResource(known.service, service)) {
     if (known.operationId === null) addLocalService(lrm, service);
@@ -327,6 +328,11 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   if (moves || isLeftOpen || service.state === 'request_start') lookAgain(lrm, known);
   // It may have arrived since this node has seen it stopped.
   if (moves && known.lastKnown === 'stopped') known.lastKnown = null;
+}
+
+/** True from the beginning of a move to this node until the log says that the service runs here. */
+function isArriving(lrm: Lrm, service: ServiceRecord): boolean {
+  return isIncoming(lrm, service) || (isMine(lrm, service) && !service.running);
 }
 
 /** The service will arrive here paused, because of an error of its storage elsewhere. */
@@ -596,7 +602,7 @@ function begin(
   const shortestMs = Math.min(ownLimitMs ?? Number.POSITIVE_INFINITY, limitMs ?? Number.POSITIVE_INFINITY);
   const timeoutMs = operation === 'stop' && Number.isFinite(shortestMs) ? shortestMs : null;
   const targetId = operation === 'migrate' ? service.targetId : null;
-  const isToResume = local.arrivesHalted && !service.running;
+  const isToResume = local.arrivesHalted;
   effects.push({ type: 'operate', operationId, operation, service, timeoutMs, targetId, isToResume });
 }
 

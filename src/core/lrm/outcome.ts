@@ -226,7 +226,6 @@ function afterMonitor(
     return;
   }
   local.condition = conditionAfterMonitor(local, outcome);
-  if (local.condition === 'running') local.arrivesHalted = false;
   if (local.condition === 'running' && before !== 'running') local.runningSinceMs = nowMs;
   if (before === 'unknown' || (before === 'stopped' && local.condition === 'running')) {
     announceFound(local, ours, outcome, effects);
