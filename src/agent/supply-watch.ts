@@ -138,15 +138,23 @@ export class SupplyWatch {
       // This agent has only begun to listen.
       const isNew = nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < lastingMs;
       if (isNew && heardMs.size === 0) return [];
-      const downSinceMs = this.#downSinceMs.get(bridge);
       const heardAgoMs = heardMs.size === 0 ? null : Math.max(0, nowMs - Math.max(...heardMs.values()));
-      const downS = downSinceMs === undefined ? 0 : Math.max(1, seconds(nowMs - downSinceMs));
+      const downS = this.#downS(condition, nowMs);
       const deafS = heardAgoMs === null ? null : heardAgoMs < deafAfterMs ? 0 : seconds(heardAgoMs);
       const isBad = Math.max(downS, deafS ?? 0) * 1_000 >= lastingMs;
       const isWell = downS === 0 && deafS === 0;
       const users = this.#usersOf(bridge, isBad, !isWell, nowMs, ({ bridges }) => bridges.includes(bridge));
       return [{ bridge, downS, deafS, ...users }];
     });
+  }
+
+  /** Returns for how long the bridge has had no uplink. Carriers are read only now and then, but each beacon proves an uplink. */
+  #downS({ bridge, uplinks, heardMs }: BridgeCondition, nowMs: number): number {
+    const sinceMs = this.#downSinceMs.get(bridge);
+    if (sinceMs === undefined || uplinks.some(({ hasCarrier }) => hasCarrier)) return 0;
+    const workedMs = Math.max(sinceMs, ...heardMs.values());
+    const isBack = workedMs > sinceMs && nowMs - workedMs < deafAfterMs;
+    return isBack ? 0 : Math.max(1, seconds(nowMs - workedMs));
   }
 
   /**

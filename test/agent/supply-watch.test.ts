@@ -125,3 +125,24 @@ t.test('a bridge that has lost its uplink is told apart from a private one', asy
   bridges[0] = { bridge: 'br0', exists: true, uplinks: [], heardMs: new Map([[2, 9_000]]) };
   t.match(report(50_000).supplies?.bridges, [{ bridge: 'br0', downS: 30 }], 'its card has gone');
 });
+
+t.test('a beacon ends the outage of an uplink, even if nobody has seen its carrier', async (t) => {
+  const { bridges, goOn, report } = world();
+  const heardMs = new Map([[2, 9_000]]);
+  bridges.push({ bridge: 'br0', exists: true, uplinks: [{ name: 'eth1', hasCarrier: false }], heardMs });
+  await goOn(10_000);
+  await goOn(35_000);
+  heardMs.set(2, 38_000);
+  t.same(report(40_000).supplies?.bridges, [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }]);
+  await goOn(45_000);
+  t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'the next outage counts from that beacon');
+});
+
+t.test('an uplink that has its carrier again is not reported as lost', async (t) => {
+  const { bridges, goOn, report } = world();
+  const uplink = { name: 'eth1', hasCarrier: false };
+  bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map([[2, 9_000]]) });
+  await goOn(10_000);
+  uplink.hasCarrier = true;
+  t.match(report(40_000).supplies?.bridges, [{ downS: 0 }]);
+});
