@@ -1,7 +1,7 @@
 /** The measurements of `npm run bench`: speed of the simulator, duration of a recovery, and speed of the manager. */
 
 import type { Heartbeat, LrmResult } from '../../src/core/log/messages.js';
-import { lossOf } from '../../src/core/manager/loss.js';
+import { Foresight } from '../../src/core/manager/loss.js';
 import { decide } from '../../src/core/manager/manager.js';
 import { inOrder, type ManagerInput, newManagerMemory } from '../../src/core/manager/round.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
@@ -131,16 +131,22 @@ export function managerRounds(nodes: number, services: number): ManagerFigures {
   };
 }
 
-/** Measures how long an agent needs to foresee the loss of one node. Returns the wall times, the shortest first. */
+/** Measures the steps in which an agent foresees the loss of each node. Returns the wall times, the shortest first. */
 export function foresights(nodes: number, services: number): readonly number[] {
   const world = managerWorld(nodes, services);
   settle(world, () => undefined);
   const input = inputOf(world, newManagerMemory());
-  const times = [...input.members.keys()].map((nodeId) => {
+  const times: number[] = [];
+  const timed = <Result>(work: () => Result): Result => {
     const before = performance.now();
-    lossOf(input, nodeId);
-    return performance.now() - before;
-  });
+    const result = work();
+    times.push(performance.now() - before);
+    return result;
+  };
+  for (const nodeId of input.members.keys()) {
+    const foresight = timed(() => new Foresight(input, nodeId));
+    while (!foresight.isDone) timed(() => foresight.step());
+  }
   return times.sort((a, b) => a - b);
 }
 

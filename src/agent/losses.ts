@@ -3,7 +3,7 @@
  * memory. Somebody has to know that before a node fails.
  */
 
-import { type DisplacedService, lossOf } from '../core/manager/loss.js';
+import { type DisplacedService, Foresight, lossOf } from '../core/manager/loss.js';
 import type { ManagerInput } from '../core/manager/round.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
@@ -14,26 +14,32 @@ import type { LossReport, NodeLoss } from './status-report.js';
 /** By node id. A node that is out of reach, or that was not looked at yet, is missing. */
 export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
 
+/** The pause between two passes over all nodes. */
 const gapMs = 10_000;
-/**
- * Each time, as many nodes are looked at as give this many services to look at, and at least one. So a cluster with 10 000 services
- * spends 25 ms on it, and one with a hundred looks at all of its nodes.
- */
-const servicesAtOnce = 5_000;
+/** A cluster with at most this many services looks at all of its nodes at once. A larger one takes one step with each tick. */
+const servicesAtOnce = 100;
+/** A look at a node goes through all services. So the pause before the next node grows with their number: 10 s for 10 000. */
+const pausePerServiceMs = 1;
 
 export class LossForecast {
   readonly #losses = new Map<number, Omit<NodeLoss, 'node'>>();
+  /** The nodes that are left in this pass. */
   #waiting: number[] = [];
-  #lastMs = Number.NEGATIVE_INFINITY;
+  #foresight: Foresight | null = null;
+  #dueMs = Number.NEGATIVE_INFINITY;
 
   get losses(): Losses {
     return this.#losses;
   }
 
-  /** Looks at the next nodes if that is due. */
+  /** Takes the next step if one is due. */
   goOn(node: LocalNode, nowMs: number): void {
-    if (nowMs - this.#lastMs < gapMs) return;
-    this.#lastMs = nowMs;
+    if (this.#foresight !== null) this.#step(this.#foresight);
+    else if (nowMs >= this.#dueMs) this.#begin(node, nowMs);
+  }
+
+  #begin(node: LocalNode, nowMs: number): void {
+    this.#dueMs = nowMs + gapMs;
     const { cluster } = node;
     const members = cluster?.replica.view?.members.map(({ nodeId }) => nodeId) ?? [];
     for (const nodeId of this.#losses.keys()) if (!members.includes(nodeId)) this.#losses.delete(nodeId);
@@ -43,11 +49,22 @@ export class LossForecast {
       return;
     }
     const input = managerInput(node, cluster, nowMs);
-    const count = Math.max(1, Math.floor(servicesAtOnce / Math.max(1, input.order.length)));
-    if (this.#waiting.length === 0) this.#waiting = [...members];
-    for (const nodeId of this.#waiting.splice(0, count)) {
-      if (members.includes(nodeId)) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
+    if (input.order.length <= servicesAtOnce) {
+      for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
+      return;
     }
+    const left = this.#waiting.filter((nodeId) => members.includes(nodeId));
+    const [next, ...later] = left.length > 0 ? left : members;
+    if (next !== undefined) this.#foresight = new Foresight(input, next);
+    this.#waiting = later;
+    if (later.length > 0) this.#dueMs = nowMs + input.order.length * pausePerServiceMs;
+  }
+
+  #step(foresight: Foresight): void {
+    foresight.step();
+    if (!foresight.isDone) return;
+    this.#losses.set(foresight.nodeId, summaryOf(foresight.displaced));
+    this.#foresight = null;
   }
 }
 

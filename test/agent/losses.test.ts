@@ -3,6 +3,7 @@
 import t from 'tap';
 import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/agent/losses.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
+import { add } from '../fixtures/add-resource.js';
 import { clusterWithService } from '../fixtures/simulated-cluster.js';
 
 async function forecastWith(nodes: readonly string[]) {
@@ -63,4 +64,19 @@ t.test('many resources are counted, and a few of them named', async (t) => {
     "if node2 fails, 2 resources (vm:7, vm:8) can run nowhere else: see 'holdfast explain --without node2'",
     "if node2 fails, 4 resources (vm:1, vm:2, vm:3, …) find too little memory elsewhere: see 'holdfast explain --without node2'",
   ]);
+});
+
+t.test('a large cluster is looked at in steps, while its resources come and go', async (t) => {
+  const { world, node, forecast } = await forecastWith(['node1']);
+  const sids = Array.from({ length: 120 }, (_, i) => `vm:${100 + i}`);
+  await Promise.all([...sids.map((sid) => world.request('node1', { ...add(sid), nodeId: 1 })), world.runFor(90_000)]);
+  const known: number[] = [];
+  for (let tick = 0; tick < 8; tick++) {
+    forecast.goOn(node, world.nowMs);
+    known.push(forecast.losses.size);
+    const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - tick}`, purge: true });
+    await Promise.all([removal, world.runFor(5_000)]);
+  }
+  t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 services');
+  t.same(forecast.losses.get(1), { nowhere: ['vm:1'], lackingMemory: [] });
 });

@@ -3,6 +3,7 @@
  * memory. It asks placement as if the node were already out of reach.
  */
 
+import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
@@ -18,23 +19,55 @@ export interface DisplacedService {
   readonly reason: string;
 }
 
-/** Returns the services that would have to start elsewhere, in the order in which they would choose their nodes. */
+/** The number of services that one step places. With 32 nodes, each takes up to 0.1 ms. */
+const servicesPerStep = 50;
+
+/**
+ * Foresees the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes the cluster
+ * as it was at the beginning.
+ */
+export class Foresight {
+  readonly nodeId: number;
+  /** The services that were placed so far, in the order in which they would choose their nodes. */
+  readonly displaced: DisplacedService[] = [];
+  readonly #placement: PlacementContext;
+  readonly #waiting: ServiceRecord[];
+
+  constructor(input: ManagerInput, nodeId: number) {
+    const members = new Map(input.members);
+    members.delete(nodeId);
+    const services = servicesOf(input);
+    const placement = placementOf({ ...input, members }, services);
+    const waiting = services.filter((service) => isDisplaced(service, nodeId));
+    for (const { sid } of waiting) placement.release(sid);
+    const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
+    const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
+    // The manager lets the largest ones choose first if memory is short.
+    waiting.sort((a, b) => b.priority - a.priority || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
+    this.nodeId = nodeId;
+    this.#placement = placement;
+    this.#waiting = waiting;
+  }
+
+  get isDone(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  step(): void {
+    for (const { sid } of this.#waiting.splice(0, servicesPerStep)) {
+      const query = { sid, preference: 'none', failedNodeIds: [] } as const;
+      const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
+      if (nodeId !== null) this.#placement.assign(sid, nodeId);
+      this.displaced.push({ sid, nodeId, lacksMemory, reason });
+    }
+  }
+}
+
+/** Foresees the loss of a node at once, for somebody who waits for the answer. */
 export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] {
-  const members = new Map(input.members);
-  members.delete(nodeId);
-  const services = servicesOf(input);
-  const placement = placementOf({ ...input, members }, services);
-  const displaced = services.filter((service) => isDisplaced(service, nodeId));
-  for (const { sid } of displaced) placement.release(sid);
-  const size = new Map(displaced.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
-  const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
-  // The manager lets the largest ones choose first if memory is short.
-  displaced.sort((a, b) => b.priority - a.priority || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
-  return displaced.map(({ sid }) => {
-    const selection = selectNode(placement, { sid, preference: 'none', failedNodeIds: [] });
-    if (selection.nodeId !== null) placement.assign(sid, selection.nodeId);
-    return { sid, nodeId: selection.nodeId, lacksMemory: selection.lacksMemory, reason: selection.reason };
-  });
+  const foresight = new Foresight(input, nodeId);
+  while (!foresight.isDone) foresight.step();
+  return foresight.displaced;
 }
 
 /** One that is moving counts at its target, where it will be in a moment. */
