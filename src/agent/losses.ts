@@ -3,8 +3,9 @@
  * memory. Somebody has to know that before a node fails.
  */
 
-import { type DisplacedService, Foresight, lossOf } from '../core/manager/loss.js';
+import { type DisplacedService, Foresight, lossOf, stranded } from '../core/manager/loss.js';
 import type { ManagerInput } from '../core/manager/round.js';
+import { isQuorateWithout } from '../core/manager/unstoppable.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -63,7 +64,7 @@ export class LossForecast {
   #step(foresight: Foresight): void {
     foresight.step();
     if (!foresight.isDone) return;
-    this.#losses.set(foresight.nodeId, summaryOf(foresight.displaced));
+    this.#losses.set(foresight.nodeId, summaryOf(foresight.result()));
     this.#foresight = null;
   }
 }
@@ -107,12 +108,16 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
   return all.sort((a, b) => compareText(a.node, b.node));
 }
 
-/** Looks at one node now. */
+/** Looks at one node now. Unlike the forecast, this minds the quorum: the status has a warning of its own for that. */
 export function lossReport(input: ManagerInput, nodeId: number): LossReport {
   const name = (id: number): string => nodeName(input.electorate, id);
+  const isQuorate = isQuorateWithout(input, nodeId);
+  const displaced = lossOf(input, nodeId).map((each) =>
+    isQuorate ? each : stranded(each.sid, 'the other nodes would have no quorum'),
+  );
   return {
     node: name(nodeId),
-    resources: lossOf(input, nodeId).map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
+    resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
       sid,
       node: targetId === null ? null : name(targetId),
       lacksMemory,

@@ -80,3 +80,12 @@ t.test('a large cluster is looked at in steps, while its resources come and go',
   t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 services');
   t.same(forecast.losses.get(1), { nowhere: ['vm:1'], lackingMemory: [] });
 });
+
+t.test('no node is named if the loss would end the quorum', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1', 'node2']);
+  const report = () => lossReport(managerInput(node, cluster, world.nowMs), 1).resources;
+  t.match(report(), [{ node: 'node2' }]);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(report(), [{ sid: 'vm:1', node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' }]);
+});

@@ -28,8 +28,9 @@ const servicesPerStep = 50;
  */
 export class Foresight {
   readonly nodeId: number;
-  /** The services that were placed so far, in the order in which they would choose their nodes. */
-  readonly displaced: DisplacedService[] = [];
+  readonly #placed = new Map<string, DisplacedService>();
+  /** For each required service, the displaced services that require it. */
+  readonly #dependants = new Map<string, string[]>();
   readonly #placement: PlacementContext;
   readonly #waiting: ServiceRecord[];
 
@@ -54,20 +55,39 @@ export class Foresight {
   }
 
   step(): void {
-    for (const { sid } of this.#waiting.splice(0, servicesPerStep)) {
+    for (const { sid, requires } of this.#waiting.splice(0, servicesPerStep)) {
       const query = { sid, preference: 'none', failedNodeIds: [] } as const;
       const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
       if (nodeId !== null) this.#placement.assign(sid, nodeId);
-      this.displaced.push({ sid, nodeId, lacksMemory, reason });
+      this.#placed.set(sid, { sid, nodeId, lacksMemory, reason });
+      for (const each of requires) this.#dependants.set(each, [...(this.#dependants.get(each) ?? []), sid]);
     }
   }
+
+  /** Returns the services that would have to start elsewhere, in the order in which they would choose their nodes. */
+  result(): DisplacedService[] {
+    const all = new Map(this.#placed);
+    // The loop also visits what it adds to the set.
+    const off = new Set([...all.values()].flatMap(({ sid, nodeId }) => (nodeId === null ? sid : [])));
+    for (const required of off) {
+      for (const sid of this.#dependants.get(required) ?? []) {
+        if (!off.has(sid)) all.set(sid, stranded(sid, `it requires ${required}, which would not run`));
+        off.add(sid);
+      }
+    }
+    return [...all.values()];
+  }
+}
+
+export function stranded(sid: string, reason: string): DisplacedService {
+  return { sid, nodeId: null, lacksMemory: false, reason };
 }
 
 /** Foresees the loss of a node at once, for somebody who waits for the answer. */
 export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] {
   const foresight = new Foresight(input, nodeId);
   while (!foresight.isDone) foresight.step();
-  return foresight.displaced;
+  return foresight.result();
 }
 
 /** One that is moving counts at its target, where it will be in a moment. */

@@ -82,9 +82,7 @@ export function nodeToReset(
   if ([...members.values()].some(isOlder)) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);
   for (const nodeId of nodeIds) {
-    const others = [...members.keys()].filter((other) => other !== nodeId);
-    const haveDevice = others.every((other) => members.get(other)?.deviceIsVoting);
-    if (!isQuorum(electorate, others) && !(haveDevice && isDeviceQuorum(electorate, others))) continue;
+    if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
       const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId] }).nodeId;
       return place !== null && place !== nodeId;
@@ -97,4 +95,14 @@ export function nodeToReset(
     if (found !== undefined && !services.some(losesItsPlace)) return { nodeId, sid: found.sid };
   }
   return null;
+}
+
+/** True if the other members would keep their quorum without this one. */
+export function isQuorateWithout(
+  { members, electorate }: Pick<Presence, 'members' | 'electorate'>,
+  nodeId: number,
+): boolean {
+  const others = [...members.keys()].filter((other) => other !== nodeId);
+  const haveDevice = others.every((other) => members.get(other)?.deviceIsVoting);
+  return isQuorum(electorate, others) || (haveDevice && isDeviceQuorum(electorate, others));
 }

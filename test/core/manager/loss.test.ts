@@ -75,3 +75,13 @@ t.test('what is not to run there is not missed, and a move counts at its target'
   t.same(lossesOf(world, 1), ['vm:3 3']);
   t.same(lossesOf(world, 2), ['vm:2 1']);
 });
+
+t.test('a service finds no node if what it requires finds none', async (t) => {
+  const world = new ManagerWorld(3);
+  for (const sid of ['vm:1', 'vm:2', 'vm:3', 'vm:4']) start(world, sid, 1);
+  world.run({ type: 'resource-set', sid: 'vm:1', changes: { requires: ['vm:2'] }, unset: [] });
+  world.run({ type: 'resource-set', sid: 'vm:2', changes: { requires: ['vm:3'] }, unset: [] });
+  world.run({ type: 'rule-set', mode: 'add', rule: restrict('db', ['vm:3'], 'node1') });
+  t.match(lossesOf(world, 1), ['vm:1 nowhere', 'vm:2 nowhere', 'vm:3 nowhere', /vm:4 \d/]);
+  t.equal(lossOf(world.input(), 1)[0]?.reason, 'it requires vm:2, which would not run');
+});
