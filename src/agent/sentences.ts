@@ -48,6 +48,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-order-dropped':
     case 'service-found':
     case 'service-running':
+    case 'service-rescue-expired':
     case 'service-forget':
       return describeService(command, name);
     case 'fence-device-set':
@@ -95,6 +96,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `${command.sid} was found running on ${name(command.nodeId)}: it is taken over there as soon as that node is protected`;
     case 'service-running':
       return `${command.sid} is running`;
+    case 'service-rescue-expired':
+      return `${command.sid} may move again: it left its last node more than an hour ago`;
     case 'service-forget':
       return `${command.sid} was removed`;
   }

@@ -222,6 +222,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-order-dropped'), sid, expectUid: count, reason: longText }),
   z.strictObject({ type: z.literal('service-found'), sid, expectUid: count, nodeId: count }),
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
+  z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 

@@ -276,20 +276,15 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-all-at-once': {
     flaw: 'All machines leave a useless node at once.',
     file: 'src/core/manager/useless-nodes.ts',
-    code: 'if (moving >= maxWorkers || ++tries > triesPerRound) return;',
+    code: ' || (moving > 0 && moving + group.length > maxWorkers)',
     replacement: '',
-    also: {
-      file: 'src/core/manager/useless-nodes.ts',
-      code: 'if (moving > 0 && moving + group.length > round.input.state.options.maxWorkers) return 0;',
-      replacement: '',
-    },
     needs: 'supplies',
   },
   'useless-again': {
     flaw: 'A machine moves again and again if the trouble follows it.',
     file: 'src/core/manager/useless-nodes.ts',
-    code: 'if (hasJustLeft(service, round)) return null;',
-    replacement: '',
+    code: 'if (hasJustLeft(service)) return',
+    replacement: 'if (false) return',
     needs: 'supplies',
   },
   'useless-by-old-news': {
@@ -307,11 +302,23 @@ export const bugs: Readonly<Record<string, Bug>> = {
       "if (outcome.outcome === 'killed') afterStop(local, service, { ...outcome, outcome: 'stopped' }, nowMs, effects);",
     needs: 'supplies',
   },
+  'useless-ends-quorum': {
+    flaw: 'A node that cannot kill a machine is reset although the others have no quorum without it.',
+    file: 'src/core/manager/unstoppable.ts',
+    code: 'if (!isQuorateWithout({ members, electorate }, nodeId)) continue;',
+    replacement: '',
+    also: {
+      file: 'src/core/manager/unstoppable.ts',
+      code: 'if (electorate.nodes.some(isMissing)) return null;',
+      replacement: '',
+    },
+    needs: 'supplies',
+  },
   'useless-moved-frozen': {
     flaw: 'A machine whose storage hangs is moved live.',
     file: 'src/core/manager/useless-nodes.ts',
-    code: "if (silent.length === 0 || isHalted(round.input, service)) return canMoveLive ? 'move' : null;",
-    replacement: "if (canMoveLive) return 'move';",
+    code: 'if (silent.length === 0 || isHalted(round.input, service)) {',
+    replacement: 'if (true) {',
     needs: 'supplies',
   },
   'view-without-quorum': {

@@ -1,8 +1,11 @@
 import t from 'tap';
+import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../src/core/state/settings.js';
 import type { StorageState } from '../../src/sim/world/supplies.js';
+import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { clusterWithService } from '../fixtures/simulated-cluster.js';
+import { restrict, together } from '../fixtures/placement-world.js';
+import { clusterWithService, idsOf } from '../fixtures/simulated-cluster.js';
 
 async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3) {
   const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }) };
@@ -10,6 +13,10 @@ async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3) 
   const { world } = all;
   await Promise.all([world.request('node1', { type: 'options-set', changes: { uselessNodes } }), world.runFor(20_000)]);
   return all;
+}
+
+async function ask(world: World, command: Command): Promise<void> {
+  await Promise.all([world.request('node1', command), world.runFor(10_000)]);
 }
 
 /** Returns the seconds after which `vm:1` runs on another node than node1, and which one that is; null: it stays. */
@@ -93,7 +100,7 @@ t.test('a paused machine goes on elsewhere although the agent of its old node en
 
 t.test('a node is not reset for a machine that ends because its storage is back', async (t) => {
   const { world } = await cluster('all');
-  await Promise.all([world.request('node1', { ...add('vm:2'), nodeId: 1 }), world.runFor(10_000)]);
+  await ask(world, { ...add('vm:2'), nodeId: 1 });
   world.setBehaviour('vm:2', { migrateMs: [60_000, 60_000] });
   world.supplies.setStorage(1, '/srv/a', 'sticks');
   const isInError = (): boolean => Object.values(world.state.services).some(({ state }) => state === 'error');
@@ -126,4 +133,101 @@ t.test('a machine that somebody has paused stays paused on a node that once expe
   world.supplies.setUplink(1, 'unplugged');
   t.not(await leaves(all, 300), null);
   t.same([...world.supplies.suspended.keys()], ['vm:1']);
+});
+
+t.test('a machine tries another node if its move to the first one fails', async (t) => {
+  const all = await cluster('move');
+  all.world.setBehaviour('vm:1', { fault: ({ targetId }) => (targetId === 2 ? { kind: 'fail' } : null) });
+  all.world.supplies.setUplink(1, 'unplugged');
+  await leaves(all, 120);
+  t.same(idsOf(all.world.where('vm:1')), [3]);
+});
+
+t.test('the last node with a carrier is no better if it was cut off before the others', async (t) => {
+  for (const wasCutOff of [true, false]) {
+    const all = await cluster('move');
+    if (wasCutOff) all.world.supplies.setUplink(3, 'mute');
+    await all.world.runFor(100_000);
+    for (const nodeId of [1, 2]) all.world.supplies.setUplink(nodeId, 'unplugged');
+    await leaves(all, 120);
+    t.same(idsOf(all.world.where('vm:1')), [wasCutOff ? 1 : 3]);
+  }
+});
+
+t.test('a machine can leave again after an hour, whoever leads by then', async (t) => {
+  const { world, host } = await cluster('move');
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(3_600_000);
+  host.killAgent(1_000);
+  await world.runFor(30_000);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(90_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a move to a node whose storage hangs is dropped, even if somebody has asked for it', async (t) => {
+  const all = await cluster('move');
+  all.world.supplies.setStorage(2, '/srv/a', 'hangs');
+  await all.world.runFor(60_000);
+  await ask(all.world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
+  t.equal(await leaves(all, 60), null);
+  t.match(all.world.trueLog.at(-1)?.command, { reason: 'node2 cannot read the storage of vm:1' });
+});
+
+t.test('a stopped machine starts on its old node without a network only if it may use no other', async (t) => {
+  for (const isBound of [false, true]) {
+    const { world } = await cluster('tell');
+    if (isBound) await ask(world, { type: 'rule-set', mode: 'add', rule: restrict('home', ['vm:1'], 'node1') });
+    await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'stopped' }, unset: [] });
+    world.supplies.setUplink(1, 'unplugged');
+    await world.runFor(60_000);
+    await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' }, unset: [] });
+    t.same(idsOf(world.where('vm:1')), [isBound ? 1 : 2]);
+  }
+});
+
+// ---- services that a rule keeps together ----
+
+/** `vm:1` and its mate run on node1. */
+async function clusterWithMate(uselessNodes: ClusterOptions['uselessNodes'], mate: string) {
+  const { world, host } = await cluster(uselessNodes);
+  await ask(world, { ...add(mate), nodeId: 1 });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', mate) });
+  return { world, host, places: () => ['vm:1', mate].flatMap((sid) => idsOf(world.where(sid))) };
+}
+
+t.test('a machine returns to a mate that could not leave only when the trouble is over', async (t) => {
+  const { world, places } = await clusterWithMate('move', 'vm:2');
+  world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setUplink(1, 'unplugged');
+  t.ok(await world.runUntil(() => places()[0] === 2, world.nowMs + 90_000));
+  t.notOk(await world.runUntil(() => places()[0] !== 2, world.nowMs + 600_000));
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(60_000);
+  t.same(places(), [1, 1]);
+});
+
+t.test('mates avoid a node that lacks what one of them needs', async (t) => {
+  for (const why of ['maintenance', 'loss']) {
+    const { world, host, places } = await clusterWithMate('move', 'vm:2');
+    world.supplies.setStorage(2, '/srv/b', 'hangs');
+    await world.runFor(60_000);
+    if (why === 'loss') host.powerOff();
+    else await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    await world.runFor(90_000);
+    t.same(places(), [3, 3], why);
+    t.notOk(world.trueLog.some(({ command }) => command.type === 'service-state' && command.nodeId === 2));
+  }
+});
+
+t.test('a mate that cannot move live is stopped for the move only with useless-nodes=all', async (t) => {
+  for (const word of ['move', 'all'] as const) {
+    const { world, places } = await clusterWithMate(word, 'ct:2');
+    world.supplies.setStorage(1, '/srv/a', 'fails');
+    await world.runFor(120_000);
+    t.same(places(), word === 'all' ? [2, 2] : [1, 1]);
+  }
 });

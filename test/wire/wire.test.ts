@@ -294,6 +294,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-order-dropped': [{ sid: 'vm:100', expectUid: 1, reason: 'no' }],
   'service-found': [{ sid: 'vm:100', expectUid: 1, nodeId: 2 }],
   'service-running': [{ sid: 'vm:100', uid: 3 }],
+  'service-rescue-expired': [{ sid: 'vm:100', expectUid: 3 }],
   'service-forget': [{ sid: 'vm:100', expectUid: 3 }],
 };
 const someCommands = Object.entries(examples).flatMap(([type, bodies]) =>

@@ -11,6 +11,7 @@ import type { Command, ServiceMemo, ServiceRecord } from '../state/cluster-state
 import { waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
 import { ageMs, hasJustLeft, hostOf, isWanted, movesLive, nameOf, nodeOf, type Round, transition } from './round.js';
+import { lacksStorage } from './supplies.js';
 
 /** Pause after a failed move before the manager tries it again. It doubles with each further failure. */
 const failedMovePauseMs = 10_000;
@@ -47,7 +48,7 @@ export function moveTo(
 export function carryOutOrder(service: ServiceRecord, round: Round): Command | null {
   const { order } = service;
   if (order === null) return null;
-  const obstacle = obstacleOn(service, round, order.nodeId);
+  const obstacle = obstacleOn(service, round, order.nodeId) ?? missingStorage(service, round, order.nodeId);
   if (obstacle !== null) return dropOrder(service, obstacle);
   if (!service.running) return null;
   for (const mate of matesOf(service, round)) {
@@ -60,6 +61,14 @@ export function carryOutOrder(service: ServiceRecord, round: Round): Command | n
     kind: order.kind,
     memo: afterOrder(service, round),
   });
+}
+
+/** A machine that arrives on storage that hangs would block libvirt there. Returns that as a clause, or null. */
+function missingStorage(service: ServiceRecord, round: Round, nodeId: number): string | null {
+  const user = [service, ...matesOf(service, round)].find(({ sid }) =>
+    lacksStorage(round.input.loads, { sid, nodeId }),
+  );
+  return user === undefined ? null : `${nameOf(round, nodeId)} cannot read the storage of ${user.sid}`;
 }
 
 export function dropOrder({ sid, uid }: ServiceRecord, reason: string): Command {
@@ -204,7 +213,7 @@ function returnsLater(service: ServiceRecord, round: Round, targetId: number): b
     choice?.classes.findIndex((names) => names.includes(nameOf(round, nodeId))) ?? -1;
   const preferred = choice?.classes[levelOf(targetId)] ?? [];
   if (levelOf(targetId) >= levelOf(service.nodeId)) return false;
-  if (hasJustLeft(service, round)) return true;
+  if (hasJustLeft(service)) return true;
   const isRival = (sid: string): boolean => separations.some(({ sids }) => sids.includes(sid));
   const needsTarget = (sid: string): boolean => needsNode(placement, placement.bundle(sid), targetId);
   if (separations.length > 0 && roomOf(round).waiting.some((sid) => isRival(sid) && needsTarget(sid))) return true;

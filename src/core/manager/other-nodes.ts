@@ -3,6 +3,7 @@
 import { list } from '../names.js';
 import { headingFor, type PlacementNode } from '../placement/context.js';
 import type { Bundle } from '../placement/rules.js';
+import { barredBy, situationOf } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { nodeOf, type Round } from './round.js';
 
@@ -63,9 +64,8 @@ function limitOf({ sid, group }: ServiceRecord, { choice, sids }: Bundle, round:
 function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle, round: Round): Cause | null {
   const { name, nodeId, unavailable } = node;
   if (unavailable !== null) return absence(node, unavailable, round);
-  const barred = node.barred.get(sid);
-  // A rule that keeps it together with others on the node weighs more than the check.
-  if (barred !== undefined && !round.placement.mates(sid, bundle).has(nodeId)) {
+  const barred = barredBy(situationOf(round.placement, { sid, preference: 'none', failedNodeIds: [] }), node);
+  if (barred !== null) {
     const at = barred.lastIndexOf(': ');
     if (at < 0) return { reason: `${name} cannot run it (${barred})`, remedy: `mend that on ${name}` };
     return { reason: `${name} cannot run it (${barred.slice(0, at)})`, remedy: barred.slice(at + 2) };

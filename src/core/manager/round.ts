@@ -20,7 +20,7 @@ import {
 import { type Electorate, nodeName } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
-import { supplySuspicions, supplyTroubles } from './supplies.js';
+import { supplyBars } from './supply-bars.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
 export interface ManagerInput {
@@ -256,7 +256,8 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
     measured: hasRun || (running && measuredSince >= service.uid),
     originNodeId: service.maintenanceNodeId,
     load,
-    balanced: state === 'started' && running && service.autoRebalance && movesLive(service, host),
+    balanced:
+      state === 'started' && running && service.autoRebalance && !hasJustLeft(service) && movesLive(service, host),
   };
 }
 
@@ -275,7 +276,7 @@ function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }:
 
 function placementNodes(input: ManagerInput, services: readonly ServiceRecord[]): PlacementNode[] {
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
-  const lacking = lackingSupplies(input);
+  const bars = supplyBars(presentLoads(input), input.state, input.rules);
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     return {
@@ -286,8 +287,9 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
-        ...(lacking.get(record.nodeId) ?? []),
+        ...(bars.get(record.nodeId)?.barred ?? []),
       ]),
+      lacking: bars.get(record.nodeId)?.lacking ?? new Map(),
     };
   });
 }
@@ -297,42 +299,14 @@ export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<numb
   return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
 }
 
-/** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
-const staysMs = 3_600_000;
-
-/** True if the service has left a useless node within the last hour. */
-export function hasJustLeft(service: ServiceRecord, { input }: Round): boolean {
-  return service.rescue !== undefined && ageMs(input.memory, service, input.nowMs) < staysMs;
+/** True if the service has left a useless node within the last hour. useless-nodes.ts ends that hour. */
+export function hasJustLeft({ rescue }: ServiceRecord): boolean {
+  return rescue !== undefined;
 }
 
 /** True if an error of its storage has paused the service, by the last report of its node. */
 export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord): boolean {
   return loads.get(nodeId ?? 0)?.supplies?.halted?.includes(sid) ?? false;
-}
-
-/**
- * Returns for each node the services that must not come there, because it lacks their storage or their network, with the reason.
- * A start on storage that hangs would block libvirt. A network that no node has is no reason to start nowhere.
- */
-function lackingSupplies(input: ManagerInput): ReadonlyMap<number, readonly (readonly [string, string])[]> {
-  const lacking = new Map<number, (readonly [string, string])[]>();
-  const add = (nodeId: number, sids: readonly string[], text: string): void => {
-    lacking.set(nodeId, [...(lacking.get(nodeId) ?? []), ...sids.map((sid) => [sid, text] as const)]);
-  };
-  const loads = presentLoads(input);
-  for (const { kind, name, nodeId, better, sids, lastsS } of supplyTroubles(loads)) {
-    if (kind === 'storage') add(nodeId, sids, `its storage ${name} does not answer: check the way to it`);
-    else if (better.length > 0 && lastsS !== null)
-      add(nodeId, sids, `its network ${name} is cut off: check the cable and the switch`);
-  }
-  for (const { name, nodeId, sids } of supplySuspicions(loads)) {
-    const runsElsewhere = (sid: string): boolean => {
-      const service = input.state.services[sid];
-      return service?.state === 'started' && service.running && service.nodeId !== nodeId;
-    };
-    add(nodeId, sids.filter(runsElsewhere), `${name} has failed there within the last ten minutes: wait`);
-  }
-  return lacking;
 }
 
 /**

@@ -66,7 +66,19 @@ export function supplySuspicions(loads: Loads): SupplySuspicion[] {
 /** True if the node cannot use the storage of the service now. */
 export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: string; readonly nodeId: number | null }) {
   const report = nodeId === null ? undefined : loads.get(nodeId);
-  return storageOf(report ?? {}).some(([, { silentS, sids }]) => silentS > 0 && sids.includes(sid));
+  return silentStorage(report ?? {}, sid).length > 0;
+}
+
+/** Returns the names of the storage that the service needs, and that the node cannot use now. */
+export function silentStorage(report: Pick<LoadReport, 'supplies'>, sid: string): string[] {
+  return storageOf(report).flatMap(([name, { silentS, sids }]) => (silentS > 0 && sids.includes(sid) ? name : []));
+}
+
+/** Returns the cause and the remedy, to follow "its". */
+export function wordsForLack({ kind, name }: Pick<SupplyTrouble, 'kind' | 'name'>): string {
+  return kind === 'storage'
+    ? `storage ${name} does not answer: check the way to it`
+    : `network ${name} is cut off: check the cable and the switch`;
 }
 
 type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];
@@ -105,12 +117,10 @@ function storageTroubles(name: string, seen: readonly Seen<StorageSupply>[]): Su
 function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): SupplyTrouble[] {
   const linked = seen.filter(({ supply }) => supply.downS === 0);
   const hearing = linked.filter(({ supply }) => supply.deafS === 0).map(({ nodeId }) => nodeId);
+  const better = hearing.length === 0 ? lastLinked(linked, seen) : hearing;
   const isShared = seen.length > 1;
   return seen.flatMap(({ nodeId, supply: { downS, deafS, sids } }): SupplyTrouble[] => {
     const common = { name, nodeId, error: null, isShared, sids };
-    // A single node that is left hears nobody, but its switch still gives it a carrier.
-    const left = linked.length === 1 ? linked.filter((each) => each.supply.deafS !== null) : [];
-    const better = hearing.length === 0 ? left.map((each) => each.nodeId) : hearing;
     if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better }];
     // Two nodes that do not hear each other cannot tell on which side the fault is. Where nobody was ever heard, the bridges
     // may belong to separate networks.
@@ -118,4 +128,18 @@ function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): Supp
     if (deafS === 0 || (deafS === null && !isCutOff)) return [];
     return [{ ...common, kind: 'silence', lastsS: deafS, better: isCutOff ? hearing : [] }];
   });
+}
+
+/** The nodes report every ten seconds, so two reports of one event may differ by this much. */
+const reportSkewS = 20;
+
+/**
+ * A single node that still has a carrier hears nobody, although its network may work. Returns its id, unless the others went on
+ * hearing each other after it had stopped hearing them.
+ */
+function lastLinked([last, ...more]: readonly Seen<BridgeSupply>[], seen: readonly Seen<BridgeSupply>[]): number[] {
+  const lastDeafS = last?.supply.deafS ?? null;
+  if (last === undefined || lastDeafS === null || more.length > 0) return [];
+  const wasCutOff = seen.some(({ supply: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
+  return wasCutOff ? [] : [last.nodeId];
 }

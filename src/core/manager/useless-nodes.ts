@@ -8,7 +8,17 @@ import { selectNode } from '../placement/placement.js';
 import type { Rescue, ServiceRecord } from '../state/cluster-state.js';
 import { isPausing, matesBeside, moveTo } from './moves.js';
 import { mayWriteNews } from './older-agents.js';
-import { hasJustLeft, hostOf, isHalted, isWanted, movesLive, nameOf, presentLoads, type Round } from './round.js';
+import {
+  ageMs,
+  hasJustLeft,
+  hostOf,
+  isHalted,
+  isWanted,
+  movesLive,
+  nameOf,
+  presentLoads,
+  type Round,
+} from './round.js';
 import { lastingS, type SupplyTrouble, supplyTroubles } from './supplies.js';
 
 /**
@@ -18,6 +28,8 @@ import { lastingS, type SupplyTrouble, supplyTroubles } from './supplies.js';
 const contrastMs = 25_000;
 /** Storage may come back minutes later on one node than on the others, and a machine that was killed has lost its memory. */
 const killContrastMs = 120_000;
+/** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
+const staysMs = 3_600_000;
 /** With thousands of services that find no room elsewhere, a round would take too long. */
 const triesPerRound = 200;
 
@@ -30,9 +42,14 @@ interface Lack extends SupplyTrouble {
   readonly isDoubtful: boolean;
 }
 
+/** A service that can leave its node, and the way in which it does. */
+interface Departure {
+  readonly service: ServiceRecord;
+  readonly rescue: Rescue;
+}
+
 export function leaveUselessNodes(round: Round): void {
-  // The memory begins with the first look at a service.
-  for (const service of round.services) if (service.rescue !== undefined) hasJustLeft(service, round);
+  expireRescues(round);
   const { state, unheard } = round.input;
   const { uselessNodes, maxWorkers } = state.options;
   const lacks = lacksIn(round);
@@ -46,9 +63,21 @@ export function leaveUselessNodes(round: Round): void {
     for (const sid of lack.sids) {
       const service = state.services[sid];
       if (service?.nodeId !== lack.nodeId) continue;
-      if (moving >= maxWorkers || ++tries > triesPerRound) return;
-      moving += leave(service, lack, lacks, round, moving);
+      const group = departuresWith(service, lacks, round);
+      // A group that is larger than the limit moves when nothing else does.
+      if (group === null || (moving > 0 && moving + group.length > maxWorkers)) continue;
+      if (leave(service, group, lacks, round)) moving += group.length;
+      if (++tries >= triesPerRound) return;
     }
+  }
+}
+
+/** The end of the hour goes into the log, because the times of a leader begin anew with each view. */
+function expireRescues({ services, input, decided, commands }: Round): void {
+  for (const service of services) {
+    if (!hasJustLeft(service) || service.state !== 'started' || decided.has(service.sid)) continue;
+    if (ageMs(input.memory, service, input.nowMs) < staysMs) continue;
+    commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });
   }
 }
 
@@ -68,31 +97,87 @@ function lacksIn({ input }: Round): Lack[] {
   });
 }
 
-/** Moves the service, together with those that a rule keeps on the same node. Returns how many move. */
-function leave(service: ServiceRecord, { nodeId }: Lack, lacks: readonly Lack[], round: Round, moving: number): number {
-  const group = [service, ...matesBeside(service, round)];
-  if (moving > 0 && moving + group.length > round.input.state.options.maxWorkers) return 0;
-  const concerned = lacks.filter(({ users }) => group.some(({ sid }) => users.has(sid)));
-  const here = concerned.filter((lack) => lack.nodeId === nodeId);
-  const ways = group.map((each) => [each, wayOut(each, here, round)] as const);
-  if (ways.some(([, way]) => way === null)) return 0;
-  const isKill = ways.some(([, way]) => way === 'kill');
+/** Returns the departures of the service and of those that a rule keeps on the same node; null if one of them has to stay. */
+function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departure[] | null {
+  const departures: Departure[] = [];
+  for (const service of [first, ...matesBeside(first, round)]) {
+    const own = lacks.filter(({ nodeId, users }) => nodeId === service.nodeId && users.has(service.sid));
+    const way = wayOut(service, own, round);
+    if ('stays' in way || !isAtRest(service, round)) return null;
+    departures.push({ service, ...way });
+  }
+  return departures;
+}
+
+function isAtRest(service: ServiceRecord, round: Round): boolean {
+  const { sid, state, running, nodeId, bootId, order } = service;
+  const isCalm = state === 'started' && running && order === null && round.calmBoots.get(nodeId ?? 0) === bootId;
+  return isCalm && isWanted(service) && !round.decided.has(sid) && !isPausing(service, round);
+}
+
+/**
+ * Returns how the service can leave its node, or why it stays, as the rest of a sentence that begins with the service.
+ * @param own the troubles of its node that concern the service
+ */
+function wayOut(
+  service: ServiceRecord,
+  own: readonly SupplyTrouble[],
+  round: Round,
+): { readonly rescue: Rescue } | { readonly stays: string } {
+  if (hasJustLeft(service)) return { stays: 'stays there, because it has left another node within the last hour' };
+  const mayInterrupt = round.input.state.options.uselessNodes === 'all';
+  const silent = own.filter(({ kind }) => kind === 'storage');
+  if (silent.length === 0 || isHalted(round.input, service)) {
+    if (mayInterrupt || movesLive(service, hostOf(round, service))) return { rescue: 'move' };
+    return { stays: 'stays there, because it cannot move while it runs' };
+  }
+  // Its system may have chosen to get the errors, for instance because it mirrors its disks.
+  if (silent.some(({ error }) => error !== null))
+    return { stays: 'stays there, because the errors have not paused it' };
+  // A live move waits for its last writes, and they never end.
+  return mayInterrupt ? { rescue: 'kill' } : { stays: 'waits for that, because a live move would freeze it' };
+}
+
+/** Moves the group of the service. Returns false if no node is fit for it. */
+function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): boolean {
+  const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
+  const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
+  const isKill = group.some(({ rescue }) => rescue === 'kill');
   // The other node has to have all that they need, and not only what is missing here.
   const isFit = (id: number): boolean =>
     here.every(({ better, surelyBetter }) => (isKill ? surelyBetter : better).includes(id)) &&
     !concerned.some((lack) => lack.nodeId === id && !lack.isDoubtful);
-  const unfit = round.placement.nodes.flatMap(({ nodeId: id }) => (isFit(id) ? [] : id));
-  const query = { sid: service.sid, preference: 'try-next', failedNodeIds: unfit, withBundle: true } as const;
-  const { nodeId: targetId, lacksMemory } = selectNode(round.placement, query);
-  if (targetId === null || lacksMemory) return 0;
+  const targetId = targetOf(first, isFit, round);
+  if (targetId === null) return false;
   const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
-  for (const [each, rescue] of ways) {
-    if (rescue === null) continue;
+  for (const { service, rescue } of group) {
     const kind = rescue === 'kill' ? 'relocate' : 'migrate';
-    round.decided.add(each.sid);
-    round.commands.push(moveTo(each, round, targetId, reason, { kind, memo: { rescue } }));
+    round.decided.add(service.sid);
+    round.commands.push(moveTo(service, round, targetId, reason, { kind, memo: { rescue } }));
   }
-  return group.length;
+  return true;
+}
+
+/**
+ * Returns a node that is fit and has room; null if there is none. A move may have failed because of its target, so the nodes take
+ * turns. A service whose mates have already left follows them.
+ */
+function targetOf(
+  { sid, nodeId: hostId, failedMoves }: ServiceRecord,
+  isFit: (nodeId: number) => boolean,
+  { placement }: Round,
+): number | null {
+  const homes = [...placement.mates(sid, placement.bundle(sid)).keys()].filter((id) => id !== hostId);
+  const isTarget = (id: number): boolean => isFit(id) && (homes.length === 0 || homes.includes(id));
+  const unfit = placement.nodes.flatMap(({ nodeId }) => (isTarget(nodeId) ? [] : nodeId));
+  const targets: number[] = [];
+  while (targets.length <= failedMoves) {
+    const query = { sid, preference: 'try-next', failedNodeIds: [...unfit, ...targets], withBundle: true } as const;
+    const { nodeId, lacksMemory } = selectNode(placement, query);
+    if (nodeId === null || lacksMemory) break;
+    targets.push(nodeId);
+  }
+  return targets[failedMoves % targets.length] ?? null;
 }
 
 /** Such as `node1 has lost its storage /srv/nas`. */
@@ -103,35 +188,22 @@ function loss(here: readonly SupplyTrouble[], round: Round): string {
 
 /** Says what its node lacks for a service that runs, and what follows from that; null if it lacks nothing. */
 export function whatItLacks(service: ServiceRecord, round: Round): string | null {
-  const { sid, nodeId } = service;
-  const here = supplyTroubles(presentLoads(round.input)).filter(
-    (each) => each.nodeId === nodeId && each.sids.includes(sid),
-  );
-  if (here.length === 0 || !service.running) return null;
-  const what = loss(here, round);
-  const { uselessNodes } = round.input.state.options;
-  const hangs = here.some(({ kind }) => kind === 'storage') && !isHalted(round.input, service);
-  if (here.some(({ better }) => better.length === 0)) return `${what}, and no other node is known to have it`;
-  if (uselessNodes === 'tell') return `${what}, and it stays there, because the option useless-nodes is 'tell'`;
-  if (hasJustLeft(service, round))
-    return `${what}, but it has left another node within the last hour, so it stays there`;
-  if (hangs && uselessNodes !== 'all') return `${what}, and it waits for that, because a live move would freeze it`;
+  const troubles = supplyTroubles(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+  const troublesOf = ({ sid }: ServiceRecord): SupplyTrouble[] => troubles.filter(({ sids }) => sids.includes(sid));
+  const own = troublesOf(service);
+  if (own.length === 0 || !service.running) return null;
+  const what = loss(own, round);
+  const nowhere = own.find(({ better }) => better.length === 0);
+  if (nowhere !== undefined)
+    return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
+  if (round.input.state.options.uselessNodes === 'tell')
+    return `${what}, and it stays there, because the option useless-nodes is 'tell'`;
+  for (const each of [service, ...matesBeside(service, round)]) {
+    const way = wayOut(each, troublesOf(each), round);
+    const subject = each === service ? 'it' : `it is kept together with ${each.sid}, which`;
+    if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
+  }
+  if (!mayWriteNews(round.input))
+    return `${what}, and it stays there while a node may have an agent of an older version`;
   return `${what}, and it moves as soon as a node with room has had that for long enough`;
-}
-
-/**
- * Returns how the service can leave its node; null if it cannot, or should not.
- * @param here what the node lacks
- */
-function wayOut(service: ServiceRecord, here: readonly Lack[], round: Round): Rescue | null {
-  const { sid, state, running, nodeId, bootId, order } = service;
-  const isCalm = state === 'started' && running && order === null && round.calmBoots.get(nodeId ?? 0) === bootId;
-  if (!isCalm || !isWanted(service) || round.decided.has(sid) || isPausing(service, round)) return null;
-  if (hasJustLeft(service, round)) return null;
-  const canMoveLive = movesLive(service, hostOf(round, service));
-  const silent = here.filter(({ kind, users }) => kind === 'storage' && users.has(sid));
-  if (silent.length === 0 || isHalted(round.input, service)) return canMoveLive ? 'move' : null;
-  // Its last writes never end, so a live move would freeze it. If there are errors instead, its system has chosen to get them.
-  const hangs = silent.every(({ error }) => error === null);
-  return hangs && round.input.state.options.uselessNodes === 'all' ? 'kill' : null;
 }

@@ -20,6 +20,8 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
   readonly barred: ReadonlyMap<string, string>;
+  /** The resources for which the node lacks a supply that another node has, and their mates, each with the reason. */
+  readonly lacking: ReadonlyMap<string, string>;
 }
 
 /** A service that runs or is to run. Services that are stopped and stay stopped are left out. */

@@ -40,7 +40,7 @@ interface Choice {
 
 export function selectNode(context: PlacementContext, query: PlacementQuery): NodeSelection {
   const situation = situationOf(context, query);
-  // Nodes on which a conflicting service is expected to start are avoided at first, and used if there is no other.
+  // Some nodes are avoided at first (`isChoosy`), and used if there is no other.
   const choice = choose(situationOf(context, query, true)) ?? choose(situation) ?? whereItFailed(context, query);
   return {
     nodeId: choice?.node.nodeId ?? null,

@@ -36,11 +36,11 @@ export interface Situation {
   readonly originNodeId: number | null;
   /** The number of other services of its bundle on each node, by node id. */
   readonly mates: ReadonlyMap<number, number>;
-  /** Also avoid a node if a service is expected to start there that a rule keeps apart from this one. */
-  readonly avoidsExpected: boolean;
+  /** Also avoid a node that lacks a supply, or where a service is expected to start that a rule keeps apart from this one. */
+  readonly isChoosy: boolean;
 }
 
-export function situationOf(context: PlacementContext, query: PlacementQuery, avoidsExpected = false): Situation {
+export function situationOf(context: PlacementContext, query: PlacementQuery, isChoosy = false): Situation {
   const bundle = context.bundle(query.sid);
   const service = context.service(query.sid);
   const classes = context.classes(bundle.choice);
@@ -54,7 +54,7 @@ export function situationOf(context: PlacementContext, query: PlacementQuery, av
     current,
     originNodeId,
     mates: query.withBundle ? new Map() : context.mates(query.sid, bundle),
-    avoidsExpected,
+    isChoosy,
   };
 }
 
@@ -70,18 +70,30 @@ function findNode(classes: Situation['classes'], nodeId: number | null): Placeme
  * rule keeps apart from it.
  */
 export function isOpen(situation: Situation, node: PlacementNode): boolean {
-  const { context, bundle, avoidsExpected } = situation;
+  const { context, bundle, isChoosy } = situation;
   if (barredBy(situation, node) !== null) return false;
   if (isFailed(situation, node) || context.isKeptApart(bundle, node.nodeId)) return false;
-  return !avoidsExpected || !context.isExpectedApart(bundle, node.nodeId);
+  return !isChoosy || !context.isExpectedApart(bundle, node.nodeId);
 }
 
 /**
  * Returns why the service cannot start on the node; null if nothing is known to prevent it, or if it is there. A rule that
  * keeps it together with others on the node weighs more: the start will show whether the check is still true.
  */
-export function barredBy({ query, current, mates }: Situation, node: PlacementNode): string | null {
+export function barredBy(situation: Situation, node: PlacementNode): string | null {
+  const { query, current, mates } = situation;
+  const lack = node.lacking.get(query.sid);
+  if (lack !== undefined && avoidsLack(situation, node)) return lack;
   return node === current || mates.has(node.nodeId) ? null : (node.barred.get(query.sid) ?? null);
+}
+
+/**
+ * A service that has a node never moves to one that lacks a supply, not even to join its mates: it would have to leave again and
+ * again. A service that waits for a node tries the others first, unless its mates are on this one.
+ */
+function avoidsLack({ context, query, bundle, isChoosy }: Situation, { nodeId }: PlacementNode): boolean {
+  const service = context.service(query.sid);
+  return service?.occupies ? service.nodeId !== nodeId : isChoosy && !context.placesOf(bundle).has(nodeId);
 }
 
 /** True if the service has failed to start on the node and that counts for this query. */

@@ -146,3 +146,12 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   state.services[sid] = { ...service, running: true, failedStarts: 0 };
   return done;
 }
+
+export function expireRescue(state: ClusterState, sid: string, uid: number): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== uid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const { rescue: _, ...kept } = service;
+  state.services[sid] = kept;
+  return done;
+}

@@ -87,8 +87,8 @@ export interface ServiceMemo {
   /** Moves that failed in a row. The pause before the next one grows with each. */
   readonly failedMoves: number;
   /**
-   * Its last move has taken it away from a node that lived but was of no use to it: live, or by cutting its power because its
-   * storage hung. Absent if not.
+   * Its last move has taken it away from a node that lived but was of no use to it: in the usual way, or by cutting its
+   * power because its storage hung. Absent if not, and an hour later.
    */
   readonly rescue?: Rescue;
 }
@@ -280,6 +280,8 @@ export type Command =
   /** A node found the service running although it is not assigned there. It is not started anywhere else. */
   | { readonly type: 'service-found'; readonly sid: string; readonly expectUid: number; readonly nodeId: number }
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
+  /** The service has stayed for an hour since it left a useless node. Older agents could not read that move either. */
+  | { readonly type: 'service-rescue-expired'; readonly sid: string; readonly expectUid: number }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 
 export function emptyState(): ClusterState {

@@ -38,6 +38,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'service-order-dropped': 'leader',
   'service-found': 'leader',
   'service-running': 'leader',
+  'service-rescue-expired': 'leader',
   'service-forget': 'leader',
 };
 

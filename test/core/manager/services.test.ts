@@ -264,7 +264,9 @@ t.test('a service that will return to its node does not keep others away from th
   const services = new Map(
     ['vm:1', 'vm:2'].map((sid) => [sid, { sid, nodeId: 1, ...waiting, load: null, balanced: false }]),
   );
-  const nodes = [{ nodeId: 1, name: 'a', unavailable: null, load: null, otherGuests: 0, barred: new Map() }];
+  const nodes = [
+    { nodeId: 1, name: 'a', unavailable: null, load: null, otherGuests: 0, barred: new Map(), lacking: new Map() },
+  ];
   const rules = { bundles, dropped: [], warnings: [] };
   const context = new PlacementContext({ rules, nodes, services, scheduling: 'basic' });
   t.equal(context.usage.services(1), 2, 'but its load counts');

@@ -5,6 +5,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';
+import { together } from '../../fixtures/placement-world.js';
 
 const machine = { cpus: 8, memoryBytes: 2 ** 36, usedCpus: 0, usedMemoryBytes: 0 };
 
@@ -152,6 +153,7 @@ t.test('a machine that the trouble follows stays where it is for an hour', async
   cluster.nowMs += 3_500_000;
   t.same(cluster.next(), []);
   cluster.nowMs += 100_000;
+  t.same(cluster.next(), ['service-rescue-expired']);
   t.same(cluster.next(), ['vm:1 migrate move 1']);
 });
 
@@ -248,4 +250,37 @@ t.test('people are told what a machine lacks, and what follows from that', async
   t.match(told(), /because the option useless-nodes is 'tell'\./);
   cluster.storage(2, { silentS: 60 });
   t.match(told(), /no other node is known to have it\./);
+});
+
+t.test('no move is promised that will not happen', async (t) => {
+  const cluster = new Cluster(2, 1, 'move');
+  const told = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
+  cluster.run({ ...add('ct:2'), nodeId: 1 });
+  cluster.run({ type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ct:2') });
+  cluster.settle();
+  cluster.storage(1, { silentS: 60, error: 'EIO' });
+  t.match(told(), /it stays there, because the errors have not paused it/);
+  cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:1']);
+  t.match(told(), /together with ct:2, which stays there, because it cannot move while it runs/);
+});
+
+t.test('machines that have to wait do not hold up one that can leave', async (t) => {
+  const cluster = new Cluster(2, 201, 'move');
+  cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:201']);
+  t.same(cluster.next(), ['vm:201 migrate move 2']);
+});
+
+t.test('balancing leaves a machine alone for an hour after it has left a node', async (t) => {
+  const cluster = new Cluster(2, 2, 'move');
+  for (const sid of ['vm:1', 'vm:2'])
+    cluster.run({ type: 'resource-set', sid, changes: { cpus: 2, memoryMiB: 8_192 }, unset: [] });
+  cluster.bridge(1, { downS: 60, deafS: 60 });
+  cluster.settle();
+  cluster.loads.set(1, load(fine));
+  cluster.run({ type: 'options-set', changes: { scheduler: 'static', autoRebalance: true, autoRebalanceHoldS: 20 } });
+  cluster.settle();
+  t.equal(cluster.on(1), 0);
+  cluster.nowMs += 3_600_000;
+  cluster.settle();
+  t.equal(cluster.on(1), 1);
 });
