@@ -54,6 +54,7 @@ import { agentNamed, driverOf, planAdd, planRemove, planSet, planStop } from './
 import { finishRetry, planRetry } from './retry.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 import { stoppingWith, warningsAfter } from './staying.js';
+import { obstaclesIn, storageObstacles } from './supplies.js';
 
 /** The part of `Agent` that is needed here. */
 export interface ControlledAgent {
@@ -200,8 +201,9 @@ export class LocalControl implements AgentControl {
     if (known === undefined) await driver.validate(resource);
     const warnings = await this.#mend(resource, fix, user ?? null);
     const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
+    const lacks = storageObstacles(cluster?.peers.get(cluster.selfId)?.load ?? {}, sid);
     const own = await this.#agent.checks.of(resource).then(
-      (findings) => ({ ...self, ...verdictOn(findings) }),
+      (findings) => ({ ...self, ...verdictOn([...findings, ...lacks]) }),
       (error: Error) => ({ ...self, canRun: null, findings: [error.message] }),
     );
     const others = Object.values(known === undefined ? {} : nodes).filter(
@@ -210,7 +212,7 @@ export class LocalControl implements AgentControl {
     const reports = others.map(({ nodeId, name: node }) => {
       const load = cluster?.peers.get(nodeId)?.load;
       if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is out of reach'] };
-      return { node, isFresh: false, ...verdictOn(load.obstacles.filter((each) => each.sid === sid)) };
+      return { node, isFresh: false, ...verdictOn(obstaclesIn(load, sid)) };
     });
     return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
   }
@@ -461,7 +463,7 @@ export class LocalControl implements AgentControl {
       nodeNames: this.#nodeNames,
       drivers: this.#drivers,
       lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
-      obstaclesOf: (nodeId, sid) => peers?.get(nodeId)?.load?.obstacles.filter((each) => each.sid === sid) ?? [],
+      obstaclesOf: (nodeId, sid) => obstaclesIn(peers?.get(nodeId)?.load ?? null, sid),
       livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, this.#managerInput().nowMs),
       fenceDevices: this.#agent.fenceDevices,
       quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),

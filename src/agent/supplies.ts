@@ -1,7 +1,8 @@
 /** Says which storage and networks of guests a node has lost, and who suffers from it. The core compares the nodes. */
 
 import { loadsOf } from '../core/log/membership.js';
-import { type SupplyTrouble, supplyTroubles } from '../core/manager/supplies.js';
+import type { LoadReport, Obstacle } from '../core/log/messages.js';
+import { type SupplyTrouble, silentStorage, supplyTroubles, wordsForLack } from '../core/manager/supplies.js';
 import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
@@ -56,4 +57,18 @@ export function supplyWarnings(lost: readonly LostSupply[]): string[] {
     const at = text.lastIndexOf(': ');
     return `${text.slice(0, at)}; ${who} from it${text.slice(at)}`;
   });
+}
+
+/** Returns all that a node reports against running the resource. */
+export function obstaclesIn(load: Pick<LoadReport, 'obstacles' | 'supplies'> | null, sid: string): Obstacle[] {
+  return load === null ? [] : [...load.obstacles.filter((each) => each.sid === sid), ...storageObstacles(load, sid)];
+}
+
+/** Returns the storage of the resource that the node cannot read. A driver's check misses it if a cache still knows the files. */
+export function storageObstacles(load: Pick<LoadReport, 'supplies'>, sid: string): Obstacle[] {
+  return silentStorage(load, sid).map((name) => ({
+    sid,
+    text: `its ${wordsForLack({ kind: 'storage', name })}`,
+    prevents: true,
+  }));
 }

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { lostSupplies, supplyWarnings } from '../../src/agent/supplies.js';
+import { lostSupplies, obstaclesIn, supplyWarnings } from '../../src/agent/supplies.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../src/core/log/messages.js';
 import { add } from '../fixtures/add-resource.js';
 import { ManagerWorld } from '../fixtures/manager-world.js';
@@ -65,4 +65,17 @@ t.test('a bridge without an uplink is found, and one whose switch forwards nothi
     'node2 hears no other node on the bridge br0 (for 40 s): check the switch',
   ]);
   t.same(told(bridge({ deafS: null }), bridge({ deafS: null })), [], 'these may be two networks');
+});
+
+t.test('storage that a node cannot read is an obstacle to the machines that need it', async (t) => {
+  const storage = [
+    { place: '/srv/nas', silentS: 40, error: null, sids: ['vm:1'] },
+    { place: '/srv/back', silentS: 0, error: null, sids: ['vm:2'], isSuspect: true },
+  ] as const;
+  const other = { sid: 'vm:2', text: 'its bridge is missing: create it', prevents: true };
+  const load = { obstacles: [other], supplies: { storage, bridges: [] } };
+  t.same(obstaclesIn(load, 'vm:1'), [
+    { sid: 'vm:1', text: 'its storage /srv/nas does not answer: check the way to it', prevents: true },
+  ]);
+  t.same(obstaclesIn(load, 'vm:2'), [other]);
 });
