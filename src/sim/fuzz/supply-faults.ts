@@ -1,8 +1,9 @@
 /**
- * Takes storage and networks away from the virtual machines of a random run, on one node or on several. The rest of the run stays as
- * it is, but lasts until most of these troubles have had time to be dealt with.
+ * Takes storage and networks away from the virtual machines of a random run, on one node or on several. The rest of the run mostly
+ * stays as it is, but lasts until most of these troubles have had time to be dealt with.
  */
 
+import { settingDefaults } from '../../core/state/settings.js';
 import type { Fault, TimedFault } from '../faults.js';
 import { storages } from '../world/supplies.js';
 import { Random } from '../world/time.js';
@@ -13,6 +14,10 @@ const durationsMs = [
   [50_000, 100_000],
   [150_000, 350_000],
 ] as const;
+/** Machines that all need /srv/a. */
+const crowd = ['vm:111', 'vm:113', 'vm:115'];
+/** Their node has tried to kill them by then, and may have been reset. */
+const crowdedMs = 320_000;
 /** Keeps these draws apart from those of the plan and of the world. */
 const supplySalt = 17 * 2 ** 32;
 
@@ -40,9 +45,22 @@ export function withSupplies(plan: FuzzPlan): FuzzPlan {
     added.push(...trouble(random, plan, atMs, lastsMs));
     lastMs = Math.max(lastMs, atMs + lastsMs + random.int(0, 20_000));
   }
-  const faultsEndMs = random.chance(0.7) ? lastMs : plan.faultsEndMs;
-  const faults = [...plan.faults, ...added].filter(({ atMs }) => atMs < faultsEndMs);
-  return { ...plan, hasSupplies: true, faults: faults.sort((a, b) => a.atMs - b.atMs), faultsEndMs };
+  const isCrowded = random.chance(0.1);
+  if (isCrowded) {
+    added.push(...crowdedNode(random, plan, fromMs));
+    lastMs = Math.max(lastMs, fromMs + crowdedMs);
+  }
+  const faultsEndMs = isCrowded || random.chance(0.7) ? lastMs : plan.faultsEndMs;
+  // With the other faults on top, the cluster would hardly ever keep its quorum for that long.
+  const kept = isCrowded ? plan.faults.filter(({ fault }) => fault.kind === 'ask') : plan.faults;
+  const faults = [...kept, ...added].filter(({ atMs }) => atMs < faultsEndMs);
+  return {
+    ...plan,
+    hasSupplies: true,
+    sids: isCrowded ? [...plan.sids, ...crowd] : plan.sids,
+    faults: faults.sort((a, b) => a.atMs - b.atMs),
+    faultsEndMs,
+  };
 }
 
 /** Storage or an uplink goes on one node, on all, or on one after the other, and comes back. */
@@ -67,4 +85,33 @@ function trouble(random: Random, { nodes }: FuzzPlan, atMs: number, lastsMs: num
       { atMs: beginsMs + lastsMs, fault: fault(true) },
     ];
   });
+}
+
+/**
+ * One node gets several machines, and loses their storage until the end. They must not all leave at once. Another node may be off
+ * meanwhile, so that a reset of this one would end the quorum.
+ */
+function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFault[] {
+  const node = random.pick(nodes)?.nodeId ?? 1;
+  const how = random.pick(['fails', 'sticks', 'sticks'] as const) ?? 'sticks';
+  const others = nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
+  const off: Fault[] = others.length > 1 && random.chance(0.6) ? [{ kind: 'power-off', nodes: others.slice(-1) }] : [];
+  const settings = {
+    ...settingDefaults,
+    agent: 'sim',
+    parameters: {},
+    definition: '',
+    nodeId: node,
+    requested: 'started',
+  } as const;
+  return [
+    ...crowd.map(
+      (sid): TimedFault => ({
+        atMs,
+        fault: { kind: 'ask', node, command: { type: 'resource-add', sid, ...settings } },
+      }),
+    ),
+    { atMs: atMs + 20_000, fault: { kind: 'storage', node, name: '/srv/a', how } },
+    ...off.map((fault) => ({ atMs: atMs + 40_000, fault })),
+  ];
 }
