@@ -23,6 +23,9 @@ import { hasLooked, isEnding, prepareShutdown, stopsAll } from './shutdown.js';
  */
 const renewalLateMs = 2_500;
 
+/** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
+const readyMs = 2_500;
+
 /** The log tells of a lease that has only this much left. Before that, it is usually renewed. */
 const nearEndMs = 10_000;
 
@@ -98,7 +101,7 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
     mayStart: mayStart(node, cluster, context.nowMs),
     stopAll: stopsAll(node, cluster, context.nowMs) || isIsolated(cluster),
     forcedStopMs: forcedStopMs(cluster),
-    isAwaited: (service) => isAwaited(cluster, service),
+    isAwaited: (service) => isAwaited(cluster, service, context.nowMs),
     isInView: (nodeId) => replica.view?.members.some((member) => member.nodeId === nodeId) ?? false,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
@@ -147,10 +150,12 @@ function isHalted({ peers }: ClusterPart, { sid, nodeId }: ServiceRecord): boole
   return hasLeftSo || (host?.load?.supplies?.halted?.includes(sid) ?? false);
 }
 
-/** Has the target of a migration said in this view that it is protected and waits for the service? */
-function isAwaited({ peers, replica }: ClusterPart, service: ServiceRecord): boolean {
+/** Has the target of a migration said in this view, a moment ago, that it is protected and waits for the service? */
+function isAwaited({ peers, replica }: ClusterPart, service: ServiceRecord, nowMs: number): boolean {
   const { view } = replica;
-  const heartbeat = service.targetId === null ? null : (peers.get(service.targetId)?.heartbeat ?? null);
+  const target = service.targetId === null ? undefined : peers.get(service.targetId);
+  if (target === undefined || nowMs - target.heardMs > readyMs) return false;
+  const { heartbeat } = target;
   if (heartbeat === null || view === null || heartbeat.epoch !== view.epoch) return false;
   if (heartbeat.bootId !== service.targetBootId) return false;
   return heartbeat.lrm.results.some(

@@ -97,6 +97,7 @@ export class SimNode implements Witness {
   cutIndex = 0;
   /** Time at which the present agent, or the last one, was started. */
   agentSinceMs = 0;
+  #upSinceMs = 0;
   /** False: a reset that the keeper asks for does not happen, so that the watchdog has to do it. */
   resetWorks = true;
   clock: VirtualClock;
@@ -236,6 +237,7 @@ export class SimNode implements Witness {
     const { timeline, random, bootMs } = this.#world;
     this.up = true;
     this.boots++;
+    this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
     this.clock.wallSkewMs = wallSkewMs;
@@ -484,7 +486,7 @@ export class SimNode implements Witness {
       busyUntilMs: this.#busyUntilMs,
       writesUntilMs: this.#writesUntilMs,
       isRunning: (sid) => this.#running.has(sid),
-      bootIdOf: (node) => this.#world.nodeByName(node)?.bootId ?? null,
+      bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.up && this.boots === boots ? this.#truth : null),
       onOperation: (operation, sid) => this.#onOperation(operation, sid),
       isAlive,
@@ -629,6 +631,11 @@ export class SimNode implements Witness {
     }
   }
 
+  /** The boot id, or null while the machine is still booting, so that no move could reach its libvirt. */
+  get readyBootId(): string | null {
+    return this.isWatchdogArmed || this.#world.timeline.nowMs - this.#upSinceMs >= shortestBootMs ? this.bootId : null;
+  }
+
   /** Moves a running resource at one moment. Returns why that is not possible, or null. */
   #migrate(sid: string, targetNode: string, targetBootId: string | null): string | null {
     const { network, nodeByName } = this.#world;
@@ -657,5 +664,8 @@ export interface NodeDefaults {
   readonly conf: CorosyncConf;
   readonly record: DurableRecord | null;
 }
+
+/** The protocol assumes that no machine gets from a reset to a running libvirt sooner (src/core/README.md, §2.4). */
+const shortestBootMs = 5_000;
 
 const defaultCapacity = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };

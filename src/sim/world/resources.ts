@@ -111,7 +111,7 @@ export interface DriverSurroundings {
   /** Until when the last writes of killed resources may arrive. */
   readonly writesUntilMs: Map<string, number>;
   readonly isRunning: (sid: string) => boolean;
-  /** Null: there is no such machine. */
+  /** Null: there is no such machine, or it is still booting. */
   readonly bootIdOf: (node: string) => string | null;
   /** Null if the boot in which the operation began has ended. */
   readonly truth: () => Truth | null;
