@@ -97,7 +97,7 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':
-      return `${command.sid} may move again: it left its last node more than an hour ago`;
+      return `Holdfast may move ${command.sid} again: it left its last node more than an hour ago`;
     case 'service-forget':
       return `${command.sid} was removed`;
   }

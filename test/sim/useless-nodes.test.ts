@@ -4,7 +4,7 @@ import type { ClusterOptions } from '../../src/core/state/settings.js';
 import type { StorageState } from '../../src/sim/world/supplies.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { restrict, together } from '../fixtures/placement-world.js';
+import { prefer, restrict, together } from '../fixtures/placement-world.js';
 import { clusterWithService, idsOf } from '../fixtures/simulated-cluster.js';
 
 async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3) {
@@ -230,4 +230,16 @@ t.test('a mate that cannot move live is stopped for the move only with useless-n
     await world.runFor(120_000);
     t.same(places(), word === 'all' ? [2, 2] : [1, 1]);
   }
+});
+
+t.test('a machine joins its mate on the node that they prefer, although it has just left there', async (t) => {
+  const { world, places } = await clusterWithMate('move', 'vm:2');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1', 'vm:2'], 'node1') });
+  world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  t.same(places(), [2, 1]);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(120_000);
+  t.same(places(), [1, 1]);
 });

@@ -11,7 +11,9 @@ import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
 import {
   asRequested,
+  hasJustLeft,
   hostOf,
+  isHalted,
   isWanted,
   type ManagerInput,
   mayRunOutOfReach,
@@ -63,10 +65,9 @@ function present(service: ServiceRecord, round: Round): string[] {
   const waiting = whyWaiting(service, round);
   const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
   const staying = whyStaying(service, round);
-  const lack = whatItLacks(service, round);
   const lines = [
     `${whatHappens(service, round)}.`,
-    lack && `${lack}.`,
+    isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
     staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId))}.`,
     `Log entry ${uid} says why: ${reason}.`,
     waiting === null || isMoving(state) ? null : `It waits because ${waiting}.`,
@@ -134,10 +135,14 @@ function past(service: ServiceRecord, round: Round): string[] {
 
 function future(service: ServiceRecord, round: Round, selection: NodeSelection): string[] {
   const { order, removing, requires, after } = service;
+  const lack = whatItLacks(service, round);
   const lines = [
     order === null ? null : `A move to ${nameOf(round, order.nodeId)} was requested (${order.kind}).`,
     removing ? 'It is being removed.' : null,
-    whereNext(service, round, selection),
+    lack === null ? whereNext(service, round, selection) : `${lack}.`,
+    lack === null && service.running && hasJustLeft(service)
+      ? 'It stays on its new node for an hour after that move.'
+      : null,
     requires.length === 0 ? null : `It only runs while these services run: ${list(requires)}.`,
     after.length === 0 ? null : `When it starts together with ${list(after)}, it starts last.`,
   ];

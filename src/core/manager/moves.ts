@@ -208,12 +208,15 @@ function isForgiving(service: ServiceRecord, mates: readonly ServiceRecord[], ro
  */
 function returnsLater(service: ServiceRecord, round: Round, targetId: number): boolean {
   const { input, placement } = round;
-  const { choice, separations } = placement.bundle(service.sid);
+  const bundle = placement.bundle(service.sid);
+  const { choice, separations } = bundle;
   const levelOf = (nodeId: number | null): number =>
     choice?.classes.findIndex((names) => names.includes(nameOf(round, nodeId))) ?? -1;
   const preferred = choice?.classes[levelOf(targetId)] ?? [];
   if (levelOf(targetId) >= levelOf(service.nodeId)) return false;
-  if (hasJustLeft(service)) return true;
+  // Mates wait for each other. One that has stayed on the target would never follow, so the others go there.
+  const joinsMate = placement.mates(service.sid, bundle).has(targetId);
+  if (!joinsMate && [service, ...matesBeside(service, round)].some(hasJustLeft)) return true;
   const isRival = (sid: string): boolean => separations.some(({ sids }) => sids.includes(sid));
   const needsTarget = (sid: string): boolean => needsNode(placement, placement.bundle(sid), targetId);
   if (separations.length > 0 && roomOf(round).waiting.some((sid) => isRival(sid) && needsTarget(sid))) return true;

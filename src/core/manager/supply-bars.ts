@@ -26,14 +26,6 @@ export function supplyBars(
   // A mate that went there would pull the service after it.
   const withMates = (sid: string): readonly string[] =>
     (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
-  for (const { name, nodeId, sids } of supplySuspicions(loads)) {
-    const text = `${name} has failed there within the last ten minutes: wait`;
-    for (const sid of sids.flatMap(withMates)) {
-      const service = services[sid];
-      const runsElsewhere = service?.state === 'started' && service.running && service.nodeId !== nodeId;
-      if (runsElsewhere) barsOf(nodeId).barred.set(sid, text);
-    }
-  }
   for (const { kind, name, nodeId, better, sids, lastsS } of supplyTroubles(loads)) {
     const isElsewhere = better.length > 0 && lastsS !== null;
     // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
@@ -47,6 +39,19 @@ export function supplyBars(
       for (const mate of withMates(sid)) {
         if (!lacking.has(mate)) lacking.set(mate, `it is kept together with ${sid}, whose ${trouble}`);
       }
+    }
+  }
+  // A node that may fail again is still better than one that has failed, or that is lost.
+  const runsWellElsewhere = (sid: string, nodeId: number): boolean => {
+    const { state, running, nodeId: hostId = null } = services[sid] ?? {};
+    if (state !== 'started' || !running || hostId === null || hostId === nodeId) return false;
+    return loads.has(hostId) && all.get(hostId)?.lacking.has(sid) !== true;
+  };
+  for (const { name, nodeId, sids } of supplySuspicions(loads)) {
+    const { barred } = barsOf(nodeId);
+    const text = `that node's connection to ${name} has failed recently: wait until that has worked for ten minutes`;
+    for (const sid of sids.flatMap(withMates)) {
+      if (!barred.has(sid) && runsWellElsewhere(sid, nodeId)) barred.set(sid, text);
     }
   }
   return all;

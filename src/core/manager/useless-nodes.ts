@@ -19,7 +19,7 @@ import {
   presentLoads,
   type Round,
 } from './round.js';
-import { lastingS, type SupplyTrouble, supplyTroubles } from './supplies.js';
+import { lastingS, type SupplyTrouble, supplySuspicions, supplyTroubles } from './supplies.js';
 
 /**
  * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
@@ -124,7 +124,8 @@ function wayOut(
   own: readonly SupplyTrouble[],
   round: Round,
 ): { readonly rescue: Rescue } | { readonly stays: string } {
-  if (hasJustLeft(service)) return { stays: 'stays there, because it has left another node within the last hour' };
+  if (hasJustLeft(service))
+    return { stays: "stays there, because it has left another node within the last hour: 'holdfast migrate' moves it" };
   const mayInterrupt = round.input.state.options.uselessNodes === 'all';
   const silent = own.filter(({ kind }) => kind === 'storage');
   if (silent.length === 0 || isHalted(round.input, service)) {
@@ -147,7 +148,9 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
   const isFit = (id: number): boolean =>
     here.every(({ better, surelyBetter }) => (isKill ? surelyBetter : better).includes(id)) &&
     !concerned.some((lack) => lack.nodeId === id && !lack.isDoubtful);
-  const targetId = targetOf(first, isFit, round);
+  const suspects = supplySuspicions(presentLoads(round.input)).filter(({ sids }) => sids.includes(first.sid));
+  const isProven = (id: number): boolean => isFit(id) && !suspects.some(({ nodeId }) => nodeId === id);
+  const targetId = targetOf(first, isProven, round) ?? (suspects.length > 0 ? targetOf(first, isFit, round) : null);
   if (targetId === null) return false;
   const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
   for (const { service, rescue } of group) {
@@ -177,7 +180,7 @@ function targetOf(
     if (nodeId === null || lacksMemory) break;
     targets.push(nodeId);
   }
-  return targets[failedMoves % targets.length] ?? null;
+  return targets.length === 0 ? null : (targets[failedMoves % targets.length] ?? null);
 }
 
 /** Such as `node1 has lost its storage /srv/nas`. */
@@ -197,13 +200,13 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (nowhere !== undefined)
     return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
   if (round.input.state.options.uselessNodes === 'tell')
-    return `${what}, and it stays there, because the option useless-nodes is 'tell'`;
+    return `${what}, and ${service.sid} stays there, because the option useless-nodes is 'tell'`;
   for (const each of [service, ...matesBeside(service, round)]) {
     const way = wayOut(each, troublesOf(each), round);
-    const subject = each === service ? 'it' : `it is kept together with ${each.sid}, which`;
+    const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }
   if (!mayWriteNews(round.input))
-    return `${what}, and it stays there while a node may have an agent of an older version`;
-  return `${what}, and it moves as soon as a node with room has had that for long enough`;
+    return `${what}, and ${service.sid} stays there while a node may have an agent of an older version`;
+  return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;
 }

@@ -113,11 +113,8 @@ export function whyNone(situation: Situation): string {
   const barred = usable.find((node) => barredBy(situation, node) !== null);
   const able = usable.filter((node) => barredBy(situation, node) === null);
   if (barred !== undefined && able.length === 0) {
-    const others =
-      usable.length === 1
-        ? ''
-        : `, and on ${list(usable.filter((node) => node !== barred).map(({ name }) => name))} neither`;
-    return `it cannot start on ${barred.name}, because ${barredBy(situation, barred)}${others}`;
+    const first = usable.length === 1 ? '' : `no node can start it (${names(usable)}); for instance, `;
+    return `${first}it cannot start on ${barred.name}, because ${barredBy(situation, barred)}`;
   }
   const separated = able.filter((node) => !isFailed(situation, node));
   if (separated.length === 0) return `it failed to start on every node that it may use (${names(usable)})`;

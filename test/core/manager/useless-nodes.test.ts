@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { BridgeSupply, LoadReport, StorageSupply, SupplyReport } from '../../../src/core/log/messages.js';
 import { explain } from '../../../src/core/manager/explanation.js';
+import { lossOf } from '../../../src/core/manager/loss.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/add-resource.js';
@@ -242,10 +243,10 @@ t.test('people are told what a machine lacks, and what follows from that', async
   cluster.storage(1, { silentS: 60 });
   t.match(
     told(),
-    /node1 has lost its storage \/srv\/nas, and it waits for that, because a live move would freeze it\./,
+    /node1 has lost its storage \/srv\/nas, and vm:1 waits for that, because a live move would freeze it\./,
   );
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'all' } });
-  t.match(told(), /it moves as soon as/);
+  t.match(told(), /vm:1 moves as soon as/);
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'tell' } });
   t.match(told(), /because the option useless-nodes is 'tell'\./);
   cluster.storage(2, { silentS: 60 });
@@ -259,7 +260,7 @@ t.test('no move is promised that will not happen', async (t) => {
   cluster.run({ type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ct:2') });
   cluster.settle();
   cluster.storage(1, { silentS: 60, error: 'EIO' });
-  t.match(told(), /it stays there, because the errors have not paused it/);
+  t.match(told(), /vm:1 stays there, because the errors have not paused it/);
   cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:1']);
   t.match(told(), /together with ct:2, which stays there, because it cannot move while it runs/);
 });
@@ -283,4 +284,18 @@ t.test('balancing leaves a machine alone for an hour after it has left a node', 
   cluster.nowMs += 3_600_000;
   cluster.settle();
   t.equal(cluster.on(1), 1);
+});
+
+t.test('a node that has just recovered takes a machine that has no other place', async (t) => {
+  for (const nodes of [2, 3]) {
+    const cluster = new Cluster(nodes, 1, 'move');
+    cluster.storage(2, { isSuspect: true });
+    t.not(lossOf(cluster.input(), 1)[0]?.nodeId, null);
+    cluster.bridge(1, { downS: 60, deafS: 60 });
+    t.same(cluster.next(), [`vm:1 migrate move ${nodes}`]);
+  }
+  const cluster = new Cluster(3, 1, 'move');
+  cluster.storage(2, { isSuspect: true });
+  cluster.bridge(3, { isSuspect: true });
+  t.equal(lossOf(cluster.input(), 1)[0]?.nodeId, 2, 'the forecast knows that');
 });

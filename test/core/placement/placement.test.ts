@@ -40,7 +40,8 @@ t.test('a service does not go to a node that cannot start it, but stays where it
   const everywhere = world({ nodes: 2, barred: { 1: missing, 2: missing }, services: { x: waiting } });
   t.match(select(everywhere, 'x', 'best-score'), {
     nodeId: null,
-    reason: 'it cannot start on n1, because its disk is missing: mount it, and on n2 neither',
+    reason:
+      'no node can start it (n1 and n2); for instance, it cannot start on n1, because its disk is missing: mount it',
   });
   const rules = [together('r', 'x', 'a')];
   const kept = world({ nodes: 3, rules, barred: { 2: missing }, services: { a: 2, x: waiting } });
