@@ -10,6 +10,7 @@ import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { isInquorate } from '../core/log/membership.js';
 import { isWanted } from '../core/manager/round.js';
+import { lastingS, supplyTroubles } from '../core/manager/supplies.js';
 import { list, sortedUnique } from '../core/names.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
@@ -24,6 +25,7 @@ import { fenceDeviceStatus, fenceWarnings } from './fence-status.js';
 import { pulseDiskStatus } from './pulse-disk.js';
 import { isKept } from './running.js';
 import type { AgentEvent, FenceDeviceStatus, NodePulseDisk, NodeStatus, StatusReport } from './status-report.js';
+import { lostSupplies, supplyWarnings } from './supplies.js';
 
 export interface Alert {
   readonly event: NotificationEvent;
@@ -70,6 +72,7 @@ const undecidedMs = 60_000;
 /** Resources that fail together are told about together. */
 const gatherMs = 10_000;
 const maxLines = 10;
+const maxSupplies = 3;
 
 /** Returns the alert that begins with a committed command, as the event stream describes it; null if none does. */
 export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof }: AgentEvent['detail']) {
@@ -338,6 +341,33 @@ function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
 
 // ---- this node ----
 
+function supplyLost({ node }: Knowledge, name: string): Alert {
+  const self = () => node.cluster?.peers.get(node.cluster.selfId);
+  return {
+    event: 'supply-lost',
+    node: name,
+    isLocal: true,
+    begin: () => {
+      const all = node.cluster === null ? [] : lostSupplies(node.log.committed, node.cluster, self()?.heardMs ?? 0);
+      const lost = all.filter((each) => each.node === name);
+      if (lost.length === 0) return null;
+      const names = lost.slice(0, maxSupplies).map((each) => `the ${each.kind} ${each.name}`);
+      return {
+        title: oneLine(`${name} cannot use ${list(lost.length > maxSupplies ? [...names, 'more'] : names)}`),
+        more: supplyWarnings(lost).slice(0, maxLines).map(oneLine).join('\n'),
+        resources: sortedUnique(lost.flatMap(({ sids }) => sids)),
+        ageMs: lastingS * 1_000,
+      };
+    },
+    // Only its own report counts: the trouble does not end when other nodes leave, or when corosync delivers nothing.
+    isOver: () => {
+      const own = self();
+      return own?.load != null && supplyTroubles(new Map([[own.nodeId, own.load]])).length === 0;
+    },
+    end: () => ({ title: `${name} has the storage and the networks of its virtual machines again`, more: '' }),
+  };
+}
+
 /** Returns the alerts that only this node can give: they are not in the log, or the log is out of reach. */
 export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
   const { node, status } = known;
@@ -346,6 +376,7 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
     largePacketsLost(known),
     pulseDiskFailed(known),
     fenceDevicesFailed(known),
+    supplyLost(known, name),
     {
       event: 'node-unprotected',
       node: name,

@@ -57,6 +57,7 @@ const unlogged: readonly NotificationEvent[] = [
   'store-failed',
   'pulse-disk-failed',
   'fence-device-failed',
+  'supply-lost',
 ];
 
 export class News {

@@ -183,7 +183,8 @@ function followService(
     return;
   }
   // A start that has failed sends the service to the next node. The manager remembers how many have failed in a row.
-  if (state !== 'error' && !(state === 'relocate' && memo.failedStarts > 0)) return;
+  // A machine that is killed because its storage hangs has failed as well.
+  if (state !== 'error' && !(state === 'relocate' && (memo.failedStarts > 0 || memo.rescue === 'kill'))) return;
   const short = reason.slice(0, recordLimits.textCharacters);
   const fate: Fate = { state: 'failed', node, atMs, failure: { atMs, node, reason: short } };
   const together = open.findLast(({ kind, atMs: beganMs }) => kind === 'services' && atMs - beganMs < togetherMs);

@@ -42,9 +42,11 @@ export type NotificationEvent =
   /** A node cannot write to the disk with the log. */
   | 'store-failed'
   /** Nodes do not reach the disk over which they exchange pulses when the network fails. */
+  | 'pulse-disk-failed'
   /** Fence devices do not answer, or prove nothing any more. */
   | 'fence-device-failed'
-  | 'pulse-disk-failed'
+  /** A node has lost storage or a network that virtual machines need. */
+  | 'supply-lost'
   | 'test';
 
 /** The result of sending the test message through one channel. */

@@ -63,7 +63,7 @@ function newsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): 
 
 /** Nodes with a fence bound of 60 s, and resources on all of them. */
 async function cluster(resources: number, nodes = 3, hasPulseDisk = false) {
-  const options = { fenceBoundMs: 60_000, offAfterResetMs: null, hasPulseDisk };
+  const options = { fenceBoundMs: 60_000, offAfterResetMs: null, hasPulseDisk, watchesSupplies: true };
   const world = newWorld({ seed: 5, nodes, options });
   const sent = messagesOf(world);
   await world.run(5_000);
@@ -323,4 +323,27 @@ t.test('without any network, one node tells people that the services go on', asy
   world.heal();
   await world.runFor(30_000);
   t.ok(sent.some(({ status, title }) => status === 'solved' && title === 'The cluster decides again'));
+});
+
+t.test('a node tells when it loses storage or a network, and when they are back', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(20_000);
+  world.supplies.setUplink(2, 'works');
+  await world.runFor(60_000);
+  t.same(sent, [], 'somebody has changed a cable');
+  const fromMs = world.nowMs;
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  await world.runFor(100_000);
+  world.node(3).killAgent(1_000);
+  await world.runFor(100_000);
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(30_000);
+  const id = sent[0]?.id ?? '';
+  t.equal(sent.length, 2);
+  t.match(sent, [
+    { event: 'supply-lost', status: 'problem', title: 'node1 cannot use the storage /srv/a', resources: ['vm:1'] },
+    { event: 'supply-lost', status: 'solved', id },
+  ]);
+  t.ok(Math.abs((beginnings.get(id) ?? 0) - fromMs) < 15_000, 'it is an incident, dated by reports every 10 s');
 });

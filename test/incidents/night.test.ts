@@ -8,7 +8,7 @@ import { KeptIncidents } from '../fixtures/kept-incidents.js';
 
 async function cluster(resources: number, kept = [1, 2, 3].map(() => new KeptIncidents()), hasPulseDisk = false) {
   const nodes = kept.map(({ open }, i): SimNodeOptions => ({ nodeId: i + 1, name: `node${i + 1}`, incidents: open }));
-  const world = new World({ seed: 7, nodes, offAfterResetMs: [20_000, 30_000], hasPulseDisk });
+  const world = new World({ seed: 7, nodes, offAfterResetMs: [20_000, 30_000], hasPulseDisk, watchesSupplies: true });
   await world.run(5_000);
   for (let i = 1; i <= resources; i++) world.request('node1', add(`vm:${i}`)).catch(() => undefined);
   await world.runFor(60_000);
@@ -174,4 +174,14 @@ t.test('a failure soon after a restart of the agent is an incident of its own', 
   const sinceMs = (incident?.endedMs ?? 0) - (incident?.beganMs ?? 0);
   t.ok(sinceMs < 120_000 && world.nowMs - diedMs >= 120_000);
   t.match(incident?.outcome, /runs? again on .* after [67]\d s$/);
+});
+
+t.test('a machine that was killed because its storage hung is an incident', async (t) => {
+  const { world, kept } = await cluster(1);
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { uselessNodes: 'all' } }),
+    world.runFor(330_000),
+  ]);
+  t.match(kept[2]?.told, [/^vm:1 failed: node1 has lost its storage \/srv\/a.* vm:1 runs again on node2 after 2 min$/]);
 });
