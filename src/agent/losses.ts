@@ -117,6 +117,7 @@ export function lossReport(input: ManagerInput, nodeId: number): LossReport {
   );
   return {
     node: name(nodeId),
+    ...(!isQuorate && { endsQuorum: true }),
     resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
       sid,
       node: targetId === null ? null : name(targetId),

@@ -90,7 +90,7 @@ export async function explainLoss(
   const isMeant = (each: string): boolean => sid === undefined || each === sid || each.endsWith(`:${sid}`);
   const report = { ...all, resources: all.resources.filter((each) => isMeant(each.sid)) };
   if (sid !== undefined && report.resources.length === 0)
-    throw new HoldfastError('HF_NOT_FOUND', `${sid} does not run on ${all.node}: 'holdfast explain ${sid}' says where`);
+    throw new HoldfastError('HF_NOT_FOUND', `${sid} does not run on ${all.node}: 'holdfast status' shows what does`);
   await printAnswer(report, json, () => renderLoss(report, paintFor()));
   return exitCodes.done;
 }

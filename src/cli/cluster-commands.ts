@@ -1,6 +1,6 @@
 /** The commands that show the cluster, and those that change its nodes or the cluster as a whole. */
 
-import { Argument, type Command, Option } from 'commander';
+import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import { HoldfastError } from '../core/errors.js';
 import { splitList } from '../core/state/settings.js';
 import { type Change, segment } from './agent-client.js';
@@ -55,7 +55,7 @@ export function addInformationCommands(program: Command, finish: Finish): void {
   program
     .command('explain [sid]')
     .description('explain why a service runs where it does, node by node')
-    .option('--without <node>', 'instead, show where the services of this node would start if it failed now')
+    .option('--without <node>', 'instead, show where the services of this node would start if it failed now', oneNode)
     .action(async (sid: string | undefined, { without }: { readonly without?: string }, command: Command) => {
       const actions = await load();
       if (without !== undefined) finish(await actions.explainLoss(without, sid, common(command)));
@@ -298,4 +298,10 @@ function addCrmCommands(program: Command, finish: Finish): void {
   changing(crm, 'arm-ha', 'the same as "arm"').action(async (_options, command: Command) =>
     finish(await run(command, armChange)),
   );
+}
+
+/** Commander would silently keep the last one, and the answer would seem to hold for the loss of both. */
+function oneNode(node: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('Name one node at a time.');
+  return node;
 }

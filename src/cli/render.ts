@@ -321,7 +321,11 @@ export function renderExplanation(explanation: Explanation, paint: Paint): reado
   ];
 }
 
-export function renderLoss({ node, resources }: LossReport, paint: Paint): readonly string[] {
+export function renderLoss({ node, endsQuorum, resources }: LossReport, paint: Paint): readonly string[] {
+  if (endsQuorum)
+    return [
+      paint('bad', `if ${printable(node)} failed now, the cluster would have no quorum, and all resources would stop`),
+    ];
   if (resources.length === 0) return [`if ${printable(node)} failed now, nothing would have to start elsewhere`];
   return section(
     `if ${node} failed now:`,

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/agent/losses.js';
+import { renderLoss } from '../../src/cli/render.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
 import { add } from '../fixtures/add-resource.js';
 import { clusterWithService } from '../fixtures/simulated-cluster.js';
@@ -88,4 +89,14 @@ t.test('no node is named if the loss would end the quorum', async (t) => {
   world.node(3).powerOff();
   await world.runFor(30_000);
   t.same(report(), [{ sid: 'vm:1', node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' }]);
+});
+
+t.test('the end of the quorum is told even for a node that runs nothing', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1']);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 2), (_, text) => text),
+    ['if node2 failed now, the cluster would have no quorum, and all resources would stop'],
+  );
 });

@@ -416,6 +416,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     exitCode: 1,
     stderr: /vm:1 does not run on node2: /,
   });
+  t.match(await run(['explain', '--without', 'node1', '--without', 'node2']), { exitCode: 2, stderr: /one node/ });
   t.match(await run(['explain']), { exitCode: 2, stderr: /missing required argument 'sid'/ });
   await run(['remove', '100']);
 });
