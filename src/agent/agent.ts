@@ -543,8 +543,8 @@ export class Agent {
     // The promise settles after the other effects of this step are carried out, as the core requires.
     operate(this.#ports.drivers, effect, bootId, this.#nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
-      .then(({ definition, ...outcome }) => {
-        this.supplies.noteHalt(service.sid, outcome.outcome === 'running' && outcome.isHalted === true);
+      .then(({ definition, paused, ...outcome }) => {
+        this.supplies.notePause(service.sid, outcome.outcome === 'running' ? paused : undefined);
         this.counts.onOperated(operation, outcome.outcome, isHere(service, bootId));
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
         if (definition !== undefined) this.#takeOver(service.sid, definition);

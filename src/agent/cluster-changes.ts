@@ -75,7 +75,11 @@ export function planMove(context: ChangeContext, { sid, kind, node }: Of<'move'>
   return {
     command: { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId },
     subject: service.sid,
-    warnings: [...liveWarnings(context, service, kind), ...returnWarnings(context, bundle, target)],
+    warnings: [
+      ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
+      ...liveWarnings(context, service, kind),
+      ...returnWarnings(context, bundle, target),
+    ],
     comigrated: others,
   };
 }

@@ -32,7 +32,7 @@ export async function operate(
   bootId: string,
   targetName: string,
   watch: MoveWatch | undefined,
-): Promise<OperationOutcome & Pick<OperationResult, 'definition'>> {
+): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'paused'>> {
   const { operationId } = effect;
   const service = {
     ...effect.service,
@@ -47,11 +47,11 @@ export async function operate(
     const detail = `this node has no driver for resources of type '${type}'`;
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
-  const [{ durationMs: _, paused, ...result }, monitorIntervalMs] = await Promise.all([
+  const [{ durationMs: _, ...result }, monitorIntervalMs] = await Promise.all([
     drive(driver, { ...effect, service }, targetName, watch),
     driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
   ]);
-  return { operationId, ...result, isHalted: paused === 'storage', monitorIntervalMs };
+  return { operationId, ...result, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
 
 /** True if the service has been running in this boot of this node since its last start, by the record of the cluster. */

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { HoldfastError } from '../core/errors.js';
 import { isQuorate } from '../core/log/membership.js';
+import type { Obstacle } from '../core/log/messages.js';
 import { whyNotTaken } from '../core/log/replication.js';
 import { type Explanation, explain } from '../core/manager/explanation.js';
 import { type Preview, previewSteps } from '../core/manager/preview.js';
@@ -54,7 +55,7 @@ import { agentNamed, driverOf, planAdd, planRemove, planSet, planStop } from './
 import { finishRetry, planRetry } from './retry.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 import { stoppingWith, warningsAfter } from './staying.js';
-import { obstaclesIn, storageObstacles } from './supplies.js';
+import { supplyObstacles } from './supplies.js';
 
 /** The part of `Agent` that is needed here. */
 export interface ControlledAgent {
@@ -201,7 +202,7 @@ export class LocalControl implements AgentControl {
     if (known === undefined) await driver.validate(resource);
     const warnings = await this.#mend(resource, fix, user ?? null);
     const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
-    const lacks = storageObstacles(cluster?.peers.get(cluster.selfId)?.load ?? {}, sid);
+    const lacks = this.#lacksOf(cluster?.selfId ?? 0, sid);
     const own = await this.#agent.checks.of(resource).then(
       (findings) => ({ ...self, ...verdictOn([...findings, ...lacks]) }),
       (error: Error) => ({ ...self, canRun: null, findings: [error.message] }),
@@ -212,7 +213,7 @@ export class LocalControl implements AgentControl {
     const reports = others.map(({ nodeId, name: node }) => {
       const load = cluster?.peers.get(nodeId)?.load;
       if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is out of reach'] };
-      return { node, isFresh: false, ...verdictOn(obstaclesIn(load, sid)) };
+      return { node, isFresh: false, ...verdictOn(this.#obstaclesOf(nodeId, sid)) };
     });
     return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
   }
@@ -455,6 +456,16 @@ export class LocalControl implements AgentControl {
     return voters.map(({ name }) => name);
   }
 
+  /** Returns all that a node has reported against running the resource. */
+  #obstaclesOf(nodeId: number, sid: string): Obstacle[] {
+    const checked = this.#agent.node.cluster?.peers.get(nodeId)?.load?.obstacles ?? [];
+    return [...checked.filter((each) => each.sid === sid), ...this.#lacksOf(nodeId, sid)];
+  }
+
+  #lacksOf(nodeId: number, sid: string): Obstacle[] {
+    return supplyObstacles(this.#agent.managerInput()?.loads ?? new Map(), nodeId, sid);
+  }
+
   #context(state: ClusterState, isReal: boolean): ChangeContext {
     const { cluster } = this.#agent.node;
     const peers = cluster?.peers;
@@ -463,7 +474,7 @@ export class LocalControl implements AgentControl {
       nodeNames: this.#nodeNames,
       drivers: this.#drivers,
       lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
-      obstaclesOf: (nodeId, sid) => obstaclesIn(peers?.get(nodeId)?.load ?? null, sid),
+      obstaclesOf: (nodeId, sid) => this.#obstaclesOf(nodeId, sid),
       livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, this.#managerInput().nowMs),
       fenceDevices: this.#agent.fenceDevices,
       quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),

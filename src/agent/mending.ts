@@ -42,7 +42,7 @@ export async function mendFlaw(
   }
   if (!isReal) return { definition, warnings: [`to be mended: ${flaw.text}`] };
   const mended = await flaw.mend().catch(unanswered);
-  return { definition: mended, warnings: [`mended from its next start on: ${flaw.text}`] };
+  return { definition: mended, warnings: [`mended from its next start on; until then, ${flaw.text}`] };
 }
 
 function unanswered(error: unknown): never {

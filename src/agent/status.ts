@@ -33,7 +33,7 @@ import type {
   WatchdogStatus,
 } from './status-report.js';
 import { type Staying, stayingIn } from './staying.js';
-import { lostSupplies } from './supplies.js';
+import { lostSupplies, pauseOf } from './supplies.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
@@ -231,7 +231,8 @@ function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): Lo
 
 function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, details: Details): string | null {
   const { whyWaits, staying } = details;
-  const { lrm } = cluster?.peers.get(service.nodeId ?? 0)?.heartbeat ?? {};
+  const host = cluster?.peers.get(service.nodeId ?? 0);
+  const { lrm } = host?.heartbeat ?? {};
   const hidden = lrm?.unseen?.find(({ sid }) => sid === service.sid);
   if (hidden !== undefined) return `it is not clear whether it runs: ${hidden.detail}`;
   switch (service.state) {
@@ -242,7 +243,8 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
     case 'started': {
       const local = localServiceOf(cluster, service);
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
-      return staying.get(service.sid) ?? (service.running ? null : 'starting');
+      const facts = [pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
+      return facts.join('; ') || (service.running ? null : 'starting');
     }
     case 'migrate': {
       return lrm?.results.find(({ sid, outcome }) => sid === service.sid && outcome === 'moving')?.detail ?? null;

@@ -1,8 +1,8 @@
 /** Says which storage and networks of guests a node has lost, and who suffers from it. The core compares the nodes. */
 
 import { loadsOf } from '../core/log/membership.js';
-import type { LoadReport, Obstacle } from '../core/log/messages.js';
-import { type SupplyTrouble, silentStorage, supplyTroubles, wordsForLack } from '../core/manager/supplies.js';
+import type { LoadReport, Obstacle, SupplyReport } from '../core/log/messages.js';
+import { type SupplyTrouble, supplyTroubles, wordsForLack } from '../core/manager/supplies.js';
 import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
@@ -13,7 +13,9 @@ type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
 /** Returns what nodes have lost for more than half a minute, by name. */
 export function lostSupplies({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): LostSupply[] {
-  return supplyTroubles(loadsOf(peers, nowMs)).map((trouble) => {
+  // A node hears nobody while the others are off, and its network may be fine.
+  const troubles = supplyTroubles(loadsOf(peers, nowMs)).filter(({ kind, isShared }) => kind !== 'silence' || isShared);
+  return troubles.map((trouble) => {
     const { kind, name, nodeId, better, sids } = trouble;
     return {
       kind: kind === 'storage' ? 'storage' : 'bridge',
@@ -59,16 +61,34 @@ export function supplyWarnings(lost: readonly LostSupply[]): string[] {
   });
 }
 
-/** Returns all that a node reports against running the resource. */
-export function obstaclesIn(load: Pick<LoadReport, 'obstacles' | 'supplies'> | null, sid: string): Obstacle[] {
-  return load === null ? [] : [...load.obstacles.filter((each) => each.sid === sid), ...storageObstacles(load, sid)];
+/** A full disk pauses machines although it can be read, so no other warning tells of that. */
+export function haltWarnings({ electorate, peers }: Known, nowMs: number): string[] {
+  return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
+    const [first, ...more] = supplies?.halted ?? [];
+    if (first === undefined) return [];
+    const who = more.length === 0 ? first : `${first} and ${more.length} more`;
+    return `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}: repair the storage, or make room on it`;
+  });
 }
 
-/** Returns the storage of the resource that the node cannot read. A driver's check misses it if a cache still knows the files. */
-export function storageObstacles(load: Pick<LoadReport, 'supplies'>, sid: string): Obstacle[] {
-  return silentStorage(load, sid).map((name) => ({
-    sid,
-    text: `its ${wordsForLack({ kind: 'storage', name })}`,
-    prevents: true,
-  }));
+/** Says that the resource is paused, by the report of its node; null if it is not. */
+export function pauseOf(supplies: SupplyReport | undefined, sid: string): string | null {
+  if (supplies?.halted?.includes(sid)) return 'paused by an error of its storage';
+  return supplies?.paused?.includes(sid) ? 'paused' : null;
+}
+
+/**
+ * Returns the storage and the networks that a node lacks for the resource. A driver's check only sees that they exist. A machine
+ * can run without its network, so the operator may still send it there.
+ */
+export function supplyObstacles(
+  loads: ReadonlyMap<number, Pick<LoadReport, 'supplies'>>,
+  nodeId: number,
+  sid: string,
+): Obstacle[] {
+  return supplyTroubles(loads, 0).flatMap((trouble) => {
+    const isCertain = trouble.kind !== 'silence' || trouble.better.length > 0;
+    if (!isCertain || trouble.nodeId !== nodeId || !trouble.sids.includes(sid)) return [];
+    return { sid, text: `its ${wordsForLack(trouble)}`, prevents: trouble.kind === 'storage' };
+  });
 }

@@ -8,7 +8,7 @@ import { lastingS } from '../core/manager/supplies.js';
 import { compareText, typeOf } from '../core/names.js';
 import { type ClusterState, limits } from '../core/state/cluster-state.js';
 import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../ports/guest-networks.js';
-import type { ResourceDriver, Supplies } from '../ports/resource-driver.js';
+import type { OperationResult, ResourceDriver, Supplies } from '../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../ports/storage-watch.js';
 
 const gapMs = 5_000;
@@ -25,6 +25,8 @@ const lastingMs = lastingS * 1_000;
 const suspectMs = 600_000;
 
 const nothing: Supplies = { disks: [], bridges: [] };
+
+type Pause = NonNullable<OperationResult['paused']>;
 
 interface Known {
   readonly definition: string;
@@ -47,8 +49,8 @@ export class SupplyWatch {
   readonly #listeningSinceMs = new Map<string, number>();
   /** The time at which each storage and each bridge was last seen to be lost. */
   readonly #badMs = new Map<string, number>();
-  /** The resources here that an error of their storage has paused. */
-  readonly #halted = new Set<string>();
+  /** The resources here that are paused, each with the reason. */
+  readonly #paused = new Map<string, Pause>();
   #isReading = false;
   #lastMs = Number.NEGATIVE_INFINITY;
 
@@ -62,7 +64,7 @@ export class SupplyWatch {
     if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
     for (const sid of this.#known.keys()) if (services[sid] === undefined) this.#known.delete(sid);
-    for (const sid of this.#halted) if (services[sid] === undefined) this.#halted.delete(sid);
+    for (const sid of this.#paused.keys()) if (services[sid] === undefined) this.#paused.delete(sid);
     if (!this.#isReading) this.#read(services, nowMs);
     const all = [...this.#known.values()].map(({ supplies }) => supplies);
     storageWatch?.watch(sorted(all.flatMap(({ disks }) => disks)));
@@ -92,10 +94,10 @@ export class SupplyWatch {
     else if (!this.#downSinceMs.has(bridge)) this.#downSinceMs.set(bridge, nowMs);
   }
 
-  /** Notes after each operation whether an error of its storage has paused the resource here. */
-  noteHalt(sid: string, isHalted: boolean): void {
-    if (isHalted) this.#halted.add(sid);
-    else this.#halted.delete(sid);
+  /** Notes after each operation whether the resource is paused here. */
+  notePause(sid: string, pause: Pause | undefined): void {
+    if (pause === undefined) this.#paused.delete(sid);
+    else this.#paused.set(sid, pause);
   }
 
   /** Returns what the others have to know, for the load report. */
@@ -104,8 +106,14 @@ export class SupplyWatch {
     if ((storageWatch ?? guestNetworks) === undefined) return {};
     const storage = this.#storage(nowMs).slice(0, limits.supplies);
     const bridges = this.#bridges(nowMs).slice(0, limits.supplies);
-    const halted = this.#halted.size === 0 ? {} : { halted: [...this.#halted].slice(0, limits.services) };
-    return { supplies: { storage, bridges, ...halted } };
+    const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
+    return {
+      supplies: { storage, bridges, ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) },
+    };
+  }
+
+  #pausedBy(reason: Pause): string[] {
+    return [...this.#paused].flatMap(([sid, pause]) => (pause === reason ? sid : [])).slice(0, limits.services);
   }
 
   #storage(nowMs: number): StorageSupply[] {

@@ -18,7 +18,7 @@ import { type Losses, lossWarnings } from './losses.js';
 import { pulseDiskStatus, pulseDiskWarnings } from './pulse-disk.js';
 import type { StatusReport, Warning } from './status-report.js';
 import { type Staying, stayingWarnings } from './staying.js';
-import { lostSupplies, supplyWarnings } from './supplies.js';
+import { haltWarnings, lostSupplies, supplyWarnings } from './supplies.js';
 
 export interface ReportInput {
   readonly node: LocalNode;
@@ -96,6 +96,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('fence-devices', 'warning', fenceWarnings(fenceDeviceStatus(node, cluster))),
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
+    ...each('services', 'problem', haltWarnings(cluster, nowMs)),
     ['services', 'warning', input.unwatched],
     ...each('services', 'warning', lossWarnings(node, input.losses ?? new Map())),
     ...each(

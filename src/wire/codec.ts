@@ -100,6 +100,7 @@ const supplyReport = z.object({
   bridges: z
     .array(z.object({ bridge: shortText, downS: count, deafS: count.nullable(), ...users }))
     .max(limits.supplies),
+  paused: z.exactOptional(z.array(sid).max(limits.services)),
   halted: z.exactOptional(z.array(sid).max(limits.services)),
 });
 

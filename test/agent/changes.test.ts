@@ -177,7 +177,10 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
     code: 'HF_CONFLICT',
     message: 'vm:100 cannot be moved to node2: its disk is missing: mount it',
   });
-  t.match(planMove(cluster.context, move('vm:100', 'node3')), { subject: 'vm:100' });
+  t.match(planMove(cluster.context, move('vm:100', 'node3')), {
+    subject: 'vm:100',
+    warnings: ['on node3, its disk is missing: mount it'],
+  });
 });
 
 t.test('a resource can be moved, and named by its number alone', async (t) => {

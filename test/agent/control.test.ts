@@ -450,7 +450,7 @@ t.test('what may harm a resource is mended on its node, and in the cluster', asy
 
   here.startsAtBoot = true;
   t.match(await settled(control.check(fix, 'alice')), {
-    warnings: ['mended: it starts at boot', 'mended from its next start on: it may break'],
+    warnings: ['mended: it starts at boot', 'mended from its next start on; until then, it may break'],
     nodes: [{ canRun: true, findings: [] }],
   });
   const { nodes, services } = running.node.log.committed;
@@ -478,7 +478,7 @@ t.test('a new resource is stored without its flaw', async (t) => {
   });
   const answer = control.mutate({ type: 'add', sid: 'ocf:web', options: { agent }, fix: true });
   await settle(1_000);
-  t.same((await answer).warnings, ['mended from its next start on: it may break']);
+  t.same((await answer).warnings, ['mended from its next start on; until then, it may break']);
   t.equal(running.node.log.committed.services['ocf:web']?.definition, 'sound');
 });
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { lostSupplies, obstaclesIn, supplyWarnings } from '../../src/agent/supplies.js';
+import { lostSupplies, supplyObstacles, supplyWarnings } from '../../src/agent/supplies.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../src/core/log/messages.js';
 import { add } from '../fixtures/add-resource.js';
 import { ManagerWorld } from '../fixtures/manager-world.js';
@@ -67,15 +67,18 @@ t.test('a bridge without an uplink is found, and one whose switch forwards nothi
   t.same(told(bridge({ deafS: null }), bridge({ deafS: null })), [], 'these may be two networks');
 });
 
-t.test('storage that a node cannot read is an obstacle to the machines that need it', async (t) => {
-  const storage = [
-    { place: '/srv/nas', silentS: 40, error: null, sids: ['vm:1'] },
-    { place: '/srv/back', silentS: 0, error: null, sids: ['vm:2'], isSuspect: true },
-  ] as const;
-  const other = { sid: 'vm:2', text: 'its bridge is missing: create it', prevents: true };
-  const load = { obstacles: [other], supplies: { storage, bridges: [] } };
-  t.same(obstaclesIn(load, 'vm:1'), [
+t.test('lost storage prevents a move to a node, and a lost network only speaks against it', async (t) => {
+  const supplies = { ...storage({ silentS: 40, sids: ['vm:1'] }), ...bridge({ downS: 40, sids: ['vm:2'] }) };
+  const loads = new Map([[1, { supplies }]]);
+  t.same(supplyObstacles(loads, 1, 'vm:1'), [
     { sid: 'vm:1', text: 'its storage /srv/nas does not answer: check the way to it', prevents: true },
   ]);
-  t.same(obstaclesIn(load, 'vm:2'), [other]);
+  t.same(supplyObstacles(loads, 1, 'vm:2'), [
+    { sid: 'vm:2', text: 'its network br0 is cut off: check the cable and the switch', prevents: false },
+  ]);
+  t.same(supplyObstacles(loads, 2, 'vm:1'), []);
+});
+
+t.test('the switch is not blamed if no other node could be heard', async (t) => {
+  t.same(told(bridge({ deafS: 60 }), null), []);
 });

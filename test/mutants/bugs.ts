@@ -270,7 +270,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     flaw: 'A node reports lost storage only while it has a machine that waits for it, so others seem to be better.',
     file: 'src/agent/supply-watch.ts',
     code: 'const isSilent = silentMs >= silentAfterMs;',
-    replacement: 'const isSilent = silentMs >= silentAfterMs && this.#halted.size > 0;',
+    replacement: 'const isSilent = silentMs >= silentAfterMs && this.#paused.size > 0;',
     needs: 'supplies',
   },
   'useless-all-at-once': {

@@ -6,6 +6,7 @@ import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { prefer, restrict, together } from '../fixtures/placement-world.js';
 import { clusterWithService, idsOf } from '../fixtures/simulated-cluster.js';
+import { statusOf } from '../fixtures/simulated-status.js';
 
 async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3) {
   const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }) };
@@ -187,6 +188,24 @@ t.test('a stopped machine starts on its old node without a network only if it ma
     await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' }, unset: [] });
     t.same(idsOf(world.where('vm:1')), [isBound ? 1 : 2]);
   }
+});
+
+t.test('the status of every node says that a machine is paused', async (t) => {
+  const { world, host } = await cluster('tell');
+  const shown = async () => {
+    await world.runFor(25_000);
+    const { services, warnings } = statusOf(world.node(3));
+    return [services[0]?.detail, ...warnings.map(({ text }) => text).filter((text) => text.includes('paused'))];
+  };
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.same(await shown(), [
+    'paused by an error of its storage',
+    'an error of the storage has paused vm:1 on node1: repair the storage, or make room on it',
+  ]);
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  t.same(await shown(), [null]);
+  world.supplies.suspended.set('vm:1', { oldBootId: host.bootId, atMs: world.nowMs });
+  t.same(await shown(), ['paused']);
 });
 
 // ---- services that a rule keeps together ----

@@ -177,6 +177,8 @@ export interface SupplyReport {
   readonly bridges: readonly BridgeSupply[];
   /** The resources here that an error of their storage has paused. They go on where it works. Absent if there are none. */
   readonly halted?: readonly string[];
+  /** The resources here that are paused for another reason. For people only. Absent if there are none. */
+  readonly paused?: readonly string[];
 }
 
 export interface StorageSupply {

@@ -66,12 +66,7 @@ export function supplySuspicions(loads: Loads): SupplySuspicion[] {
 /** True if the node cannot use the storage of the service now. */
 export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: string; readonly nodeId: number | null }) {
   const report = nodeId === null ? undefined : loads.get(nodeId);
-  return silentStorage(report ?? {}, sid).length > 0;
-}
-
-/** Returns the names of the storage that the service needs, and that the node cannot use now. */
-export function silentStorage(report: Pick<LoadReport, 'supplies'>, sid: string): string[] {
-  return storageOf(report).flatMap(([name, { silentS, sids }]) => (silentS > 0 && sids.includes(sid) ? name : []));
+  return storageOf(report ?? {}).some(([, { silentS, sids }]) => silentS > 0 && sids.includes(sid));
 }
 
 /** Returns the cause and the remedy, to follow "its". */

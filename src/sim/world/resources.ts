@@ -268,7 +268,8 @@ class SimDriver implements ResourceDriver {
     resources.worked(sid, operation);
     if (!isRunning(sid)) return said('stopped', '');
     const result = said('running', '');
-    return supplies.isHalted(sid, nodeId) ? { ...result, paused: 'storage' } : result;
+    if (supplies.isHalted(sid, nodeId)) return { ...result, paused: 'storage' };
+    return supplies.suspended.has(sid) ? { ...result, paused: 'other' } : result;
   }
 
   #fail(

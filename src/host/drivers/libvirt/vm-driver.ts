@@ -27,7 +27,7 @@ import {
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
-import { carryOut, nameOf, stopped, unable, unclear } from '../judgement.js';
+import { carryOut, nameOf, running, stopped, unable, unclear } from '../judgement.js';
 import { Capabilities } from './capabilities.js';
 import { type ClusterDefinition, joinDefinition, splitDefinition } from './definition.js';
 import { DiskReads } from './disk-reads.js';
@@ -377,8 +377,8 @@ export class VmDriver implements ResourceDriver {
     }
     if (result.outcome !== 'running') return result;
     if (isStale && status.state === 'running') await this.#libvirt.removeSavedState(path).catch(unlessRefused);
+    const isArrival = isToResume === true && status.state === 'paused' && status.reason === pausedBy.user;
     if (status.state === 'paused') {
-      const isArrival = isToResume === true && status.reason === pausedBy.user;
       // The guest repeats what has failed. If its disk is still full or out of reach, it is paused again.
       if (isArrival || status.reason === pausedBy.diskError) await this.#libvirt.resume(path).catch(unlessRefused);
       if (isArrival && (await this.#libvirt.statusOf(path)).state === 'paused') {
@@ -386,7 +386,7 @@ export class VmDriver implements ResourceDriver {
       }
     }
     const xml = await this.#newerXml(machine, path);
-    return { ...result, ...changed(machine, xml, await this.#newerVariables(machine)) };
+    return { ...(isArrival ? running : result), ...changed(machine, xml, await this.#newerVariables(machine)) };
   }
 
   async #start(machine: Machine, known: string | null): Promise<Judgement> {

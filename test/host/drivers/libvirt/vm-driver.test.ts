@@ -410,7 +410,8 @@ t.test('a machine that an error of its storage has paused goes on when it has ar
   // libvirt says on the other node that somebody has paused it.
   domain.state = domainStates.pausedByUser;
   t.match(await driver.run('monitor', vm), { outcome: 'running', paused: 'other' }, 'perhaps somebody has');
-  t.match(await driver.run('monitor', { ...vm, isToResume: true }), { outcome: 'running' });
+  const resumed = await driver.run('monitor', { ...vm, isToResume: true });
+  t.strictSame([resumed.outcome, resumed.paused], ['running', undefined]);
   t.same(domain.state, domainStates.running);
 });
 
