@@ -283,8 +283,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-again': {
     flaw: 'A machine moves again and again if the trouble follows it.',
     file: 'src/core/manager/useless-nodes.ts',
-    code: 'if (hasJustLeft(service)) return',
-    replacement: 'if (false) return',
+    code: 'if (hasJustLeft(service))',
+    replacement: 'if (false)',
     needs: 'supplies',
   },
   'useless-by-old-news': {

@@ -38,8 +38,6 @@ interface Lack extends SupplyTrouble {
   readonly users: ReadonlySet<string>;
   /** The nodes that have been better for long enough to kill a service for it. */
   readonly surelyBetter: readonly number[];
-  /** The node hears no other, but none is known to be better. It may be the only one whose network works. */
-  readonly isDoubtful: boolean;
 }
 
 /** A service that can leave its node, and the way in which it does. */
@@ -92,8 +90,7 @@ function lacksIn({ input }: Round): Lack[] {
     const betterFor = (ms: number): number[] =>
       trouble.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(trouble, id)) ?? nowMs) >= ms);
     const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
-    const isDoubtful = trouble.kind === 'silence' && trouble.better.length === 0;
-    return { ...trouble, better, surelyBetter, isDoubtful, users: new Set(trouble.sids) };
+    return { ...trouble, better, surelyBetter, users: new Set(trouble.sids) };
   });
 }
 
@@ -144,10 +141,13 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
   const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
   const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
   const isKill = group.some(({ rescue }) => rescue === 'kill');
+  // The last node with an uplink hears nobody, because this one has lost its own.
+  const isExplained = ({ kind, name }: Lack): boolean =>
+    kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
   // The other node has to have all that they need, and not only what is missing here.
   const isFit = (id: number): boolean =>
     here.every(({ better, surelyBetter }) => (isKill ? surelyBetter : better).includes(id)) &&
-    !concerned.some((lack) => lack.nodeId === id && !lack.isDoubtful);
+    !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
   const suspects = supplySuspicions(presentLoads(round.input)).filter(({ sids }) => sids.includes(first.sid));
   const isProven = (id: number): boolean => isFit(id) && !suspects.some(({ nodeId }) => nodeId === id);
   const targetId = targetOf(first, isProven, round) ?? (suspects.length > 0 ? targetOf(first, isFit, round) : null);

@@ -299,3 +299,12 @@ t.test('a node that has just recovered takes a machine that has no other place',
   cluster.bridge(3, { isSuspect: true });
   t.equal(lossOf(cluster.input(), 1)[0]?.nodeId, 2, 'the forecast knows that');
 });
+
+t.test('a machine that has its network does not move to a node that hears nobody', async (t) => {
+  const cluster = new Cluster(3, 1, 'move');
+  cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:1']);
+  for (const nodeId of [2, 3]) cluster.bridge(nodeId, { deafS: 200 });
+  t.same(cluster.next(), [], 'node1 hears one of them, which has not reported that yet');
+  cluster.loads.set(3, load(fine));
+  t.same(cluster.next(), ['vm:1 migrate move 3']);
+});
