@@ -14,6 +14,16 @@ import { rulesInForce } from './placement.js';
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
 
+interface Move {
+  readonly sid: string;
+  readonly nodeId: number;
+  readonly targetId: number;
+  readonly mates: readonly string[];
+  readonly isLive: boolean;
+  /** The move as a clause. */
+  readonly what: string;
+}
+
 export class RescueJudge {
   readonly #world: World;
   readonly #violate: (text: string) => void;
@@ -39,12 +49,25 @@ export class RescueJudge {
   }
 
   /** @param before the service before the entry */
-  committed({ command }: Entry, before: ServiceRecord | undefined, state: ClusterState): void {
+  committed({ command, epoch }: Entry, before: ServiceRecord | undefined, state: ClusterState): void {
     if (command.type !== 'service-state' || command.memo.rescue === undefined || before === undefined) return;
     const { sid, targetId, nodeId, state: next } = command;
     if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
     const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
     const mates = rulesInForce(state).together.flatMap(({ resources }) => (resources.includes(sid) ? resources : []));
+    // A later view may commit the decision after minutes without a quorum. The world of now says nothing about it.
+    const isRecent = this.#world.nodes.some(({ agent }) => agent?.node.cluster?.replica.view?.epoch === epoch);
+    if (isRecent) this.#judgeSupplies({ sid, nodeId, targetId, mates, what, isLive: command.memo.rescue !== 'kill' });
+    if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
+    const moving = Object.values(state.services).filter(
+      (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
+    );
+    const others = moving.filter((each) => each.sid !== sid && !mates.includes(each.sid));
+    if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
+  }
+
+  /** Compares the move with what its two nodes can use. */
+  #judgeSupplies({ sid, nodeId, targetId, mates, what, isLive }: Move): void {
     const needs = needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
     const here = this.#troubles(nodeId);
     const there = needs.filter(
@@ -66,15 +89,9 @@ export class RescueJudge {
     const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);
     const isTroubled = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     if (!isTroubled) this.#violate(`${what}, where nothing was wrong`);
-    if (command.memo.rescue !== 'kill' && this.#hangsMs(nodeId, sid) >= noticedMs) {
+    if (isLive && this.#hangsMs(nodeId, sid) >= noticedMs) {
       this.#violate(`${what} live, although its storage hangs`);
     }
-    if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
-    const moving = Object.values(state.services).filter(
-      (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
-    );
-    const others = moving.filter((each) => each.sid !== sid && !mates.includes(each.sid));
-    if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
   }
 
   /** A node may be reset for a service that it cannot stop, but not if the others lose their quorum by that. */
