@@ -126,7 +126,7 @@ async function suffer(lab: GuestLab, supplies: GuestSupplies, guest: Guest, trou
   // Otherwise, its host would still seem to be of no use.
   const isOver = async () => (await lab.status(1))?.lostSupplies.length === 0;
   await until('the last trouble to be over', isOver, patienceMs);
-  if ((await lab.runsOn(sid)) !== host) await lab.change(1, `/v1/resources/${sid}/migrate`, { node: `node${host}` });
+  if (guest.last().node !== host) await lab.change(1, `/v1/resources/${sid}/migrate`, { node: `node${host}` });
   const isAtHome = async () => (await lab.runsOn(sid)) === host && guest.last().node === host && guest.isWell();
   await until(`it to run on node${host}`, isAtHome, patienceMs);
   const nodes = isEverywhere ? lab.machines : [host];
