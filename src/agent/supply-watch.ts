@@ -20,6 +20,8 @@ const readAgainMs = 600_000;
 const silentAfterMs = 20_000;
 /** Beacons come every second. */
 const deafAfterMs = 5_000;
+/** A new agent reports a silent bridge after this time. It has to do so before the manager trusts its storage, after 25 s. */
+const listenMs = 10_000;
 const lastingMs = lastingS * 1_000;
 /** Storage and bridges that were lost may be lost again. For this long, nothing moves back to them. */
 const suspectMs = 600_000;
@@ -144,7 +146,7 @@ export class SupplyWatch {
       // A private bridge has no uplink. If others were heard on it, it has lost its card.
       if (uplinks.length === 0 && heardMs.size === 0) return [];
       // This agent has only begun to listen.
-      const isNew = nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < lastingMs;
+      const isNew = nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < listenMs;
       if (isNew && heardMs.size === 0) return [];
       const heardAgoMs = heardMs.size === 0 ? null : Math.max(0, nowMs - Math.max(...heardMs.values()));
       const downS = this.#downS(condition, nowMs);

@@ -208,6 +208,19 @@ t.test('the status of every node says that a machine is paused', async (t) => {
   t.same(await shown(), ['paused']);
 });
 
+t.test('a node that has just booted tells of its dead network before a machine is sent there', async (t) => {
+  for (const how of ['unplugged', 'mute'] as const) {
+    const all = await cluster('all');
+    const { world } = all;
+    world.node(2).powerOff();
+    world.supplies.setUplink(2, how);
+    for (const nodeId of [1, 3]) world.supplies.setStorage(nodeId, '/srv/a', 'fails');
+    await world.runFor(60_000);
+    world.node(2).powerOn();
+    t.equal(await leaves(all, 120), null, how);
+  }
+});
+
 // ---- services that a rule keeps together ----
 
 /** `vm:1` and its mate run on node1. */
