@@ -22,6 +22,8 @@ const silentAfterMs = 20_000;
 const deafAfterMs = 5_000;
 /** A new agent reports a silent bridge after this time. It has to do so before the manager trusts its storage, after 25 s. */
 const listenMs = 10_000;
+/** Machines wait at most this long for a new agent's first look. That is enough to read a thousand definitions. */
+const firstLookMs = 120_000;
 const lastingMs = lastingS * 1_000;
 /** Storage and bridges that were lost may be lost again. For this long, nothing moves back to them. */
 const suspectMs = 600_000;
@@ -54,6 +56,11 @@ export class SupplyWatch {
   /** The resources here that are paused, each with the reason. */
   readonly #paused = new Map<string, Pause>();
   #isReading = false;
+  #hasReadAll = false;
+  /** True once the storage and the bridges of all definitions have been handed to the ports. */
+  #watchesAll = false;
+  /** The first look ends at this time, or has ended then. Null before the first report. */
+  #firstLookEndMs: number | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: SupplyPorts) {
@@ -68,10 +75,10 @@ export class SupplyWatch {
     for (const sid of this.#known.keys()) if (services[sid] === undefined) this.#known.delete(sid);
     for (const sid of this.#paused.keys()) if (services[sid] === undefined) this.#paused.delete(sid);
     if (!this.#isReading) this.#read(services, nowMs);
-    const all = [...this.#known.values()].map(({ supplies }) => supplies);
-    storageWatch?.watch(sorted(all.flatMap(({ disks }) => disks)));
+    this.#watchesAll = this.#hasReadAll;
+    storageWatch?.watch(this.#needed('disks'));
     guestNetworks?.configure(identity);
-    guestNetworks?.watch(sorted(all.flatMap(({ bridges }) => bridges)));
+    guestNetworks?.watch(this.#needed('bridges'));
     for (const condition of guestNetworks?.conditions() ?? []) this.#noteCarrier(condition, nowMs);
   }
 
@@ -87,6 +94,11 @@ export class SupplyWatch {
       this.#known.set(service.sid, { definition: service.definition, readMs: nowMs, supplies });
     }
     this.#isReading = false;
+    this.#hasReadAll = news.length <= readAtOnce;
+  }
+
+  #needed(kind: keyof Supplies): string[] {
+    return sorted([...this.#known.values()].flatMap(({ supplies }) => supplies[kind]));
   }
 
   #noteCarrier({ bridge, uplinks }: BridgeCondition, nowMs: number): void {
@@ -109,9 +121,29 @@ export class SupplyWatch {
     const storage = this.#storage(nowMs).slice(0, limits.supplies);
     const bridges = this.#bridges(nowMs).slice(0, limits.supplies);
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
-    return {
-      supplies: { storage, bridges, ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) },
-    };
+    const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
+    return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(storage, nowMs) && { isLooking: true }) } };
+  }
+
+  /** True until this agent knows for the first time whether each storage and each bridge works. */
+  #isLooking(reported: readonly StorageSupply[], nowMs: number): boolean {
+    this.#firstLookEndMs ??= nowMs + firstLookMs;
+    if (nowMs >= this.#firstLookEndMs) return false;
+    const { storageWatch, guestNetworks } = this.#ports;
+    const [disks, bridges] = [storageWatch?.conditions(), guestNetworks?.conditions()];
+    const isDiskKnown = (path: string): boolean =>
+      disks === undefined || reported.some(({ place }) => place === disks.get(path)?.place);
+    const isBridgeKnown = (name: string): boolean =>
+      bridges?.some((each) => each.bridge === name && !this.#hasJustBegun(each, nowMs)) ?? true;
+    const isDone =
+      this.#watchesAll && this.#needed('disks').every(isDiskKnown) && this.#needed('bridges').every(isBridgeKnown);
+    if (isDone) this.#firstLookEndMs = nowMs;
+    return !isDone;
+  }
+
+  /** True if this agent has not listened on the bridge for long enough to say that nobody is heard. */
+  #hasJustBegun({ bridge, heardMs }: BridgeCondition, nowMs: number): boolean {
+    return heardMs.size === 0 && nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < listenMs;
   }
 
   #pausedBy(reason: Pause): string[] {
@@ -145,9 +177,7 @@ export class SupplyWatch {
       const { bridge, uplinks, heardMs } = condition;
       // A private bridge has no uplink. If others were heard on it, it has lost its card.
       if (uplinks.length === 0 && heardMs.size === 0) return [];
-      // This agent has only begun to listen.
-      const isNew = nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < listenMs;
-      if (isNew && heardMs.size === 0) return [];
+      if (this.#hasJustBegun(condition, nowMs)) return [];
       const heardAgoMs = heardMs.size === 0 ? null : Math.max(0, nowMs - Math.max(...heardMs.values()));
       const downS = this.#downS(condition, nowMs);
       const deafS = heardAgoMs === null ? null : heardAgoMs < deafAfterMs ? 0 : seconds(heardAgoMs);

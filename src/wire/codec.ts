@@ -102,6 +102,7 @@ const supplyReport = z.object({
     .max(limits.supplies),
   paused: z.exactOptional(z.array(sid).max(limits.services)),
   halted: z.exactOptional(z.array(sid).max(limits.services)),
+  isLooking: z.exactOptional(z.literal(true)),
 });
 
 const loadReport = z.object({

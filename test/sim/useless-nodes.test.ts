@@ -221,6 +221,37 @@ t.test('a node that has just booted tells of its dead network before a machine i
   }
 });
 
+t.test('a machine returns to a node that has just booted only if its storage and its network work there', async (t) => {
+  for (const how of ['works', 'hangs', 'unplugged', 'mute'] as const) {
+    const { world, host } = await cluster('move');
+    await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+    host.powerOff();
+    if (how === 'hangs') world.supplies.setStorage(1, '/srv/a', how);
+    else world.supplies.setUplink(1, how);
+    await world.runFor(90_000);
+    t.same(idsOf(world.where('vm:1')), [2]);
+    host.powerOn();
+    const isLeaving = (): boolean => world.state.services['vm:1']?.targetId === 1;
+    const withinMs = how === 'works' ? 40_000 : 600_000;
+    t.equal(await world.runUntil(isLeaving, world.nowMs + withinMs), how === 'works', how);
+  }
+});
+
+t.test('a machine that has to leave uses a node whose storage has failed recently, if there is no other', async (t) => {
+  for (const [recovered, targetId] of [
+    [[2], 3],
+    [[2, 3], 2],
+  ] as const) {
+    const { world } = await cluster('move');
+    for (const how of ['hangs', 'works'] as const) {
+      for (const nodeId of recovered) world.supplies.setStorage(nodeId, '/srv/a', how);
+      await world.runFor(60_000);
+    }
+    await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    t.same(idsOf(world.where('vm:1')), [targetId]);
+  }
+});
+
 // ---- services that a rule keeps together ----
 
 /** `vm:1` and its mate run on node1. */

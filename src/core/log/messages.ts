@@ -179,6 +179,8 @@ export interface SupplyReport {
   readonly halted?: readonly string[];
   /** The resources here that are paused for another reason. For people only. Absent if there are none. */
   readonly paused?: readonly string[];
+  /** The agent is new, and has not tried everything yet. Absent if it has. */
+  readonly isLooking?: true;
 }
 
 export interface StorageSupply {

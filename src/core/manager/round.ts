@@ -20,7 +20,7 @@ import {
 import { type Electorate, nodeName } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
-import { supplyBars } from './supply-bars.js';
+import { supplyBars, supplyDoubts } from './supply-bars.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
 export interface ManagerInput {
@@ -276,7 +276,9 @@ function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }:
 
 function placementNodes(input: ManagerInput, services: readonly ServiceRecord[]): PlacementNode[] {
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
-  const bars = supplyBars(presentLoads(input), input.state, input.rules);
+  const loads = presentLoads(input);
+  const bars = supplyBars(loads, input.state, input.rules);
+  const doubtAbout = supplyDoubts(loads, input.state, input.rules, bars);
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     return {
@@ -290,6 +292,7 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
         ...(bars.get(record.nodeId)?.barred ?? []),
       ]),
       lacking: bars.get(record.nodeId)?.lacking ?? new Map(),
+      doubtAbout: (sid) => doubtAbout(record.nodeId, sid),
     };
   });
 }

@@ -11,48 +11,74 @@ export interface SupplyBars {
   readonly lacking: Map<string, string>;
 }
 
+type Loads = ReadonlyMap<number, LoadReport>;
+
 /** Returns the bars by node id. A node that lacks nothing is left out. */
-export function supplyBars(
-  loads: ReadonlyMap<number, LoadReport>,
-  { services }: ClusterState,
-  { bundles }: CompiledRules,
-): ReadonlyMap<number, SupplyBars> {
+export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, SupplyBars> {
   const all = new Map<number, SupplyBars>();
-  const barsOf = (nodeId: number): SupplyBars => {
-    const bars = all.get(nodeId) ?? { barred: new Map(), lacking: new Map() };
-    all.set(nodeId, bars);
-    return bars;
-  };
-  // A mate that went there would pull the service after it.
-  const withMates = (sid: string): readonly string[] =>
-    (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
   for (const { kind, name, nodeId, better, sids, lastsS } of supplyTroubles(loads)) {
     const isElsewhere = better.length > 0 && lastsS !== null;
     // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
     if (!isElsewhere && kind !== 'storage') continue;
-    const { barred, lacking } = barsOf(nodeId);
+    const bars = all.get(nodeId) ?? { barred: new Map(), lacking: new Map() };
+    all.set(nodeId, bars);
     const trouble = wordsForLack({ kind, name });
     for (const sid of sids) {
-      barred.set(sid, `its ${trouble}`);
+      bars.barred.set(sid, `its ${trouble}`);
       if (!isElsewhere) continue;
-      lacking.set(sid, `its ${trouble}`);
-      for (const mate of withMates(sid)) {
-        if (!lacking.has(mate)) lacking.set(mate, `it is kept together with ${sid}, whose ${trouble}`);
+      bars.lacking.set(sid, `its ${trouble}`);
+      for (const mate of withMates(sid, state, rules)) {
+        if (!bars.lacking.has(mate)) bars.lacking.set(mate, `it is kept together with ${sid}, whose ${trouble}`);
       }
     }
   }
-  // A node that may fail again is still better than one that has failed, or that is lost.
-  const runsWellElsewhere = (sid: string, nodeId: number): boolean => {
-    const { state, running, nodeId: hostId = null } = services[sid] ?? {};
-    if (state !== 'started' || !running || hostId === null || hostId === nodeId) return false;
-    return loads.has(hostId) && all.get(hostId)?.lacking.has(sid) !== true;
+  return all;
+}
+
+/**
+ * Returns a function that says why a service that runs well should not move to a node; null if nothing speaks against that. Such a
+ * move can wait, so the node has to show first that its storage and its networks work.
+ */
+export function supplyDoubts(
+  loads: Loads,
+  state: ClusterState,
+  rules: CompiledRules,
+  bars: ReadonlyMap<number, SupplyBars>,
+): (nodeId: number, sid: string) => string | null {
+  const doubts = new Map<number, Map<string, string>>();
+  const doubt = (nodeId: number, sids: readonly string[], text: string): void => {
+    const ofNode = doubts.get(nodeId) ?? new Map<string, string>();
+    doubts.set(nodeId, ofNode);
+    for (const sid of sids) for (const each of withMates(sid, state, rules)) ofNode.set(each, text);
   };
   for (const { name, nodeId, sids } of supplySuspicions(loads)) {
-    const { barred } = barsOf(nodeId);
     const text = `that node's connection to ${name} has failed recently: wait until that has worked for ten minutes`;
-    for (const sid of sids.flatMap(withMates)) {
-      if (!barred.has(sid) && runsWellElsewhere(sid, nodeId)) barred.set(sid, text);
-    }
+    doubt(nodeId, sids, text);
   }
-  return all;
+  for (const trouble of supplyTroubles(loads, 0)) {
+    const isWorse = trouble.kind === 'storage' || trouble.better.length > 0;
+    if (isWorse) doubt(trouble.nodeId, trouble.sids, `its ${wordsForLack(trouble)}`);
+  }
+  const isWatched = [...loads.values()].some(
+    ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
+  );
+  const isLooking = (nodeId: number): boolean =>
+    isWatched && (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
+  // A node that may fail is still better than one that has failed, or that is lost.
+  const runsWellElsewhere = (sid: string, nodeId: number): boolean => {
+    const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
+    if (now !== 'started' || !running || hostId === null || hostId === nodeId) return false;
+    return loads.has(hostId) && bars.get(hostId)?.lacking.has(sid) !== true;
+  };
+  return (nodeId, sid) => {
+    const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillLooking : null);
+    return text !== null && runsWellElsewhere(sid, nodeId) ? text : null;
+  };
+}
+
+const stillLooking = 'that node has not tried the storage and the networks of guests yet: wait a moment';
+
+/** A mate that went to a node would pull the service after it. */
+function withMates(sid: string, { services }: ClusterState, { bundles }: CompiledRules): readonly string[] {
+  return (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
 }

@@ -22,6 +22,8 @@ export interface PlacementNode {
   readonly barred: ReadonlyMap<string, string>;
   /** The resources for which the node lacks a supply that another node has, and their mates, each with the reason. */
   readonly lacking: ReadonlyMap<string, string>;
+  /** Says why a service that runs well elsewhere should come here only if it has no other place; null if it is welcome. */
+  readonly doubtAbout: (sid: string) => string | null;
 }
 
 /** A service that runs or is to run. Services that are stopped and stay stopped are left out. */

@@ -124,8 +124,8 @@ function arrange(search: Search, queue: readonly Bundle[], plan: Plan): RoomMove
   const [bundle, ...rest] = queue;
   if (bundle === undefined) return firstMoves(context, plan);
   const here = context.placesOf(bundle);
-  for (const { nodeId, barred } of nodesFor(context, bundle)) {
-    if (here.has(nodeId) || bundle.sids.some((sid) => barred.has(sid))) continue;
+  for (const { nodeId, barred, doubtAbout } of nodesFor(context, bundle)) {
+    if (here.has(nodeId) || bundle.sids.some((sid) => barred.has(sid) || doubtAbout(sid) !== null)) continue;
     if (!takeSteps(context, bundle, stepsForStarts)) return null;
     const inTheWay = rivalsOf(context, bundle).filter((rival) => {
       const planned = plan.get(rival);

@@ -36,7 +36,7 @@ export interface Situation {
   readonly originNodeId: number | null;
   /** The number of other services of its bundle on each node, by node id. */
   readonly mates: ReadonlyMap<number, number>;
-  /** Also avoid a node that lacks a supply, or where a service is expected to start that a rule keeps apart from this one. */
+  /** Also avoid a node that may lack a supply, or where a service is expected to start that a rule keeps apart from this one. */
   readonly isChoosy: boolean;
 }
 
@@ -84,7 +84,16 @@ export function barredBy(situation: Situation, node: PlacementNode): string | nu
   const { query, current, mates } = situation;
   const lack = node.lacking.get(query.sid);
   if (lack !== undefined && avoidsLack(situation, node)) return lack;
-  return node === current || mates.has(node.nodeId) ? null : (node.barred.get(query.sid) ?? null);
+  if (node === current || mates.has(node.nodeId)) return null;
+  const doubt = node.doubtAbout(query.sid);
+  return node.barred.get(query.sid) ?? (doubt !== null && avoidsDoubt(situation) ? doubt : null);
+}
+
+/** A service avoids a node that is in doubt if it can stay where it is. If it has to leave, it tries the others with room first. */
+function avoidsDoubt(situation: Situation): boolean {
+  const { query, current, classes, isChoosy } = situation;
+  const isWelcome = (node: PlacementNode): boolean => node.doubtAbout(query.sid) === null && hasRoom(situation, node);
+  return current !== null || (isChoosy && classes.some((nodes) => nodes.some(isWelcome)));
 }
 
 /**

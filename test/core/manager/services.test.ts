@@ -265,7 +265,16 @@ t.test('a service that will return to its node does not keep others away from th
     ['vm:1', 'vm:2'].map((sid) => [sid, { sid, nodeId: 1, ...waiting, load: null, balanced: false }]),
   );
   const nodes = [
-    { nodeId: 1, name: 'a', unavailable: null, load: null, otherGuests: 0, barred: new Map(), lacking: new Map() },
+    {
+      nodeId: 1,
+      name: 'a',
+      unavailable: null,
+      load: null,
+      otherGuests: 0,
+      barred: new Map(),
+      lacking: new Map(),
+      doubtAbout: () => null,
+    },
   ];
   const rules = { bundles, dropped: [], warnings: [] };
   const context = new PlacementContext({ rules, nodes, services, scheduling: 'basic' });
