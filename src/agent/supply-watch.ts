@@ -6,7 +6,7 @@
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../core/log/messages.js';
 import { lastingS } from '../core/manager/supplies.js';
 import { compareText, typeOf } from '../core/names.js';
-import { type ClusterState, limits } from '../core/state/cluster-state.js';
+import { type ClusterState, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../ports/guest-networks.js';
 import type { OperationResult, ResourceDriver, Supplies } from '../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../ports/storage-watch.js';
@@ -73,7 +73,7 @@ export class SupplyWatch {
     if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
     for (const sid of this.#known.keys()) if (services[sid] === undefined) this.#known.delete(sid);
-    for (const sid of this.#paused.keys()) if (services[sid] === undefined) this.#paused.delete(sid);
+    for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
     if (!this.#isReading) this.#read(services, nowMs);
     this.#watchesAll = this.#hasReadAll;
     storageWatch?.watch(this.#needed('disks'));
@@ -234,6 +234,11 @@ export class SupplyWatch {
     this.#ports.storageWatch?.close();
     this.#ports.guestNetworks?.close();
   }
+}
+
+/** Nobody would notice that a service goes on while it is ignored or frozen. */
+function isLookedAt(service: ServiceRecord | undefined): boolean {
+  return service !== undefined && service.state !== 'ignored' && service.state !== 'freeze';
 }
 
 /** Returns for how long the storage has not answered; null if nobody has asked it. */

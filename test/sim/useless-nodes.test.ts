@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../src/core/state/settings.js';
+import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { StorageState } from '../../src/sim/world/supplies.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
@@ -8,8 +9,8 @@ import { prefer, restrict, together } from '../fixtures/placement-world.js';
 import { clusterWithService, idsOf } from '../fixtures/simulated-cluster.js';
 import { statusOf } from '../fixtures/simulated-status.js';
 
-async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3) {
-  const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }) };
+async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3, more: Partial<WorldOptions> = {}) {
+  const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }), ...more };
   const all = await clusterWithService({ seed: 1, nodes, options }, 1);
   const { world } = all;
   await Promise.all([world.request('node1', { type: 'options-set', changes: { uselessNodes } }), world.runFor(20_000)]);
@@ -250,6 +251,68 @@ t.test('a machine that has to leave uses a node whose storage has failed recentl
     await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
     t.same(idsOf(world.where('vm:1')), [targetId]);
   }
+});
+
+t.test('a machine stays away for an hour from a node that was reset for it', async (t) => {
+  // The node is declared fenced before it is back, so its new boot starts without a record of failures.
+  const { world } = await cluster('all', 3, { offAfterResetMs: [90_000, 90_000] });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  world.supplies.setStorage(1, '/srv/a', 'sticks');
+  t.ok(await world.runUntil(() => world.resets.length > 0, world.nowMs + 600_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(3_000_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  await world.runFor(900_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a node is not reset for a machine whose storage is back after a second stop has failed', async (t) => {
+  const { world } = await cluster('all');
+  const isIn = (state: string) => (): boolean => world.state.services['vm:1']?.state === state;
+  world.supplies.setStorage(1, '/srv/a', 'sticks');
+  t.ok(await world.runUntil(isIn('relocate'), world.nowMs + 300_000));
+  // No node is reset while another one is missing.
+  world.node(3).powerOff();
+  for (const state of ['request_stop', 'error']) t.ok(await world.runUntil(isIn(state), world.nowMs + 300_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(15_000);
+  world.node(3).powerOn();
+  await world.runFor(300_000);
+  t.same(world.resets, []);
+  t.equal(world.where('vm:1').length, 1);
+});
+
+t.test('a killed machine starts on another node if its target has become useless meanwhile', async (t) => {
+  const { world } = await cluster('all');
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.targetId === 2, world.nowMs + 300_000));
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(200_000);
+  t.same(idsOf(world.where('vm:1')), [3]);
+});
+
+t.test('the hour after a move goes on while another node restarts', async (t) => {
+  const { world } = await cluster('move');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(3_000_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  world.node(3).endAgent(1_000);
+  await world.runFor(700_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a paused machine no longer counts as paused when nobody looks at it', async (t) => {
+  const { world } = await cluster('tell');
+  const isSaid = (): boolean => statusOf(world.node(3)).warnings.some(({ text }) => text.includes('paused'));
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  await world.runFor(25_000);
+  t.ok(isSaid());
+  await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] });
+  await world.runFor(15_000);
+  t.notOk(isSaid());
 });
 
 // ---- services that a rule keeps together ----

@@ -22,6 +22,7 @@ import {
   nameOf,
   nodeOf,
   type Round,
+  rescueOf,
   transition,
 } from './round.js';
 import { endsByItself } from './unstoppable.js';
@@ -87,7 +88,9 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   // The reset of its node is about to end what another stop would only try.
   if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, round)) return null;
   const reason = `${service.stopFailed ? 'the stop' : 'it'} is tried again`;
-  return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [] } });
+  // If it cannot be stopped although its storage is back, it is treated like any other service.
+  const rescue = endsByItself(service, round.input.loads) ? {} : rescueOf(service);
+  return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
 }
 
 /** Whatever was left of it has gone with the machine. A node that could not stop it is used again only if no other can take it. */
@@ -97,7 +100,8 @@ function afterReset(service: ServiceRecord, round: Round): Command {
   const query = { sid, preference: 'try-next', failedNodeIds } as const;
   const startsElsewhere = stopFailed && isWanted(service);
   const nextId = startsElsewhere ? (selectNode(round.placement, query).nodeId ?? nodeId) : nodeId;
-  return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo: { failedNodeIds } });
+  const memo = { failedNodeIds, ...(startsElsewhere && rescueOf(service)) };
+  return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
 }
 
 /** True if a node could take the service now, and the pause since the last attempt is over. */

@@ -64,17 +64,31 @@ export interface ManagerMemory {
   /** Epoch of the view to which these times belong. */
   epoch: number;
   /** The time at which each service was first seen in its present state, which `uid` identifies. */
-  readonly since: Map<string, { readonly uid: number; readonly atMs: number }>;
+  readonly since: Sightings;
   /** Since when the load has been out of balance; null while it is balanced. */
   imbalancedSinceMs: number | null;
   /** Since when each node has been missing from corosync's node list. */
   readonly goneSinceMs: Map<number, number>;
   /** Since when another node can use what a node cannot, by both nodes and what the one lacks. */
   readonly lacksSinceMs: Map<string, number>;
+  /** Like `since`, for services that have left a useless node. It outlasts the view, or each reboot would prolong their hour. */
+  readonly rescuedSince: Sightings;
+  /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
+  triedRescues: number;
 }
 
+type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
+
 export function newManagerMemory(): ManagerMemory {
-  return { epoch: 0, since: new Map(), imbalancedSinceMs: null, goneSinceMs: new Map(), lacksSinceMs: new Map() };
+  return {
+    epoch: 0,
+    since: new Map(),
+    imbalancedSinceMs: null,
+    goneSinceMs: new Map(),
+    lacksSinceMs: new Map(),
+    rescuedSince: new Map(),
+    triedRescues: 0,
+  };
 }
 
 export function forgetAll(memory: ManagerMemory, epoch: number): void {
@@ -87,7 +101,7 @@ export function forgetAll(memory: ManagerMemory, epoch: number): void {
 
 /** Returns for how many milliseconds this leader has seen the service in its present state. */
 export function ageMs(
-  memory: ManagerMemory,
+  memory: Pick<ManagerMemory, 'since'>,
   service: { readonly sid: string; readonly uid: number },
   nowMs: number,
 ): number {
@@ -305,6 +319,11 @@ export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<numb
 /** True if the service has left a useless node within the last hour. useless-nodes.ts ends that hour. */
 export function hasJustLeft({ rescue }: ServiceRecord): boolean {
   return rescue !== undefined;
+}
+
+/** Keeps that hour running through the next change of state, which would otherwise end it. */
+export function rescueOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
+  return rescue === undefined ? {} : { rescue };
 }
 
 /** True if an error of its storage has paused the service, by the last report of its node. */

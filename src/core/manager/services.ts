@@ -18,6 +18,7 @@ import {
   answerOfTarget,
   asRequested,
   forget,
+  hasJustLeft,
   hostOf,
   ignore,
   isToBeIgnored,
@@ -26,6 +27,7 @@ import {
   nameOf,
   nodeOf,
   type Round,
+  rescueOf,
   spreadsStarts,
   transition,
 } from './round.js';
@@ -133,13 +135,8 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
 
 function start(service: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
   round.placement.assign(service.sid, nodeId);
-  const rescue = service.state === 'relocate' ? rescueOf(service) : {};
-  return transition(service, 'started', nodeId, reason, { memo: { ...forgetOrigin(service, nodeId), ...rescue } });
-}
-
-/** Until it leaves its new node, it is known why the service came there. */
-function rescueOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
-  return rescue === undefined ? {} : { rescue };
+  const memo = { ...forgetOrigin(service, nodeId), ...rescueOf(service) };
+  return transition(service, 'started', nodeId, reason, { memo });
 }
 
 /** Forgets the node that the service left because of maintenance, if the service is back there. */
@@ -257,9 +254,10 @@ function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
 function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
-  if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason);
+  const memo = rescueOf(service);
+  if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
-  return failed ? transition(service, 'error', service.nodeId, answer.detail) : null;
+  return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;
 }
 
 function whileStopped(service: ServiceRecord, round: Round): Command | null {
@@ -280,7 +278,7 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
   const hindrance = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
   if (hindrance === null) {
     if (round.input.state.disarm !== null) return null;
-    return transition(service, 'request_start', service.nodeId, asRequested(service));
+    return transition(service, 'request_start', service.nodeId, asRequested(service), { memo: rescueOf(service) });
   }
   const strayOn = round.strays.get(service.sid);
   if (strayOn !== undefined && round.input.state.disarm === null) {
@@ -366,12 +364,14 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   }
   const { targetId } = service;
   const target = targetId === null ? null : round.placement.node(targetId);
-  if (target === null || target.unavailable !== null) {
+  const memo = rescueOf(service);
+  // Minutes pass after a kill, in which the target may have become useless, too.
+  if (target === null || target.unavailable !== null || (hasJustLeft(service) && target.lacking.has(service.sid))) {
     const reason = `its move to ${nameOf(round, targetId)} failed: that node can no longer take it`;
-    return transition(service, 'request_start', service.nodeId, reason);
+    return transition(service, 'request_start', service.nodeId, reason, { memo });
   }
   const waits = waitsFor(round.input.state, service);
-  if (waits !== null) return transition(service, 'request_start', target.nodeId, waits);
+  if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });
   return start(service, round, target.nodeId, service.reason);
 }
 

@@ -8,6 +8,7 @@ import { selectNode } from '../placement/placement.js';
 import type { Rescue, ServiceRecord } from '../state/cluster-state.js';
 import { isPausing, matesBeside, moveTo } from './moves.js';
 import { mayWriteNews } from './older-agents.js';
+import { whyNoOtherNode } from './other-nodes.js';
 import {
   ageMs,
   hasJustLeft,
@@ -30,7 +31,7 @@ const contrastMs = 25_000;
 const killContrastMs = 120_000;
 /** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
 const staysMs = 3_600_000;
-/** With thousands of services that find no room elsewhere, a round would take too long. */
+/** With thousands of services that find no room elsewhere, a round would take too long. The next one goes on with the rest. */
 const triesPerRound = 200;
 
 /** A trouble, with what has been seen of it so far. */
@@ -48,13 +49,15 @@ interface Departure {
 
 export function leaveUselessNodes(round: Round): void {
   expireRescues(round);
-  const { state, unheard } = round.input;
+  const { state, unheard, memory } = round.input;
   const { uselessNodes, maxWorkers } = state.options;
   const lacks = lacksIn(round);
   if (uselessNodes === 'tell' || state.disarm !== null || unheard.size > 0) return;
   if (lacks.length === 0 || !mayWriteNews(round.input)) return;
   let moving = round.services.filter(({ state }) => state === 'migrate' || state === 'relocate').length;
-  let tries = 0;
+  const triedBefore = memory.triedRescues;
+  memory.triedRescues = 0;
+  let tried = 0;
   for (const lack of lacks) {
     // The bridge may belong to a network of its own if no beacon was ever heard there.
     if (lack.better.length === 0 || lack.lastsS === null || lack.lastsS < lastingS) continue;
@@ -64,17 +67,22 @@ export function leaveUselessNodes(round: Round): void {
       const group = departuresWith(service, lacks, round);
       // A group that is larger than the limit moves when nothing else does.
       if (group === null || (moving > 0 && moving + group.length > maxWorkers)) continue;
-      if (leave(service, group, lacks, round)) moving += group.length;
-      if (++tries >= triesPerRound) return;
+      if (tried >= triedBefore && leave(service, group, lacks, round)) moving += group.length;
+      else tried++;
+      if (tried < triedBefore + triesPerRound) continue;
+      memory.triedRescues = tried;
+      return;
     }
   }
 }
 
-/** The end of the hour goes into the log, because the times of a leader begin anew with each view. */
+/** The end of the hour goes into the log, because the next leader would count it anew. */
 function expireRescues({ services, input, decided, commands }: Round): void {
+  const since = input.memory.rescuedSince;
+  for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
   for (const service of services) {
     if (!hasJustLeft(service) || service.state !== 'started' || decided.has(service.sid)) continue;
-    if (ageMs(input.memory, service, input.nowMs) < staysMs) continue;
+    if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
     commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });
   }
 }
@@ -199,6 +207,8 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   const nowhere = own.find(({ better }) => better.length === 0);
   if (nowhere !== undefined)
     return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
+  if (own.every(({ lastsS }) => lastsS === null))
+    return `${what}, or has a network of its own there, so ${service.sid} stays: 'holdfast migrate' moves it`;
   if (round.input.state.options.uselessNodes === 'tell')
     return `${what}, and ${service.sid} stays there, because the option useless-nodes is 'tell'`;
   for (const each of [service, ...matesBeside(service, round)]) {
@@ -206,6 +216,8 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
     const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }
+  const cause = whyNoOtherNode(service, round);
+  if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
   if (!mayWriteNews(round.input))
     return `${what}, and ${service.sid} stays there while a node may have an agent of an older version`;
   return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;

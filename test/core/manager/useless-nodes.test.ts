@@ -6,7 +6,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';
-import { together } from '../../fixtures/placement-world.js';
+import { restrict, together } from '../../fixtures/placement-world.js';
 
 const machine = { cpus: 8, memoryBytes: 2 ** 36, usedCpus: 0, usedMemoryBytes: 0 };
 
@@ -269,6 +269,24 @@ t.test('machines that have to wait do not hold up one that can leave', async (t)
   const cluster = new Cluster(2, 201, 'move');
   cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:201']);
   t.same(cluster.next(), ['vm:201 migrate move 2']);
+});
+
+t.test('machines that find no other node do not hold up one that can leave', async (t) => {
+  const cluster = new Cluster(2, 201, 'move');
+  const pinned = Array.from({ length: 200 }, (_, i) => `vm:${i + 1}`);
+  cluster.run({ type: 'rule-set', mode: 'add', rule: restrict('home', pinned, 'node1') });
+  cluster.bridge(1, { downS: 60, deafS: 60 });
+  t.same([...cluster.next(), ...cluster.next()], ['vm:201 migrate move 2']);
+  const { sentences } = explain(cluster.input(), cluster.service('vm:1'));
+  t.match(sentences.join(' '), /vm:1 stays there, because rule home allows only node1\./);
+});
+
+t.test('a machine is said to stay on a node that has never heard another one', async (t) => {
+  const cluster = new Cluster(3, 1, 'move');
+  cluster.bridge(1, { deafS: null });
+  t.same(cluster.next(), []);
+  const { sentences } = explain(cluster.input(), cluster.service('vm:1'));
+  t.match(sentences.join(' '), /node1 has lost its network br0, or has a network of its own there, so vm:1 stays/);
 });
 
 t.test('balancing leaves a machine alone for an hour after it has left a node', async (t) => {
