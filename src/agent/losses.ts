@@ -117,6 +117,7 @@ export function lossReport(input: ManagerInput, nodeId: number): LossReport {
   );
   return {
     node: name(nodeId),
+    ...(!input.members.has(nodeId) && { isOutOfReach: true }),
     ...(!isQuorate && { endsQuorum: true }),
     resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
       sid,

@@ -127,6 +127,8 @@ export interface NodeLoss {
 /** The places where the resources of a node would start if it failed now. */
 export interface LossReport {
   readonly node: string;
+  /** The node is out of reach already. Absent if not. */
+  readonly isOutOfReach?: true;
   /** The other nodes would have no quorum, so their resources would stop, too. Absent if not. */
   readonly endsQuorum?: true;
   /** In the order in which they would choose their nodes. */

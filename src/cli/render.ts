@@ -321,7 +321,10 @@ export function renderExplanation(explanation: Explanation, paint: Paint): reado
   ];
 }
 
-export function renderLoss({ node, endsQuorum, resources }: LossReport, paint: Paint): readonly string[] {
+export function renderLoss(report: LossReport, paint: Paint): readonly string[] {
+  const { node, isOutOfReach, endsQuorum, resources } = report;
+  if (isOutOfReach && resources.length === 0)
+    return [`${printable(node)} is out of reach already, and nothing of it has to start elsewhere`];
   if (endsQuorum)
     return [
       paint('bad', `if ${printable(node)} failed now, the cluster would have no quorum, and all resources would stop`),

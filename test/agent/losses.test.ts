@@ -100,3 +100,13 @@ t.test('the end of the quorum is told even for a node that runs nothing', async 
     ['if node2 failed now, the cluster would have no quorum, and all resources would stop'],
   );
 });
+
+t.test('a node that is off is not said to fail', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1']);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 3), (_, text) => text),
+    ['node3 is out of reach already, and nothing of it has to start elsewhere'],
+  );
+});
