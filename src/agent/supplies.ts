@@ -2,7 +2,7 @@
 
 import { loadsOf } from '../core/log/membership.js';
 import type { LoadReport, Obstacle, SupplyReport } from '../core/log/messages.js';
-import { type SupplyTrouble, supplyTroubles, wordsForLack } from '../core/manager/supplies.js';
+import { type SupplyTrouble, supplyTroubles, troublesToTell, wordsForLack } from '../core/manager/supplies.js';
 import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
@@ -13,9 +13,7 @@ type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
 /** Returns what nodes have lost for more than half a minute, by name. */
 export function lostSupplies({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): LostSupply[] {
-  // A node hears nobody while the others are off, and its network may be fine.
-  const troubles = supplyTroubles(loadsOf(peers, nowMs)).filter(({ kind, isShared }) => kind !== 'silence' || isShared);
-  return troubles.map((trouble) => {
+  return troublesToTell(loadsOf(peers, nowMs)).map((trouble) => {
     const { kind, name, nodeId, better, sids } = trouble;
     return {
       kind: kind === 'storage' ? 'storage' : 'bridge',

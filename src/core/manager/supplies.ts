@@ -51,6 +51,11 @@ export function supplyTroubles(loads: Loads, forS = lastingS): SupplyTrouble[] {
   return all.filter(({ lastsS }) => lastsS === null || lastsS >= forS);
 }
 
+/** Returns the troubles that people are told about. A node hears nobody while the others are off, and its network may be fine. */
+export function troublesToTell(loads: Loads): SupplyTrouble[] {
+  return supplyTroubles(loads).filter(({ kind, isShared }) => kind !== 'silence' || isShared);
+}
+
 /** Returns what may fail again soon, as far as other nodes give no cause for that. */
 export function supplySuspicions(loads: Loads): SupplySuspicion[] {
   return [...byName<StorageSupply | BridgeSupply>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(

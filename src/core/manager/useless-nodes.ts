@@ -20,7 +20,7 @@ import {
   presentLoads,
   type Round,
 } from './round.js';
-import { lastingS, type SupplyTrouble, supplySuspicions, supplyTroubles } from './supplies.js';
+import { lastingS, type SupplyTrouble, supplySuspicions, supplyTroubles, troublesToTell } from './supplies.js';
 
 /**
  * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
@@ -199,7 +199,7 @@ function loss(here: readonly SupplyTrouble[], round: Round): string {
 
 /** Says what its node lacks for a service that runs, and what follows from that; null if it lacks nothing. */
 export function whatItLacks(service: ServiceRecord, round: Round): string | null {
-  const troubles = supplyTroubles(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+  const troubles = troublesToTell(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
   const troublesOf = ({ sid }: ServiceRecord): SupplyTrouble[] => troubles.filter(({ sids }) => sids.includes(sid));
   const own = troublesOf(service);
   if (own.length === 0 || !service.running) return null;

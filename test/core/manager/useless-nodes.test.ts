@@ -289,6 +289,15 @@ t.test('a machine is said to stay on a node that has never heard another one', a
   t.match(sentences.join(' '), /node1 has lost its network br0, or has a network of its own there, so vm:1 stays/);
 });
 
+t.test('a node that is alone on a bridge is not said to have lost it', async (t) => {
+  const cluster = new Cluster(2, 1, 'move');
+  cluster.bridge(1, { deafS: 60 });
+  const told = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
+  t.match(told(), /has lost/);
+  cluster.loads.delete(2);
+  t.notMatch(told(), /has lost/);
+});
+
 t.test('balancing leaves a machine alone for an hour after it has left a node', async (t) => {
   const cluster = new Cluster(2, 2, 'move');
   for (const sid of ['vm:1', 'vm:2'])
