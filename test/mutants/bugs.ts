@@ -314,6 +314,13 @@ export const bugs: Readonly<Record<string, Bug>> = {
     },
     needs: 'supplies',
   },
+  'useless-after-boot': {
+    flaw: 'A machine returns to a node that has just booted, and has not tried its storage yet.',
+    file: 'src/core/manager/supply-bars.ts',
+    code: '(isLooking(nodeId) ? stillLooking : null)',
+    replacement: 'null',
+    needs: 'supplies',
+  },
   'useless-moved-frozen': {
     flaw: 'A machine whose storage hangs is moved live.',
     file: 'src/core/manager/useless-nodes.ts',

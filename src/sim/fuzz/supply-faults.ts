@@ -3,6 +3,7 @@
  * stays as it is, but lasts until most of these troubles have had time to be dealt with.
  */
 
+import type { Rule } from '../../core/state/cluster-state.js';
 import { settingDefaults } from '../../core/state/settings.js';
 import type { Fault, TimedFault } from '../faults.js';
 import { storages } from '../world/supplies.js';
@@ -92,7 +93,7 @@ function trouble(random: Random, { nodes }: FuzzPlan, atMs: number, lastsMs: num
  * meanwhile, so that a reset of this one would end the quorum.
  */
 function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFault[] {
-  const node = random.pick(nodes)?.nodeId ?? 1;
+  const { nodeId: node = 1, name = 'node1' } = random.pick(nodes) ?? {};
   const how = random.pick(['fails', 'sticks', 'sticks'] as const) ?? 'sticks';
   const others = nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
   const off: Fault[] = others.length > 1 && random.chance(0.6) ? [{ kind: 'power-off', nodes: others.slice(-1) }] : [];
@@ -113,5 +114,25 @@ function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFa
     ),
     { atMs: atMs + 20_000, fault: { kind: 'storage', node, name: '/srv/a', how } },
     ...off.map((fault) => ({ atMs: atMs + 40_000, fault })),
+    ...(off.length === 0 && random.chance(0.5) ? rebootOfHome(node, name, atMs) : []),
+  ];
+}
+
+/** The machines prefer the crowded node, and it reboots. Its storage is still gone, so they must not return. */
+function rebootOfHome(node: number, name: string, atMs: number): TimedFault[] {
+  const rule: Rule = {
+    id: 'crowd',
+    type: 'node-affinity',
+    affinity: 'positive',
+    resources: crowd,
+    nodes: [{ name, priority: 1 }],
+    strict: false,
+    disabled: false,
+    comment: '',
+  };
+  return [
+    { atMs: atMs + 10_000, fault: { kind: 'ask', node, command: { type: 'rule-set', rule, mode: 'add' } } },
+    { atMs: atMs + 30_000, fault: { kind: 'power-off', nodes: [node] } },
+    { atMs: atMs + 150_000, fault: { kind: 'power-on', nodes: [node] } },
   ];
 }

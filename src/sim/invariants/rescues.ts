@@ -9,7 +9,7 @@ import { areQuorate } from '../world/corosync.js';
 import type { Reset } from '../world/options.js';
 import { needsSupplies, storageOf, storages } from '../world/supplies.js';
 import type { World } from '../world/world.js';
-import { rulesInForce } from './placement.js';
+import { breachAt, rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
@@ -50,14 +50,19 @@ export class RescueJudge {
 
   /** @param before the service before the entry */
   committed({ command, epoch }: Entry, before: ServiceRecord | undefined, state: ClusterState): void {
-    if (command.type !== 'service-state' || command.memo.rescue === undefined || before === undefined) return;
+    if (command.type !== 'service-state' || before === undefined) return;
     const { sid, targetId, nodeId, state: next } = command;
     if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
     const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
     const mates = rulesInForce(state).together.flatMap(({ resources }) => (resources.includes(sid) ? resources : []));
     // A later view may commit the decision after minutes without a quorum. The world of now says nothing about it.
     const isRecent = this.#world.nodes.some(({ agent }) => agent?.node.cluster?.replica.view?.epoch === epoch);
-    if (isRecent) this.#judgeSupplies({ sid, nodeId, targetId, mates, what, isLive: command.memo.rescue !== 'kill' });
+    const move = { sid, nodeId, targetId, mates, what, isLive: command.memo.rescue !== 'kill' };
+    if (command.memo.rescue === undefined) {
+      if (isRecent && mates.length === 0 && this.#couldStay(before, state)) this.#judgeTarget(move);
+      return;
+    }
+    if (isRecent) this.#judgeSupplies(move);
     if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
     const moving = Object.values(state.services).filter(
       (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
@@ -66,13 +71,33 @@ export class RescueJudge {
     if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
   }
 
+  /** True if the service runs, and neither a user, nor a strict rule, nor the end of its node makes it leave. */
+  #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
+    if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
+    const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
+    const goesOn = this.#world.node(nodeId).agent?.node.shutdown === null && !mayBeReset;
+    return goesOn && breachAt(state, rulesInForce(state), sid, nodeId) === null;
+  }
+
+  /** A failback or a balancing move can wait, so it must not lead to a node that has long been without a supply. */
+  #judgeTarget({ sid, nodeId, targetId, what }: Move): void {
+    // A network that no node has is no reason to avoid one.
+    const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
+    const [lost] = this.#longLost(sid, targetId).filter((name) => name !== 'uplink' || hasOwnNetwork);
+    if (lost !== undefined) this.#violate(`${what}, which has no ${lost}, although it could stay`);
+  }
+
+  /** Returns what the service needs and the node has lacked for so long that the others must know. */
+  #longLost(sid: string, nodeId: number): string[] {
+    const troubles = this.#troubles(nodeId);
+    return needsOf(sid).filter((name) => (troubles.get(name) ?? 0) >= noticedMs && !this.#seemsWell(nodeId, name));
+  }
+
   /** Compares the move with what its two nodes can use. */
   #judgeSupplies({ sid, nodeId, targetId, mates, what, isLive }: Move): void {
-    const needs = needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
+    const needs = needsOf(sid);
     const here = this.#troubles(nodeId);
-    const there = needs.filter(
-      (name) => (this.#troubles(targetId).get(name) ?? 0) >= noticedMs && !this.#seemsWell(targetId, name),
-    );
+    const there = this.#longLost(sid, targetId);
     const lost = needs.filter((name) => here.has(name));
     if (lost.length > 0 && lost.every((name) => there.includes(name)))
       this.#violate(`${what}, which has lost the same`);
@@ -132,4 +157,8 @@ export class RescueJudge {
     const { state, sinceMs } = this.#world.supplies.storage(nodeId, storageOf(sid));
     return state === 'hangs' || state === 'sticks' ? this.#world.nowMs - sinceMs : 0;
   }
+}
+
+function needsOf(sid: string): string[] {
+  return needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
 }
