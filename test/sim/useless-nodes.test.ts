@@ -238,6 +238,18 @@ t.test('a machine returns to a node that has just booted only if its storage and
   }
 });
 
+t.test('a machine without a network does not return to a node that has just booted without its storage', async (t) => {
+  const { world, host } = await cluster('tell');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  host.powerOff();
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  await world.runFor(90_000);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(60_000);
+  host.powerOn();
+  t.notOk(await world.runUntil(() => world.state.services['vm:1']?.targetId === 1, world.nowMs + 120_000));
+});
+
 t.test('a machine that has to leave uses a node whose storage has failed recently, if there is no other', async (t) => {
   for (const [recovered, targetId] of [
     [[2], 3],

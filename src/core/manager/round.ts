@@ -292,7 +292,7 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
   const bars = supplyBars(loads, input.state, input.rules);
-  const doubtAbout = supplyDoubts(loads, input.state, input.rules, bars);
+  const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     return {

@@ -36,14 +36,14 @@ export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRul
 }
 
 /**
- * Returns a function that says why a service that runs well should not move to a node; null if nothing speaks against that. Such a
- * move can wait, so the node has to show first that its storage and its networks work.
+ * Returns a function that says why a service that runs should not move to a node; null if nothing speaks against that. Most such
+ * moves can wait, so the node has to show first that its storage and its networks work.
  */
 export function supplyDoubts(
   loads: Loads,
   state: ClusterState,
   rules: CompiledRules,
-  bars: ReadonlyMap<number, SupplyBars>,
+  members: ReadonlyMap<number, unknown>,
 ): (nodeId: number, sid: string) => string | null {
   const doubts = new Map<number, Map<string, string>>();
   const doubt = (nodeId: number, sids: readonly string[], text: string): void => {
@@ -64,15 +64,14 @@ export function supplyDoubts(
   );
   const isLooking = (nodeId: number): boolean =>
     isWatched && (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
-  // A node that may fail is still better than one that has failed, or that is lost.
-  const runsWellElsewhere = (sid: string, nodeId: number): boolean => {
+  // A service that is off cannot wait.
+  const runsElsewhere = (sid: string, nodeId: number): boolean => {
     const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
-    if (now !== 'started' || !running || hostId === null || hostId === nodeId) return false;
-    return loads.has(hostId) && bars.get(hostId)?.lacking.has(sid) !== true;
+    return now === 'started' && running === true && hostId !== null && hostId !== nodeId && members.has(hostId);
   };
   return (nodeId, sid) => {
     const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillLooking : null);
-    return text !== null && runsWellElsewhere(sid, nodeId) ? text : null;
+    return text !== null && runsElsewhere(sid, nodeId) ? text : null;
   };
 }
 

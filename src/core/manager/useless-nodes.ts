@@ -20,7 +20,7 @@ import {
   presentLoads,
   type Round,
 } from './round.js';
-import { lastingS, type SupplyTrouble, supplySuspicions, supplyTroubles, troublesToTell } from './supplies.js';
+import { lastingS, type SupplyTrouble, supplyTroubles, troublesToTell } from './supplies.js';
 
 /**
  * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
@@ -156,9 +156,7 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
   const isFit = (id: number): boolean =>
     here.every(({ better, surelyBetter }) => (isKill ? surelyBetter : better).includes(id)) &&
     !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
-  const suspects = supplySuspicions(presentLoads(round.input)).filter(({ sids }) => sids.includes(first.sid));
-  const isProven = (id: number): boolean => isFit(id) && !suspects.some(({ nodeId }) => nodeId === id);
-  const targetId = targetOf(first, isProven, round) ?? (suspects.length > 0 ? targetOf(first, isFit, round) : null);
+  const targetId = targetOf(first, isFit, round);
   if (targetId === null) return false;
   const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
   for (const { service, rescue } of group) {

@@ -22,7 +22,7 @@ export interface PlacementNode {
   readonly barred: ReadonlyMap<string, string>;
   /** The resources for which the node lacks a supply that another node has, and their mates, each with the reason. */
   readonly lacking: ReadonlyMap<string, string>;
-  /** Says why a service that runs well elsewhere should come here only if it has no other place; null if it is welcome. */
+  /** Says why a service that runs elsewhere should come here only if it has no other place; null if it is welcome. */
   readonly doubtAbout: (sid: string) => string | null;
 }
 

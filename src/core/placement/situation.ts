@@ -92,8 +92,10 @@ export function barredBy(situation: Situation, node: PlacementNode): string | nu
 /** A service avoids a node that is in doubt if it can stay where it is. If it has to leave, it tries the others with room first. */
 function avoidsDoubt(situation: Situation): boolean {
   const { query, current, classes, isChoosy } = situation;
-  const isWelcome = (node: PlacementNode): boolean => node.doubtAbout(query.sid) === null && hasRoom(situation, node);
-  return current !== null || (isChoosy && classes.some((nodes) => nodes.some(isWelcome)));
+  if (current !== null && !isFailed(situation, current)) return true;
+  const isWelcome = (node: PlacementNode): boolean =>
+    node.doubtAbout(query.sid) === null && !isFailed(situation, node) && hasRoom(situation, node);
+  return isChoosy && classes.some((nodes) => nodes.some(isWelcome));
 }
 
 /**
