@@ -284,12 +284,14 @@ function afterStart(
     return;
   }
   // Only a service that is known to be stopped is started. If its start has not begun, it still is.
-  local.isUnable = outcome.outcome === 'unable';
-  local.condition = local.isUnable ? 'stopped' : 'broken';
+  local.condition = outcome.outcome === 'unable' ? 'stopped' : 'broken';
+  // The manager may have asked for a stop meanwhile. It would take this failure for that of the stop, and have the node reset.
+  const isAsked = service?.state === 'started';
+  local.isUnable = isAsked && outcome.outcome === 'unable';
   local.retryMs = nowMs + Math.min(longestRetryMs, retryMs * 2 ** (local.attempts - 1));
   const tries = 1 + (service?.maxRestart ?? 0);
   if (local.isUnable || local.attempts >= tries) local.failure = `start failed: ${outcome.detail}`;
-  const next = local.failure === null ? 'trying again' : 'the manager decides what comes next';
+  const next = isAsked && local.failure === null ? 'trying again' : 'the manager decides what comes next';
   const text = `${local.sid} failed to start (${outcome.detail}): ${next}`;
   notice(effects, 'service', 'error', text, { sid: local.sid });
 }

@@ -69,6 +69,19 @@ t.test('a service is left alone while nobody can tell whether it runs', async (t
   t.ok(lrm.services.has('ocf:a'));
 });
 
+t.test('a start that fails after the manager has asked for a stop is no failure of that stop', async (t) => {
+  const { lrm, state, look, finish } = world(true);
+  look(0);
+  finish('stopped', '', 100);
+  t.strictSame(look(200), ['start']);
+  apply(state, serviceState(state, 'ocf:a', 'request_stop', 1), 4);
+  follow(lrm, state, 4);
+  finish('unable', 'its disk does not answer', 300);
+  t.strictSame(look(2_000), ['stop']);
+  finish('unable', 'its disk does not answer', 2_100);
+  t.match(results(lrm, true), [{ sid: 'ocf:a', outcome: 'stopped' }]);
+});
+
 t.test('a move that was called back is cancelled, and the stop after it is not', async (t) => {
   const { lrm, state, finish } = world(true);
   apply(state, nodeUp(2), 4);
