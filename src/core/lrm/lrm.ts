@@ -207,6 +207,12 @@ export function isIncoming(lrm: Lrm, service: ServiceRecord): boolean {
   return moving && service.targetId === lrm.selfId && service.targetBootId === lrm.bootId;
 }
 
+/** True if this boot of the node may run the service by the record of the cluster. */
+export function mayBeHere({ selfId, bootId }: Lrm, service: ServiceRecord): boolean {
+  const isHost = service.nodeId === selfId && service.bootId === bootId;
+  return isHost || (service.targetId === selfId && service.targetBootId === bootId);
+}
+
 /**
  * Adopts a new committed state.
  * @param since the commands that were committed since the last call; null if they are not known

@@ -15,6 +15,7 @@ import {
   isSettled,
   type LocalService,
   type Lrm,
+  mayBeHere,
   noteChange,
   noteCondition,
   noteRoutine,
@@ -163,12 +164,6 @@ function saysNothing(lrm: Lrm, local: LocalService, operation: Operation, { outc
   if (outcome !== 'unable' || operation === 'start' || operation === 'migrate') return false;
   const isFirstLook = operation === 'monitor' && local.condition === 'unknown';
   return !isFirstLook || local.lastKnown === 'running' || local.lastKnown === 'broken' || mayBeHere(lrm, local.service);
-}
-
-/** True if this boot of the node may run the service by the record of the cluster. */
-function mayBeHere({ selfId, bootId }: Lrm, service: ServiceRecord): boolean {
-  const isHost = service.nodeId === selfId && service.bootId === bootId;
-  return isHost || (service.targetId === selfId && service.targetBootId === bootId);
 }
 
 /** Everything stays as it is, and the operation is tried again. What the manager waits for fails if that takes too long. */

@@ -2,7 +2,7 @@
 
 import type { Looking, LrmResult } from '../log/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
-import { isIncoming, isMine, type LocalService, type Lrm } from './lrm.js';
+import { isIncoming, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 
 /**
  * Returns a number that grows whenever there is something new to report. While this node still looks for some resources,
@@ -26,9 +26,17 @@ export function needsProtection(lrm: Lrm): boolean {
   for (const { operation } of lrm.operations.values()) if (operation !== 'monitor') return true;
   if (lrm.state?.disarm?.phase === 'disarmed') return false;
   if (lrm.mine.length > 0 || lrm.incoming.length > 0) return true;
-  // The manager assigns a stray to this node only when the node is protected.
-  for (const sid of lrm.present) if (lrm.services.get(sid)?.condition === 'running') return true;
+  for (const sid of lrm.present) {
+    const local = lrm.services.get(sid);
+    // The manager assigns a stray to this node only when the node is protected.
+    if (local !== undefined && (local.condition === 'running' || mayBeLeftOver(lrm, local))) return true;
+  }
   return false;
+}
+
+/** True if the service was left running here while it was ignored, and every look for it has failed since. */
+function mayBeLeftOver(lrm: Lrm, { service, lastKnown, lookedMs }: LocalService): boolean {
+  return lastKnown === null && lookedMs > 0 && mayBeHere(lrm, service);
 }
 
 /** True if no managed service runs here, no operation is under way, and no service may arrive by a move. */

@@ -10,7 +10,14 @@ import {
   reconcile,
 } from '../../../src/core/lrm/lrm.js';
 import { type OperationOutcome, onChanged, onOutcome } from '../../../src/core/lrm/outcome.js';
-import { allStopped, lookingOf, probedThroughOf, results, revisionOf } from '../../../src/core/lrm/report.js';
+import {
+  allStopped,
+  lookingOf,
+  needsProtection,
+  probedThroughOf,
+  results,
+  revisionOf,
+} from '../../../src/core/lrm/report.js';
 import { apply } from '../../../src/core/state/apply.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
@@ -80,6 +87,21 @@ t.test('a start that fails after the manager has asked for a stop is no failure 
   t.strictSame(look(2_000), ['stop']);
   finish('unable', 'its disk does not answer', 2_100);
   t.match(results(lrm, true), [{ sid: 'ocf:a', outcome: 'stopped' }]);
+});
+
+t.test('a node needs its watchdog while it cannot see whether a formerly ignored service still runs', async (t) => {
+  for (const wasHere of [true, false]) {
+    const { lrm, state, look, finish } = world(wasHere);
+    for (const [i, next] of (['ignored', 'request_start', 'stopped'] as const).entries()) {
+      t.ok(apply(state, serviceState(state, 'ocf:a', next, 1), 4 + i).ok);
+    }
+    t.strictSame(look(0), ['monitor']);
+    finish('error', 'the monitor fails', 100);
+    t.equal(needsProtection(lrm), wasHere);
+    t.strictSame(look(6_000), ['monitor']);
+    finish('stopped', '', 6_100);
+    t.notOk(needsProtection(lrm));
+  }
 });
 
 t.test('a move that was called back is cancelled, and the stop after it is not', async (t) => {
