@@ -13,6 +13,8 @@ import { breachAt, rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
+/** Storage counts as silent after 20 s, and the next report may come 10 s later. A shorter outage may never be reported. */
+const reportedMs = 30_000;
 
 interface Move {
   readonly sid: string;
@@ -43,7 +45,8 @@ export class RescueJudge {
       for (const [name, forMs] of this.#troubles(nodeId)) {
         if (forMs < soonestMs) continue;
         this.#lastedMs.set(`${nodeId} ${name}`, this.#world.nowMs);
-        if (!this.#seemsWell(nodeId, name)) this.#knownMs.set(`${nodeId} ${name}`, this.#world.nowMs);
+        const isKnown = name === 'uplink' ? !this.#seemsWell(nodeId, name) : forMs > reportedMs;
+        if (isKnown) this.#knownMs.set(`${nodeId} ${name}`, this.#world.nowMs);
       }
     }
   }
@@ -54,7 +57,7 @@ export class RescueJudge {
     const { sid, targetId, nodeId, state: next } = command;
     if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
     const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
-    const mates = rulesInForce(state).together.flatMap(({ resources }) => (resources.includes(sid) ? resources : []));
+    const mates = matesOf(sid, state);
     // A later view may commit the decision after minutes without a quorum. The world of now says nothing about it.
     const isRecent = this.#world.nodes.some(({ agent }) => agent?.node.cluster?.replica.view?.epoch === epoch);
     const move = { sid, nodeId, targetId, mates, what, isLive: command.memo.rescue !== 'kill' };
@@ -161,4 +164,15 @@ export class RescueJudge {
 
 function needsOf(sid: string): string[] {
   return needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
+}
+
+/** Returns the services that rules keep together with this one, also by way of another service. */
+function matesOf(sid: string, state: ClusterState): string[] {
+  const { together } = rulesInForce(state);
+  // The loop also visits what it adds to the set.
+  const all = new Set([sid]);
+  for (const each of all) {
+    for (const { resources } of together) if (resources.includes(each)) for (const mate of resources) all.add(mate);
+  }
+  return [...all].filter((each) => each !== sid);
 }
