@@ -208,7 +208,7 @@ const diskSize = '96M';
 
 /** Makes guests, and leaves neither processes nor files behind. */
 export class Workshop {
-  readonly #directory = ownTemporaryDirectory('holdfast-guests-');
+  readonly #directory = ownTemporaryDirectory('holdfast-qemu-');
   readonly #guests = new Set<Guest>();
   readonly #images: Images;
   readonly #accelerator: Accelerator;
