@@ -9,7 +9,7 @@ import { isOlder } from '../log/membership.js';
 import type { Heartbeat, LoadReport } from '../log/messages.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
-import { type ClusterState, provedDead, type ServiceRecord } from '../state/cluster-state.js';
+import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
 import { lacksStorage } from './supplies.js';
@@ -76,7 +76,11 @@ export function nodeToReset(
     lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && !endsByItself(service, loads);
   const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
-  const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => !members.has(nodeId);
+  // A member that shuts down, or that was declared fenced and resets itself, will be missing in a moment.
+  const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => {
+    const member = members.get(nodeId);
+    return member === undefined || member.lrm.leaving || isFenced(state, nodeId, member.bootId);
+  };
   if (electorate.nodes.some(isMissing)) return null;
   // An older agent that leads moves nothing away before the reset, and does not start the service after it.
   if ([...members.values()].some(isOlder)) return null;

@@ -2,7 +2,9 @@
 
 import t from 'tap';
 import { explain } from '../../../src/core/manager/explanation.js';
+import { newRound } from '../../../src/core/manager/round.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
+import { apply } from '../../../src/core/state/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
@@ -112,6 +114,23 @@ t.test('one of two nodes is reset if the other one has the vote of a quorum devi
   t.equal(placesOf(world).length, 1);
   t.match(world.resets, [{ nodeId: host.nodeId }]);
   t.same([others.length, world.violations], [1, []]);
+});
+
+t.test('no node is reset while another one is about to go down', async (t) => {
+  const { world, host } = await unstoppable();
+  const dueNow = () => {
+    const input = host.agent?.managerInput();
+    return input && newRound(input).toReset !== null ? input : null;
+  };
+  await world.runUntil(() => dueNow() !== null, world.nowMs + limitMs);
+  const input = dueNow();
+  const [otherId, other] = [...(input?.members ?? [])].find(([nodeId]) => nodeId !== host.nodeId) ?? [];
+  if (input === null || otherId === undefined || other === undefined) throw new Error('no reset became due');
+  const members = new Map(input.members).set(otherId, { ...other, lrm: { ...other.lrm, leaving: true } });
+  t.equal(newRound({ ...input, members }).toReset, null, 'it shuts down');
+  const state = structuredClone(input.state);
+  t.ok(apply(state, { type: 'node-fenced', nodeId: otherId, bootId: other.bootId, proof: 'takeover' }, 1_000).ok);
+  t.equal(newRound({ ...input, state }).toReset, null, 'it was declared fenced');
 });
 
 t.test('no service leaves a node that cannot be reset, because another one has no other place', async (t) => {
