@@ -151,7 +151,8 @@ function unsettled(world: World, { liars, unseen }: Excuses): string[] {
  */
 function stillPaused(world: World): string[] {
   return [...world.supplies.suspended].flatMap(([sid, { oldBootId, atMs }]) => {
-    const isKnown = world.where(sid).every(({ agentSinceMs }) => agentSinceMs < atMs);
+    // One that has ended with its node is not paused.
+    const isKnown = world.where(sid).some(({ agentSinceMs }) => agentSinceMs < atMs);
     return isKnown && world.nodes.some(({ bootId }) => bootId === oldBootId) ? sid : [];
   });
 }
