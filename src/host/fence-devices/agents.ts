@@ -6,6 +6,7 @@ import { nearestName } from '../../core/names.js';
 export type Parameters = Readonly<Record<string, string>>;
 
 export interface AgentKind {
+  readonly protocol: 'ipmi' | 'redfish' | 'snmp';
   /** Debian's packages with the agent and the programs that it calls. */
   readonly packages: string;
   /** Parameters with the paths of these programs. The agent's metadata has their defaults. */
@@ -35,6 +36,7 @@ const bmc = {
 
 const ipmi: AgentKind = {
   ...bmc,
+  protocol: 'ipmi',
   packages: 'fence-agents ipmitool',
   programs: ['ipmitool_path'],
   explainsAt: '2',
@@ -51,6 +53,7 @@ const ipmi: AgentKind = {
 
 const redfish: AgentKind = {
   ...bmc,
+  protocol: 'redfish',
   packages: 'fence-agents',
   programs: [],
   explainsAt: '1',
@@ -63,6 +66,7 @@ const redfish: AgentKind = {
 };
 
 const snmp: AgentKind = {
+  protocol: 'snmp',
   packages: 'fence-agents snmp',
   programs: ['snmpget_path', 'snmpset_path', 'snmpwalk_path'],
   // It would write the community into the journal.

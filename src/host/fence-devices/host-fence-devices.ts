@@ -14,7 +14,8 @@ import { type Parameters, withDefaults } from './agents.js';
 import { checkParameters, checkValues } from './check.js';
 import { inputFor, knownOf } from './input.js';
 import { callAgent, InstalledAgents } from './installed-agents.js';
-import { noAnswer, problemOf } from './problems.js';
+import { indefiniteState, noAnswer, problemOf } from './problems.js';
+import { invocationOf } from './wrappers.js';
 
 /** An agent is ended so long before the limit of the caller. */
 const endingMs = 100;
@@ -61,17 +62,20 @@ export class HostFenceDevices implements FenceDevices {
     const deadlineMs = performance.now() + limitMs - endingMs;
     const agent = await this.#agents.find(name, parameters);
     checkValues(agent, parameters);
+    const known = knownOf(parameters, agent.metaData);
+    const invocation = invocationOf(agent, known);
     // Explanations also go to the journal. So a state that is read again and again is explained only if that fails.
     let explains = action !== 'status' || agent.kind.explainsAt === null;
     for (;;) {
-      const input = inputFor(agent, parameters, action, explains);
+      const input = inputFor(agent, invocation, action, explains);
       const leftMs = deadlineMs - performance.now();
       if (leftMs <= 0) return { problem: noAnswer(limitMs) };
-      const end = await callAgent(agent.path, input, leftMs);
+      const end = await callAgent(agent.path, input, leftMs, invocation.environment);
       const power = powerIn(end, action);
+      if (power === 'on' && !isReallyOn(end)) return { problem: indefiniteState };
       if (power !== null) return { power };
       if (explains || end.kind !== 'exit') {
-        return { problem: problemOf(name, end, knownOf(parameters, agent.metaData), limitMs) };
+        return { problem: problemOf(name, end, known, limitMs) };
       }
       explains = true;
     }
@@ -93,4 +97,13 @@ function powerIn(end: ProcessEnd & ProcessOutput, action: PowerAction): 'on' | '
   const status = end.kind === 'exit' ? end.status : null;
   const proof = proofs.find((each) => each.action === action && each.exit === status && each.words.test(end.stdout));
   return proof?.power ?? null;
+}
+
+/**
+ * fence_redfish reports every PowerState but Off as on, and then sends no command: a node that is still powering off would stay
+ * off. Whenever the agent changes the power, it also logs the states that it reads.
+ */
+function isReallyOn({ stderr }: ProcessOutput): boolean {
+  const state = [...stderr.matchAll(/PowerState is: (.*)/g)].at(-1)?.[1]?.trim();
+  return state === undefined || state === 'On' || state === 'PoweringOn';
 }

@@ -5,6 +5,7 @@ import type { PowerAction } from '../../ports/fence-devices.js';
 import { type AgentKind, isOn, type Parameters } from './agents.js';
 import type { FenceAgent } from './installed-agents.js';
 import type { AgentMetaData, AgentParameter } from './metadata.js';
+import type { Invocation } from './wrappers.js';
 
 const isTheirs = 'Holdfast decides what is written into the journal';
 /**
@@ -43,15 +44,15 @@ export function knownOf(parameters: Parameters, { parameters: known, newNames }:
  */
 export function inputFor(
   { kind, metaData }: Pick<FenceAgent, 'kind' | 'metaData'>,
-  parameters: Parameters,
+  { parameters, hooks }: Invocation,
   action: PowerAction,
   explains: boolean,
 ): string {
-  const given = Object.entries(knownOf(parameters, metaData)).filter(
+  const given = Object.entries(parameters).filter(
     ([name, value]) => !reserved.has(name) && !isLeftOut(value, metaData.parameters.get(name)),
   );
   const level: Parameters = explains && kind.explainsAt !== null ? { verbose_level: kind.explainsAt } : {};
-  const own = Object.entries(knownOf({ power_wait: '0', ...level }, metaData));
+  const own = Object.entries(knownOf({ power_wait: '0', ...level, ...hooks }, metaData));
   // An agent uses the last line if a name occurs twice, so the values that it needs from Holdfast come last.
   const lines = [...given, ...own, ['action', action] as const];
   return lines.map(([name, value]) => `${name}="${name === 'ip' ? addressFor(kind, value) : value}"\n`).join('');

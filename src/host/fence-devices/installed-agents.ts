@@ -72,11 +72,16 @@ async function readMetaData(agent: string, { path }: ProgramFile): Promise<Agent
 }
 
 /** Runs a fence agent with these lines as its input. After the time limit, the agent and all that it has started are killed. */
-export function callAgent(path: string, input: string, timeoutMs: number): Promise<ProcessEnd & ProcessOutput> {
+export function callAgent(
+  path: string,
+  input: string,
+  timeoutMs: number,
+  environment: Readonly<Record<string, string>> = {},
+): Promise<ProcessEnd & ProcessOutput> {
   return runProcess({
     file: path,
     args: [],
-    environment: agentEnvironment,
+    environment: { ...agentEnvironment, ...environment },
     input,
     timeoutMs,
     killGraceMs: 0,

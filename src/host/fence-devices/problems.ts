@@ -3,13 +3,16 @@
 import type { ProcessEnd, ProcessOutput } from '../process.js';
 import { agentMessage } from '../program-message.js';
 import type { Parameters } from './agents.js';
+import { unknownOutletState } from './wrappers.js';
 
+export const indefiniteState = 'reports a power state that is neither on nor off: check its own status page and log';
 const checkWay = 'check its address and the way to it';
 /**
  * Clauses about the device, by words of the agents and of the programs that they call. The first that fits counts, so those
  * that explain more come first.
  */
 const reasons: readonly (readonly [RegExp, string])[] = [
+  [new RegExp(unknownOutletState), indefiniteState],
   [/RAKP 2 HMAC is invalid/, 'refuses the password: correct it'],
   [/: unauthorized name|" 401 /, 'refuses the user name or the password: correct them'],
   [/unauthorized role/, 'does not accept its user as an administrator: set privlvl=operator'],

@@ -179,6 +179,8 @@ t.test('what keeps an agent from being asked', async (t) => {
     problem: /^cannot be asked, because plug must be one/,
   });
   t.match(await ask('fence_apc_snmp', 'off', { snmp_version: '2c' }), { problem: /because snmp_version must be 1/ });
+  fake.agent('fence_apc_snmp', 'touch "$HERE/asked"', fake.metaData().replace('snmpget_path', 'other_path'));
+  t.match(await ask('fence_apc_snmp', 'off'), { problem: /because fence_apc_snmp lacks the parameter snmpget_path/ });
   const missing = fake.path('no-ipmitool');
   t.same(
     await ask('fence_ipmilan', 'off', { ipmitool_path: missing }),

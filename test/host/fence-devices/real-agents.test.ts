@@ -1,6 +1,7 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import t from 'tap';
 import { IpmiSimulator, ipmiSimulator } from '../../../scripts/labs/bmcs/ipmi-simulator.js';
+import { PduMock, pduModels } from '../../../scripts/labs/bmcs/pdu-mock.js';
 import { machineUri, RedfishMock } from '../../../scripts/labs/bmcs/redfish-mock.js';
 import { withDefaults } from '../../../src/host/fence-devices/agents.js';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
@@ -11,6 +12,7 @@ import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
 const devices = new HostFenceDevices();
 /** A call takes less than a second. */
 const limitMs = 60_000;
+t.setTimeout(300_000);
 
 const needs = (...files: string[]) => {
   const missing = files.filter((file) => !existsSync(file));
@@ -62,7 +64,7 @@ t.test('fence_redfish', needs('/usr/sbin/fence_redfish'), async (t) => {
   t.same(await devices.checkDevice(agent, given), []);
   for (const action of ['off', 'on'] as const) {
     t.same(await ask(action), { power: action });
-    t.equal(bmc.power.toLowerCase(), action);
+    t.equal(bmc.power?.toLowerCase(), action);
     t.same(await ask('status'), { power: action });
   }
   t.match(await ask('status', { ssl_insecure: '0' }), {
@@ -80,25 +82,48 @@ t.test('fence_redfish', needs('/usr/sbin/fence_redfish'), async (t) => {
   t.ok(performance.now() - startMs < 30_000);
 });
 
-t.test('fence_apc_snmp', needs('/usr/sbin/fence_apc_snmp', '/usr/bin/snmpget'), async (t) => {
-  const fake = new FakeFenceAgents();
-  t.teardown(() => fake.remove());
-  // An outlet of an APC Master Switch: 1 is on, 2 is off.
-  writeFileSync(fake.path('outlet'), '2\n');
-  const paths = {
-    snmpwalk_path: fake.program('snmpwalk', ''),
-    snmpget_path: fake.program('snmpget', 'for oid; do :; done; echo "$oid $(cat "$HERE/outlet")"'),
-    snmpset_path: fake.program('snmpset', 'for state; do :; done; echo "$state" >"$HERE/outlet"'),
-  };
-  const agent = 'fence_apc_snmp';
-  const parameters = { ip: '127.0.0.1', plug: '3', community: 'private' };
-  t.same(await devices.checkDevice(agent, parameters), []);
-  for (const action of ['on', 'off', 'off', 'on'] as const) {
-    t.same(await devices.run({ agent, parameters: { ...parameters, ...paths } }, action, limitMs), { power: action });
-    t.equal(fake.read('outlet'), action === 'on' ? '1\n' : '2\n');
-    t.same(await devices.run({ agent, parameters: { ...parameters, ...paths } }, 'status', limitMs), { power: action });
+t.test('fence_redfish with a state that is neither on nor off', needs('/usr/sbin/fence_redfish'), async (t) => {
+  const bmc = new RedfishMock('secret');
+  const ipport = await bmc.listen();
+  t.teardown(() => bmc.close());
+  const login = { ip: '127.0.0.1', ipport, username: 'holdfast', password: 'secret', ssl_insecure: '1' };
+  const ask = (action: PowerAction) => devices.run({ agent: 'fence_redfish', parameters: login }, action, limitMs);
+  for (const state of ['PoweringOff', 'Unknown', null]) {
+    bmc.power = state;
+    t.notSame(await ask('status'), { power: 'off' }, `${state} is not off`);
+    t.hasProp(await ask('on'), 'problem', `${state} is not on`);
   }
 });
+
+for (const [name, model] of Object.entries(pduModels)) {
+  t.test(`fence_apc_snmp with the model ${name}`, needs('/usr/sbin/fence_apc_snmp', '/usr/bin/snmpget'), async (t) => {
+    const pdu = new PduMock(model, 'private');
+    const parameters = { ip: '127.0.0.1', ipport: await pdu.listen(), plug: '3' };
+    t.teardown(() => pdu.close());
+    const ask = (action: PowerAction) => devices.run({ agent: 'fence_apc_snmp', parameters }, action, limitMs);
+    t.same(await devices.checkDevice('fence_apc_snmp', parameters), []);
+    for (const action of ['off', 'on'] as const) {
+      t.same(await ask(action), { power: action });
+      t.equal(pdu.state, model[action]);
+      t.same(await ask('status'), { power: action });
+    }
+    pdu.isStuck = true;
+    // 4 is "unknown" for APC, and 0 for Tripp Lite.
+    for (const [state, action] of [
+      [4, 'off'],
+      [0, 'status'],
+      [12, 'off'],
+      [4, 'on'],
+    ] as const) {
+      pdu.state = state;
+      t.match(
+        await ask(action),
+        { problem: /^reports a power state that is neither on nor off: / },
+        `${action} ${state}`,
+      );
+    }
+  });
+}
 
 t.test('all names of fence_ipmilan', needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool'), async (t) => {
   for (const name of ['ipmilan', 'ipmilanplus', 'idrac', 'ilo3', 'ilo4', 'ilo5', 'imm']) {
