@@ -18,11 +18,14 @@ export interface OwnBmcOptions {
   readonly device?: string;
   /** Default `/usr/bin/ipmitool`. */
   readonly ipmitool?: string;
-  /** A BMC that restarts may never answer. Default 15 000. */
+  /** A BMC that restarts may never answer. For all channels together; default 15 000. */
   readonly timeoutMs?: number;
 }
 
-/** Never rejects. The problem is a sentence with its remedy. */
+/** In IPMI 2.0, any of the channels 1 to 11 can be a LAN channel. */
+const lastChannel = 11;
+
+/** Returns the first LAN channel that has an address. Never rejects. The problem is a sentence with its remedy. */
 export async function ownBmc({
   device = '/dev/ipmi0',
   ipmitool = '/usr/bin/ipmitool',
@@ -35,26 +38,38 @@ export async function ownBmc({
   if (!exists) {
     return { problem: `${device} does not exist: if this machine has a BMC, run 'modprobe -a ipmi_si ipmi_devintf'` };
   }
-  const request = { environment: agentEnvironment, timeoutMs, killGraceMs: 0, keepBytes: 16 * 1024, endsGroup: true };
-  const end = await runProcess({ file: ipmitool, args: ['lan', 'print'], ...request });
-  if (end.kind === 'unstartable') {
-    const why = end.code === 'ENOENT' ? 'is not installed' : `cannot be run (${end.code})`;
-    return { problem: `${ipmitool} ${why}: run 'apt install ipmitool'` };
-  }
+  const request = { environment: agentEnvironment, killGraceMs: 0, keepBytes: 16 * 1024, endsGroup: true };
   const restart = "run 'ipmitool mc reset cold', which restarts the BMC and not the machine";
-  if (end.kind === 'timeout') return { problem: `the BMC has not answered within ${timeoutMs / 1_000} s: ${restart}` };
-  const address = settingIn(end.stdout, 'IP Address');
-  if (address === undefined) {
-    const why = agentMessage(end.stderr, end.stdout) || 'ipmitool says nothing';
-    return { problem: `the BMC does not say its address (${why}): ${restart}` };
+  const deadlineMs = performance.now() + timeoutMs;
+  const unconfigured: number[] = [];
+  let complaint = '';
+  for (let channel = 1; channel <= lastChannel; channel++) {
+    const args = ['lan', 'print', String(channel)];
+    const end = await runProcess({
+      file: ipmitool,
+      args,
+      timeoutMs: Math.max(1, deadlineMs - performance.now()),
+      ...request,
+    });
+    if (end.kind === 'unstartable') {
+      const why = end.code === 'ENOENT' ? 'is not installed' : `cannot be run (${end.code})`;
+      return { problem: `${ipmitool} ${why}: run 'apt install ipmitool'` };
+    }
+    if (end.kind === 'timeout')
+      return { problem: `the BMC has not answered within ${timeoutMs / 1_000} s: ${restart}` };
+    const address = settingIn(end.stdout, 'IP Address');
+    if (address === undefined) complaint ||= agentMessage(end.stderr, end.stdout);
+    else if (address === '0.0.0.0') unconfigured.push(channel);
+    else {
+      const suites = settingIn(end.stdout, 'RMCP+ Cipher Suites')?.split(',') ?? [];
+      return { address, cipher: ['17', '3'].find((suite) => suites.includes(suite)) ?? null };
+    }
   }
-  if (address === '0.0.0.0') {
-    return {
-      problem: "the BMC has no address: give it one in the machine's setup, or with 'ipmitool lan set 1 ipaddr'",
-    };
+  if (unconfigured.length === 0) {
+    return { problem: `the BMC does not say its address (${complaint || 'ipmitool says nothing'}): ${restart}` };
   }
-  const suites = settingIn(end.stdout, 'RMCP+ Cipher Suites')?.split(',') ?? [];
-  return { address, cipher: ['17', '3'].find((suite) => suites.includes(suite)) ?? null };
+  const command = `'ipmitool lan set CHANNEL ipaddr' (LAN channels: ${unconfigured.join(', ')})`;
+  return { problem: `the BMC has no address: give it one in the firmware setup, or with ${command}` };
 }
 
 function settingIn(output: string, name: string): string | undefined {

@@ -9,7 +9,7 @@ const ask = (body: string, timeoutMs = 60_000) =>
   ownBmc({ device, ipmitool: fake.program('ipmitool', body), timeoutMs });
 
 /** As ipmitool 1.8.19 prints it. */
-const settings = (address: string, suites: string) => `[ "$*" = 'lan print' ] || exit 9
+const settings = (address: string, suites: string, channel = 1) => `if [ "$*" = 'lan print ${channel}' ]; then
 cat <<'END'
 Set in Progress         : Set Complete
 IP Address Source       : Static Address
@@ -19,12 +19,21 @@ Subnet Mask             : 255.255.255.0
 RMCP+ Cipher Suites     : ${suites}
 Cipher Suite Priv Max   : aaaaaaaaaaaaaaa
                         :     X=Cipher Suite Unused
-END`;
+END
+exit; fi
+`;
 
 t.test('the BMC says its address and a cipher suite for it', async (t) => {
   t.same(await ask(settings('192.0.2.33', '0,1,2,3,6,7,8,11,12,15,16,17')), { address: '192.0.2.33', cipher: '17' });
   t.same(await ask(settings('192.0.2.33', '1,2,3,4,13')), { address: '192.0.2.33', cipher: '3' });
   t.same(await ask(settings('192.0.2.33', 'None')), { address: '192.0.2.33', cipher: null });
+});
+
+t.test('all LAN channels are asked', async (t) => {
+  const unused = settings('0.0.0.0', '3', 1) + settings('0.0.0.0', '3', 3);
+  const others = 'echo "Invalid channel: $3" >&2; exit 1';
+  t.same(await ask(unused + settings('192.0.2.31', '17', 8) + others), { address: '192.0.2.31', cipher: '17' });
+  t.match(await ask(unused + others), { problem: /^the BMC has no address: .*LAN channels: 1, 3/ });
 });
 
 t.test('each problem has its remedy', async (t) => {
