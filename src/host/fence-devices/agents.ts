@@ -11,8 +11,8 @@ export interface AgentKind {
   readonly packages: string;
   /** Parameters with the paths of these programs. The agent's metadata has their defaults. */
   readonly programs: readonly string[];
-  /** The `verbose_level` with which the agent writes why it fails, but no password. Null: there is none. */
-  readonly explainsAt: string | null;
+  /** The `verbose_level` with which the agent writes why it fails, but no password. */
+  readonly explainsAt: string;
   /** The parameters without which the device cannot be reached, although some metadata calls them optional. */
   readonly needs: readonly string[];
   /** Parameters that do not fit this kind of device, with the reason and the remedy. */
@@ -40,10 +40,7 @@ const ipmi: AgentKind = {
   packages: 'fence-agents ipmitool',
   programs: ['ipmitool_path'],
   explainsAt: '2',
-  rules: [
-    ['cipher', /^\d{1,2}$/, 'must be a number: use 17, or 3 for an old BMC'],
-    ['password', /^.{0,20}$/u, 'has more than 20 characters, which IPMI does not allow: give the BMC a shorter one'],
-  ],
+  rules: [['cipher', /^\d{1,2}$/, 'must be a number: use 17, or 3 for an old BMC']],
   needsBrackets: false,
   warningAbout: ({ lanplus = '1', cipher }) =>
     cipher === undefined && isOn(lanplus)
@@ -69,8 +66,7 @@ const snmp: AgentKind = {
   protocol: 'snmp',
   packages: 'fence-agents snmp',
   programs: ['snmpget_path', 'snmpset_path', 'snmpwalk_path'],
-  // It would write the community into the journal.
-  explainsAt: null,
+  explainsAt: '1',
   needs: ['ip', 'plug'],
   unfit: new Map(),
   rules: [
@@ -89,6 +85,7 @@ const kinds: ReadonlyMap<string, AgentKind> = new Map([
   ['fence_apc_snmp', snmp],
 ]);
 
+const forOldBmcs = 'it is for old BMCs, and nobody has shown that a node is off when it says so';
 const cutsStorage = 'it cuts a node off from some disks only, and the node runs on';
 const switchesNothing = 'it switches nothing';
 /** The reason why the word of an agent does not prove that a machine is off, as a clause. */
@@ -99,6 +96,8 @@ const refusals: ReadonlyMap<string, string> = new Map([
   ['fence_sbd', 'it only asks a node to reset itself, which the watchdog of Holdfast does anyway'],
   ['fence_kdump', 'it only hears from nodes that have crashed'],
   ['fence_heuristics_ping', switchesNothing],
+  // Their names resemble those of supported agents, which are for other devices.
+  ...['ilo', 'ilo2', 'drac', 'drac5'].map((name) => [`fence_${name}`, forOldBmcs] as const),
   ['fence_dummy', switchesNothing],
 ]);
 

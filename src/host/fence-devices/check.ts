@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, parameterNamePattern } from '../../core/names.js';
-import type { Parameters } from './agents.js';
+import { isOn, type Parameters } from './agents.js';
 import { knownOf, reserved } from './input.js';
 import type { FenceAgent } from './installed-agents.js';
 import type { AgentParameter } from './metadata.js';
@@ -25,9 +25,25 @@ export function checkParameters(agent: FenceAgent, given: Parameters): readonly 
     const isGiven = parameters[name] !== undefined || (name === 'password' && 'password_script' in parameters);
     if (!isGiven) throw refused(agent, `needs the parameter ${name}: give ${name}=VALUE`);
   }
-  const { ip = '' } = parameters;
+  if (agent.kind.protocol === 'ipmi') checkIpmiPassword(agent, parameters);
+  const { ip = '', power_timeout: timeout } = parameters;
   const nameWarning = `${ip} is a name, which nobody finds while DNS does not answer: use the IP address`;
-  return [isAddress(ip) ? null : nameWarning, agent.kind.warningAbout(parameters)].filter((each) => each !== null);
+  return [
+    isAddress(ip) ? null : nameWarning,
+    agent.kind.warningAbout(parameters),
+    timeout === undefined ? null : timeoutWarning,
+  ].filter((each) => each !== null);
+}
+
+const timeoutWarning = 'power_timeout can only shorten the time that Holdfast waits for the device: leave it out';
+
+function checkIpmiPassword({ metaData }: FenceAgent, { password = '', lanplus }: Parameters): void {
+  const isVersion2 = isOn(lanplus ?? metaData.parameters.get('lanplus')?.default ?? '');
+  const [maxBytes, protocol] = isVersion2 ? [20, 'IPMI'] : [16, 'IPMI 1.5 (lanplus=0)'];
+  if (Buffer.byteLength(password) <= maxBytes) return;
+  throw malformed(
+    `password has more than ${maxBytes} bytes, which ${protocol} does not allow: give the BMC a shorter one`,
+  );
 }
 
 /**

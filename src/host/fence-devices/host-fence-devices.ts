@@ -2,8 +2,7 @@
  * Switches machines by means of the fence agents that are installed on this node. They are child processes of holdfastd, in its
  * sandbox: all that they need is the network.
  *
- * They get passwords through their standard input, which other users cannot see. fence_ipmilan passes them on as an argument of
- * ipmitool, which overwrites it at once.
+ * No secret appears in the arguments of any process, see wrappers.ts.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,11 +13,13 @@ import { type Parameters, withDefaults } from './agents.js';
 import { checkParameters, checkValues } from './check.js';
 import { inputFor, knownOf } from './input.js';
 import { callAgent, InstalledAgents } from './installed-agents.js';
-import { indefiniteState, noAnswer, problemOf } from './problems.js';
+import { indefiniteState, isExplained, noAnswer, problemOf } from './problems.js';
 import { invocationOf } from './wrappers.js';
 
-/** An agent is ended so long before the limit of the caller. */
-const endingMs = 100;
+/** An agent is killed this long before the limit of the caller, so that there is time to read how far it got. */
+function endingMs(limitMs: number): number {
+  return Math.min(500, Math.max(100, limitMs / 10));
+}
 
 export interface FenceDevicesOptions {
   /** The directory of the fence agents. Default `/usr/sbin`. */
@@ -59,25 +60,26 @@ export class HostFenceDevices implements FenceDevices {
   }
 
   async #ask({ agent: name, parameters }: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer> {
-    const deadlineMs = performance.now() + limitMs - endingMs;
+    const deadlineMs = performance.now() + limitMs - endingMs(limitMs);
     const agent = await this.#agents.find(name, parameters);
     checkValues(agent, parameters);
     const known = knownOf(parameters, agent.metaData);
-    const invocation = invocationOf(agent, known);
-    // Explanations also go to the journal. So a state that is read again and again is explained only if that fails.
-    let explains = action !== 'status' || agent.kind.explainsAt === null;
-    for (;;) {
-      const input = inputFor(agent, invocation, action, explains);
-      const leftMs = deadlineMs - performance.now();
-      if (leftMs <= 0) return { problem: noAnswer(limitMs) };
-      const end = await callAgent(agent.path, input, leftMs, invocation.environment);
-      const power = powerIn(end, action);
-      if (power === 'on' && !isReallyOn(end)) return { problem: indefiniteState };
-      if (power !== null) return { power };
-      if (explains || end.kind !== 'exit') {
-        return { problem: problemOf(name, end, known, limitMs) };
+    const invocation = await invocationOf(agent, known, deadlineMs - performance.now());
+    try {
+      // Explanations also go to the journal. So a state that is read again and again is explained only if that fails.
+      for (let explains = action !== 'status'; ; explains = true) {
+        const leftMs = deadlineMs - performance.now();
+        if (leftMs <= 0) return { problem: noAnswer(limitMs) };
+        const input = inputFor(agent, invocation, { action, explains, limitMs });
+        const end = await callAgent(agent.path, input, leftMs, invocation.environment);
+        const power = powerIn(end, action);
+        if (power === 'on' && !isReallyOn(end)) return { problem: indefiniteState };
+        if (power !== null) return { power };
+        if (explains || end.kind !== 'exit' || isExplained(end))
+          return { problem: problemOf(name, end, known, limitMs) };
       }
-      explains = true;
+    } finally {
+      await invocation.cleanUp?.();
     }
   }
 }

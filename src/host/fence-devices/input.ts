@@ -29,7 +29,7 @@ export const reserved: ReadonlyMap<string, string> = new Map([
   ['debug_file', isTheirs],
   ['use_sudo', 'Holdfast needs no sudo'],
   ['sudo_path', 'Holdfast needs no sudo'],
-  ['hexadecimal_kg', 'ipmitool would show this key to every user of the node'],
+  ['hexadecimal_kg', 'ipmitool accepts this key only as an argument, which every user of the node can read'],
 ]);
 
 /** Returns the parameters by their new names, without those that the agent would ignore. */
@@ -38,23 +38,28 @@ export function knownOf(parameters: Parameters, { parameters: known, newNames }:
   return Object.fromEntries(renamed.filter(([name]) => known.has(name)));
 }
 
-/**
- * Returns the lines for an agent. Without `action`, it would switch the machine off and on again.
- * @param explains lets the agent write why it fails, also into the journal
- */
+export interface AgentCall {
+  readonly action: PowerAction;
+  /** Lets the agent write why it fails, also into the journal. */
+  readonly explains: boolean;
+  readonly limitMs: number;
+}
+
+/** Returns the lines for an agent. Without `action`, it would switch the machine off and on again. */
 export function inputFor(
   { kind, metaData }: Pick<FenceAgent, 'kind' | 'metaData'>,
   { parameters, hooks }: Invocation,
-  action: PowerAction,
-  explains: boolean,
+  { action, explains, limitMs }: AgentCall,
 ): string {
+  // By default, an agent gives up after 20 readings of the state, one per second, however much time the call has.
+  const defaults = Object.entries(knownOf({ power_timeout: String(Math.ceil(limitMs / 1_000)) }, metaData));
   const given = Object.entries(parameters).filter(
     ([name, value]) => !reserved.has(name) && !isLeftOut(value, metaData.parameters.get(name)),
   );
-  const level: Parameters = explains && kind.explainsAt !== null ? { verbose_level: kind.explainsAt } : {};
+  const level: Parameters = explains ? { verbose_level: kind.explainsAt } : {};
   const own = Object.entries(knownOf({ power_wait: '0', ...level, ...hooks }, metaData));
   // An agent uses the last line if a name occurs twice, so the values that it needs from Holdfast come last.
-  const lines = [...given, ...own, ['action', action] as const];
+  const lines = [...defaults, ...given, ...own, ['action', action] as const];
   return lines.map(([name, value]) => `${name}="${name === 'ip' ? addressFor(kind, value) : value}"\n`).join('');
 }
 

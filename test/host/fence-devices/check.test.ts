@@ -37,6 +37,8 @@ t.test('what works but not well is a warning', async (t) => {
     await warned('fence_ipmilan', { cipher: '17', ip: 'bmc3.example.org' }),
     'bmc3.example.org is a name, which nobody finds while DNS does not answer: use the IP address',
   );
+  t.match(await warned('fence_ipmilan', { cipher: '17', power_timeout: '600' }), /^power_timeout can only shorten /);
+  t.equal(await warned('fence_ipmilan', { lanplus: '1', cipher: '17', password: 'ü'.repeat(10) }), '');
   t.equal(await warned('fence_ipmilan', { cipher: '17', ip: '[2001:db8::1]' }), '');
 });
 
@@ -49,6 +51,9 @@ t.test('only agents whose word proves something are accepted', async (t) => {
     ['fence_kdump', 'it only hears from nodes that have crashed'],
     ['fence_dummy', 'it switches nothing'],
     ['fence_heuristics_ping', 'it switches nothing'],
+    ...['fence_ilo', 'fence_ilo2', 'fence_drac'].map(
+      (name) => [name, 'it is for old BMCs, and nobody has shown that a node is off when it says so: use '] as const,
+    ),
     ['fence_xvm', 'nobody has shown that a machine is off when it says so: use fence_ipmilan'],
     ['fence_impilan', 'nobody has shown that a machine is off when it says so: did you mean fence_ipmilan?'],
     ['ipmilan', 'nobody has shown that a machine is off when it says so: did you mean fence_ipmilan?'],
@@ -81,7 +86,8 @@ t.test('each mistake in the parameters has its own message', async (t) => {
     [ipmi, { lanplus: 'y' }, 'HF_AGENT', /the value of lanplus: give 1 or 0$/],
     [ipmi, { privlvl: 'root' }, 'HF_AGENT', /the value of privlvl: give operator or administrator$/],
     [ipmi, { cipher: '3 -v' }, 'HF_ARGUMENT', /^cipher must be a number: use 17, or 3 for an old BMC$/],
-    [ipmi, { password: 'x'.repeat(21) }, 'HF_ARGUMENT', /^password has more than 20 characters/],
+    [ipmi, { lanplus: '1', password: 'ü'.repeat(11) }, 'HF_ARGUMENT', /^password has more than 20 bytes/],
+    [ipmi, { lanplus: '0', password: 'x'.repeat(17) }, 'HF_ARGUMENT', /^password has more than 16 bytes/],
     [ipmi, { ip: 'https://192.0.2.33/' }, 'HF_ARGUMENT', /^ip must be the address of the device and nothing else: /],
     [ipmi, { ip: '192.0.2.33 -v' }, 'HF_ARGUMENT', /^ip must be the address/],
     [ipmi, { ipaddr: '192.0.2.33' }, 'HF_ARGUMENT', /^ipaddr is the old name of ip, .*: leave out ipaddr$/],

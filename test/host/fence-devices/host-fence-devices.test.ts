@@ -55,15 +55,15 @@ t.test(
     t.equal(
       fake.read('input'),
       [
+        ...['power_timeout="60"', 'ip="127.0.0.1"', 'username="admin"', 'lanplus="1"', 'cipher="3"', 'ssl="0"'],
         ...[
-          'ip="127.0.0.1"',
-          'username="admin"',
-          `password="${given.password}"`,
-          'lanplus="1"',
-          'cipher="3"',
-          'ssl="0"',
+          'power_wait="0"',
+          'verbose_level="2"',
+          'use_sudo="1"',
+          `sudo_path="/bin/sh -c 'eval "$HOLDFAST_IPMITOOL"' sh"`,
+          'action="off"',
+          '',
         ],
-        ...['power_wait="0"', 'verbose_level="2"', 'action="off"', ''],
       ].join('\n'),
     );
     const environment = fake.read('env').split('\n');
@@ -131,7 +131,10 @@ t.test('the limit also holds while an agent describes itself', async (t) => {
 });
 
 t.test('a problem never shows a password', async (t) => {
-  fake.agent('fence_ipmilan', '. "$HERE/input" 2>/dev/null; echo "ERROR: bad login $password $username" >&2; exit 1');
+  fake.agent(
+    'fence_ipmilan',
+    '. "$HERE/input" 2>/dev/null; echo "ERROR: bad login $IPMITOOL_PASSWORD $username" >&2; exit 1',
+  );
   t.same(await ask('fence_ipmilan', 'off'), {
     problem:
       "cannot be used, because its agent has failed (bad login (password) (username)): 'journalctl -t fence_ipmilan' may say more",
@@ -155,10 +158,9 @@ t.test('a state that cannot be read is asked for once more, with an explanation'
   unlinkSync(fake.path('calls'));
   t.same(await ask('fence_ipmilan', 'off'), { problem });
   t.equal(fake.read('calls'), '1\n', 'nothing is switched twice');
-  fake.agent('fence_apc_snmp', 'echo x >>"$HERE/snmp"; exit 1');
-  t.match(await ask('fence_apc_snmp', 'status'), { problem: /has failed/ });
-  t.notMatch(fake.read('input'), 'verbose', 'it would write the community into the journal');
-  t.equal(fake.read('snmp'), 'x\n');
+  fake.agent('fence_apc_snmp', 'echo x >>"$HERE/snmp"; echo Timeout: No Response from 127.0.0.1 >&2; exit 1');
+  t.match(await ask('fence_apc_snmp', 'status'), { problem: /^does not answer/ });
+  t.equal(fake.read('snmp'), 'x\n', 'the first run has explained it');
 });
 
 t.test('what keeps an agent from being asked', async (t) => {

@@ -28,7 +28,9 @@ t.test('what agents write becomes a clause about the device, with its remedy', a
     [session, 'does not accept the connection: check username, password and cipher'],
     ['ERROR: Returned 1: Timeout: No Response from 192.0.2.33:161', 'does not answer, or not to this community'],
     ["ERROR: Can't find port with name 77!", 'does not know this outlet: correct plug'],
-    ['ERROR: Failed: Timed out waiting to power OFF', 'answers, but does not switch the machine'],
+    [`Get Auth Capabilities error\n${session}`, 'does not answer: check its address'],
+    ['Chassis Power is on\nERROR: Failed: Timed out waiting to power OFF', 'answers, but is too slow'],
+    [`Chassis Power is on\n${session}`, 'stopped answering before it confirmed'],
     ['ERROR: Connection timed out', 'does not answer: check its address and the way to it'],
   ] as const;
   for (const [stderr, clause] of rows) {
@@ -41,7 +43,8 @@ t.test('what agents write becomes a clause about the device, with its remedy', a
 t.test('a device that does not answer, and one that does not do it', async (t) => {
   const problem = (stderr: string) => problemOf('fence_x', { ...hung, stderr }, parameters, 15_000);
   t.equal(problem(''), 'has not answered within 15 s: check its address and the way to it');
-  const slow = 'answers, but has not switched the machine within 15 s: look into its own log';
+  const slow = 'answers, but is too slow, and has not changed the power within 15 s: check its own log';
+  t.equal(problem('Unable to establish\nDEBUG: 0 Chassis Power is on'), slow, 'it has come back');
   t.equal(problem('DEBUG: 0 Chassis Power is on'), slow);
   t.equal(problem('DEBUG: PowerState is: On'), slow);
 });

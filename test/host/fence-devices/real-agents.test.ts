@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import t from 'tap';
 import { IpmiSimulator, ipmiSimulator } from '../../../scripts/labs/bmcs/ipmi-simulator.js';
 import { PduMock, pduModels } from '../../../scripts/labs/bmcs/pdu-mock.js';
@@ -41,16 +41,94 @@ t.test('fence_ipmilan', needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ip
   t.equal(bmc.power, 'off');
 });
 
-t.test('fence_ipmilan passes on any password', needs('/usr/sbin/fence_ipmilan'), async (t) => {
-  const fake = new FakeFenceAgents();
-  t.teardown(() => fake.remove());
-  const ipmitool = fake.program('ipmitool', 'printf "%s\\n" "$@" >"$HERE/args"; echo Chassis Power is on');
-  const password = ` "it's" $HOME \\ ü `;
-  const parameters = { ip: '127.0.0.1', username: 'a b', password, ipmitool_path: ipmitool };
-  t.same(await devices.run({ agent: 'fence_ipmilan', parameters }, 'status', limitMs), { power: 'on' });
-  const args = fake.read('args').split('\n');
-  t.equal(args[args.indexOf('-P') + 1], password);
-  t.equal(args[args.indexOf('-U') + 1], 'a b');
+/** Returns a program that records its arguments and those of its parent, and then runs the real one. */
+const recording = (fake: FakeFenceAgents, name: string) =>
+  fake.program(name, `cat /proc/$$/cmdline /proc/$PPID/cmdline >>"$HERE/args"; exec /usr/bin/${name} "$@"`);
+
+t.test(
+  'the password of a BMC is in no list of arguments',
+  needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ipmiSimulator),
+  async (t) => {
+    const password = "s3cret'$HOME#";
+    const [fake, bmc] = [new FakeFenceAgents(), await IpmiSimulator.start(password)];
+    t.teardown(() => Promise.all([fake.remove(), bmc.stop()]));
+    const login = {
+      ip: '127.0.0.1',
+      ipport: String(bmc.port),
+      username: 'holdfast',
+      ipmitool_path: recording(fake, 'ipmitool'),
+    };
+    const ask = (more: Record<string, string>) =>
+      devices.run(
+        { agent: 'fence_ipmilan', parameters: { ...login, lanplus: '1', cipher: '3', ...more } },
+        'status',
+        limitMs,
+      );
+    const script = fake.program('password', `cat <<'END'\n${password}\nEND`);
+    for (const secret of [
+      { password },
+      { passwd: password },
+      { password_script: script },
+      { password, lanplus: '0' },
+    ]) {
+      t.same(await ask(secret), { power: 'on' }, Object.keys(secret).join());
+    }
+    t.match(fake.read('args'), 'chassis');
+    t.notMatch(fake.read('args'), 's3cret');
+    t.match(await ask({ password_script: 'exit 1' }), { problem: /its password_script prints no password/ });
+  },
+);
+
+t.test(
+  'the community of a PDU is in no list of arguments',
+  needs('/usr/sbin/fence_apc_snmp', '/usr/bin/snmpget'),
+  async (t) => {
+    const community = ` s3cret "it's" \\ #$HOME `;
+    const [fake, pdu] = [new FakeFenceAgents(), new PduMock(pduModels.rack, community)];
+    process.env.RUNTIME_DIRECTORY = fake.directory;
+    t.teardown(() => {
+      delete process.env.RUNTIME_DIRECTORY;
+      fake.remove();
+      pdu.close();
+    });
+    const paths = Object.fromEntries(
+      ['snmpget', 'snmpset', 'snmpwalk'].map((name) => [`${name}_path`, recording(fake, name)]),
+    );
+    const parameters = { ip: '127.0.0.1', ipport: await pdu.listen(), plug: '3', community, ...paths };
+    t.same(await devices.run({ agent: 'fence_apc_snmp', parameters }, 'off', limitMs), { power: 'off' });
+    t.match(fake.read('args'), 'snmpset');
+    t.notMatch(fake.read('args'), 's3cret');
+    t.same(
+      readdirSync(fake.directory).sort(),
+      ['args', 'ipmitool', 'snmpget', 'snmpset', 'snmpwalk'],
+      'no file is left',
+    );
+    pdu.isStuck = true;
+    const hasty = { agent: 'fence_apc_snmp', parameters: { ...parameters, power_timeout: '1' } };
+    t.match(await devices.run(hasty, 'on', limitMs), { problem: /too slow, .* within 1 s: unset power_timeout$/ });
+  },
+);
+
+t.test('a slow BMC, and one that loses its link', needs('/usr/sbin/fence_redfish'), async (t) => {
+  const powerOff = async (behaviour: Partial<RedfishMock>, withinMs: number) => {
+    const bmc = Object.assign(new RedfishMock('secret'), behaviour);
+    const parameters = {
+      ip: '127.0.0.1',
+      ipport: await bmc.listen(),
+      username: 'holdfast',
+      password: 'secret',
+      ssl_insecure: '1',
+    };
+    return devices.run({ agent: 'fence_redfish', parameters }, 'off', withinMs).finally(() => bmc.close());
+  };
+  const [slow, tooSlow, lost] = await Promise.all([
+    powerOff({ delayMs: 30_000 }, limitMs),
+    powerOff({ delayMs: 600_000 }, 20_000),
+    powerOff({ losesLink: true }, limitMs),
+  ]);
+  t.same(slow, { power: 'off' });
+  t.match(tooSlow, { problem: /^answers, but is too slow, .* within 20 s: / });
+  t.match(lost, { problem: /^stopped answering before it confirmed the new power state: / });
 });
 
 t.test('fence_redfish', needs('/usr/sbin/fence_redfish'), async (t) => {
