@@ -128,6 +128,8 @@ export interface Committed {
   readonly warnings: readonly string[];
   /** Resources that move too, because a rule keeps them together with the moved one. */
   readonly comigrated: readonly string[];
+  /** Set if what was to be added already existed, with the same settings. */
+  readonly unchanged?: true;
 }
 
 /** The answers that a list of changes would get, made one after the other up to the first refusal. */

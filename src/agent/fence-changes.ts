@@ -1,9 +1,10 @@
 /** Checks requested changes to fence devices, and turns them into commands. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { whyNotTested } from '../core/state/apply-fence.js';
-import type { ClusterState } from '../core/state/cluster-state.js';
+import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../ports/fence-devices.js';
 import type { Mutation } from './control.js';
@@ -21,13 +22,46 @@ export async function planFenceAdd(
 ): Promise<PlannedChange> {
   const { nodeId, name } = knownNode(context.state, node);
   const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: typed });
+  const existing = devicesOf(context.state, nodeId).find(
+    (each) => each.level === level && each.agent === agent && addressOf(each.parameters) === addressOf(parameters),
+  );
+  if (existing !== undefined) return planRepeatedAdd(existing, parameters);
   const numbers = devicesOf(context.state, nodeId).map(({ id }) => Number(id.slice(id.lastIndexOf('/') + 1)));
   const id = `${name}/${Math.max(0, ...numbers) + 1}`;
   const device = { id, nodeId, level, agent, parameters };
   const problem = await firstAnswer(context, device);
   const twin = twinWarning(context.state, device);
   const next = `it proves nothing yet: run 'holdfast fence validate ${name}'`;
-  return planned(id, { type: 'fence-device-set', device, mode: 'add' }, [...warnings, ...twin, problem ?? next]);
+  const command = { type: 'fence-device-set', device, mode: 'add' } as const;
+  return planned(id, command, [...warnings, ...twin, ...lostValidations(context.state, command), problem ?? next]);
+}
+
+/** The command sets the device to what it is. It is still committed, so that a node without quorum cannot report success. */
+function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameters']): PlannedChange {
+  const { machine: _machine, problem: _problem, ...device } = existing;
+  const { id } = device;
+  if (!isDeepStrictEqual({ ...device.parameters }, { ...parameters })) {
+    throw new HoldfastError(
+      'HF_EXISTS',
+      `this device is already ${id}, with other parameters: change them with 'holdfast fence set ${id}'`,
+    );
+  }
+  return { ...planned(id, { type: 'fence-device-set', device, mode: 'set' }), unchanged: true };
+}
+
+/** Warns of the devices that are validated now, and no longer after the command. */
+function lostValidations(state: ClusterState, command: Command): string[] {
+  const { fenceDevices: after = {} } = tryOut(state, command).after;
+  return Object.values(state.fenceDevices ?? {})
+    .filter(({ id, machine }) => machine !== null && after[id]?.machine === null)
+    .map(
+      ({ id }) =>
+        `${id} is no longer validated, so it is not used: run '${validateCommand(id, after[id]?.level ?? 1)}'`,
+    );
+}
+
+function validateCommand(id: string, level: number): string {
+  return `holdfast fence validate ${id.slice(0, id.lastIndexOf('/'))}${level === 1 ? '' : ` --level ${level}`}`;
 }
 
 export async function planFenceSet(
@@ -44,19 +78,21 @@ export async function planFenceSet(
   const device = { id, nodeId: known.nodeId, level: level ?? known.level, agent, parameters };
   const problem = await firstAnswer(context, device);
   const command = { type: 'fence-device-set', device, mode: 'set' } as const;
-  const all = [...warnings, ...twinWarning(context.state, device), ...(problem === null ? [] : [problem])];
-  const after = tryOut(context.state, command).after.fenceDevices?.[id];
-  const next = `it proves nothing until it is validated: run 'holdfast fence validate ${id.slice(0, id.lastIndexOf('/'))}'`;
-  return planned(id, command, after?.machine === null && problem === null ? [...all, next] : all);
+  const next = `it proves nothing until it is validated: run '${validateCommand(id, device.level)}'`;
+  const last = problem ?? (known.machine === null ? next : null);
+  const all = [...warnings, ...twinWarning(context.state, device), ...lostValidations(context.state, command)];
+  return planned(id, command, last === null ? all : [...all, last]);
 }
 
-/** Parameters that together name what a device switches. */
-const addresses = ['ip', 'ipaddr', 'ipport', 'plug', 'port', 'systems_uri'];
+/** Parameters that together name what a device switches, each with its old name. */
+const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
+
+function addressOf(parameters: PoweredBy['parameters']): string {
+  return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));
+}
 
 /** Warns if a device of another node switches the same machine. */
 function twinWarning({ fenceDevices = {} }: ClusterState, { id, nodeId, parameters }: Omit<DeviceSettings, 'level'>) {
-  const addressOf = (each: PoweredBy['parameters']): string =>
-    JSON.stringify(addresses.map((name) => each[name] ?? ''));
   const twin = Object.values(fenceDevices).find(
     (each) => each.nodeId !== nodeId && addressOf(each.parameters) === addressOf(parameters),
   );
@@ -76,7 +112,8 @@ async function firstAnswer(
 }
 
 export function planFenceRemove({ state }: ChangeContext, { id }: Of<'fence-remove'>): PlannedChange {
-  return planned(id, { type: 'fence-device-remove', id: deviceNamed(state, id).id });
+  const command = { type: 'fence-device-remove', id: deviceNamed(state, id).id } as const;
+  return planned(id, command, lostValidations(state, command));
 }
 
 /** Without a level, the first one that proves nothing yet is validated, or else the first one. */

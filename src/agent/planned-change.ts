@@ -44,6 +44,7 @@ export interface PlannedChange {
   readonly subject: string;
   readonly warnings: readonly string[];
   readonly comigrated: readonly string[];
+  readonly unchanged?: true;
 }
 
 export function planned(subject: string, command: Command, warnings: readonly string[] = []): PlannedChange {

@@ -290,7 +290,10 @@ export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions)
 async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<void> {
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
-  await printLines([done(name), ...others]);
+  await printLines([
+    answer.unchanged ? `${name} already exists with these settings: nothing has changed` : done(name),
+    ...others,
+  ]);
   for (const warning of answer.warnings) warn(warning);
 }
 

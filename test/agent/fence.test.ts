@@ -55,8 +55,8 @@ class Cluster {
     return { state: this.state, fenceDevices, quorumWithout: () => 'spare', isReal: true } as unknown as ChangeContext;
   }
 
-  async add(node: string, level = 1): Promise<readonly string[]> {
-    const parameters = { ip: `bmc-${node}`, password };
+  async add(node: string, level = 1, more: Record<string, string> = {}): Promise<readonly string[]> {
+    const parameters = { ip: `bmc-${node}`, password, ...more };
     const mutation = { type: 'fence-add', node, level, agent: 'fence_ipmilan', parameters } as const;
     const { command, warnings } = await planFenceAdd(this.context, mutation);
     this.apply(command);
@@ -80,7 +80,10 @@ t.test('a new device is asked at once, and has to be validated', async (t) => {
   ]);
   t.match(cluster.asked, [{ agent: 'fence_ipmilan', parameters: { ip: 'bmc-node3', lanplus: '1' } }]);
   cluster.problem = 'does not answer: check its address';
-  t.match((await cluster.add('node3')).at(-1), /^this node cannot use node3\/2, because it does not answer: /);
+  t.match(
+    (await cluster.add('node3', 1, { ip: 'second' })).at(-1),
+    /^this node cannot use node3\/2, because it does not answer: /,
+  );
   t.strictSame(Object.keys(cluster.state.fenceDevices ?? {}), ['node3/1', 'node3/2']);
   await t.rejects(cluster.add('node9'), { code: 'HF_NOT_FOUND' });
 });
@@ -109,6 +112,41 @@ t.test('only a change that may concern another machine needs a new validation', 
   t.throws(() => planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/9' }), { code: 'HF_NOT_FOUND' });
   cluster.apply(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).command);
   t.equal(cluster.machineOf('node3/1'), null);
+});
+
+t.test('adding the same device again changes nothing', async (t) => {
+  const cluster = new Cluster();
+  await cluster.add('node3');
+  cluster.judge('node3/1', 'm3');
+  const before = structuredClone(cluster.state.fenceDevices);
+  const device = { node: 'node3', level: 1, agent: 'fence_ipmilan', parameters: { password, ip: 'bmc-node3' } };
+  const again = await planFenceAdd(cluster.context, { type: 'fence-add', ...device });
+  t.match(again, { subject: 'node3/1', unchanged: true });
+  cluster.apply(again.command);
+  await t.rejects(cluster.add('node3', 1, { password: 'other' }), {
+    code: 'HF_EXISTS',
+    message: /'holdfast fence set node3\/1'$/,
+  });
+  t.strictSame(cluster.state.fenceDevices, before);
+});
+
+t.test('every change that ends a validation says so', async (t) => {
+  const cluster = new Cluster();
+  const lost = (warnings: readonly string[]) =>
+    warnings.flatMap((each) => /^(\S+) is no longer validated/.exec(each)?.[1] ?? []);
+  const set = async (parameters: Record<string, string>) =>
+    (await planFenceSet(cluster.context, { type: 'fence-set', id: 'node3/2', parameters, unset: [] })).warnings;
+  await cluster.add('node3');
+  cluster.judge('node3/1', 'm3');
+  t.strictSame(lost(await cluster.add('node3', 1, { ip: 'second' })), ['node3/1']);
+  for (const id of ['node3/1', 'node3/2']) cluster.judge(id, 'm3');
+  t.strictSame(lost(await cluster.add('node3', 2)), []);
+  t.strictSame(lost(await set({ password: 'new' })), []);
+  cluster.problem = 'does not answer: check its address';
+  t.strictSame(lost(await set({ ip: 'third' })), ['node3/1', 'node3/2']);
+  t.strictSame(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).warnings, [
+    "node3/1 is no longer validated, so it is not used: run 'holdfast fence validate node3'",
+  ]);
 });
 
 t.test('a node is switched off for a validation only if that costs nobody anything', async (t) => {
