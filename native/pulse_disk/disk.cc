@@ -39,7 +39,11 @@ std::string WriteBlocks(const Descriptor& file, const Blocks& blocks, size_t fir
 }
 
 Disk::Disk(std::string path, std::string cluster, uint32_t ownSlot, uint32_t slots)
-    : path_(std::move(path)), cluster_(std::move(cluster)), ownSlot_(ownSlot), slots_(slots), read_(slots) {}
+    : path_(std::move(path)),
+      cluster_(std::move(cluster)),
+      ownSlot_(ownSlot),
+      slots_(slots),
+      read_(std::max(slots, kGuardedBlocks)) {}
 
 std::string Disk::Read() {
   struct stat status{};
@@ -48,7 +52,7 @@ std::string Disk::Read() {
   std::string problem;
   if (!file_.IsOpen()) problem = OpenDirect(FileOf(path_, cluster_), 0, &file_);
   if (problem.empty()) problem = ReadBlocks(file_, read_);
-  if (problem.empty()) problem = CheckHeader(read_.data(), cluster_);
+  if (problem.empty()) problem = CheckBlocks(read_.data(), read_.bytes() / kBlockBytes, cluster_);
   if (!problem.empty()) file_.Close();
   return problem;
 }

@@ -31,6 +31,8 @@ class Disk {
   std::string Write(const std::string& content);
 
   const Blocks& blocks() const { return read_; }
+  // The block that `Write` has written last.
+  const Blocks& written() const { return own_; }
   uint32_t slots() const { return slots_; }
   uint32_t ownSlot() const { return ownSlot_; }
 

@@ -10,6 +10,9 @@ namespace {
 
 constexpr char kMagic[8] = {'H', 'F', 'P', 'U', 'L', 'S', 'E', 'S'};
 constexpr uint32_t kVersion = 1;
+// The first bytes of a slot in use, before the digit of its format.
+constexpr char kSlotMagic[3] = {'H', 'F', 'D'};
+constexpr size_t kSectorBytes = 512;
 
 // FNV-1a.
 uint64_t ChecksumOf(const Header& header) {
@@ -17,6 +20,19 @@ uint64_t ChecksumOf(const Header& header) {
   uint64_t sum = 0xcbf29ce484222325;
   for (size_t i = 0; i < offsetof(Header, checksum); ++i) sum = (sum ^ bytes[i]) * 0x100000001b3;
   return sum;
+}
+
+// A write may be torn between two sectors, so only the first sector tells who has written the block.
+bool IsSlot(const char* block) {
+  return IsZero(block, kSectorBytes) || std::memcmp(block, kSlotMagic, sizeof kSlotMagic) == 0;
+}
+
+// Partition tables and most file systems keep the first bytes of a disk for a boot loader, so the header survives them.
+bool HasForeignData(const char* blocks, size_t count) {
+  for (size_t slot = 1; slot < count; ++slot) {
+    if (!IsSlot(blocks + slot * kBlockBytes)) return true;
+  }
+  return !IsZero(blocks + sizeof(Header), kBlockBytes - sizeof(Header));
 }
 
 }  // namespace
@@ -31,14 +47,14 @@ bool MakeHeader(const std::string& cluster, Header* header) {
   return true;
 }
 
-std::string CheckHeader(const char* block, const std::string& cluster) {
+std::string CheckBlocks(const char* blocks, size_t count, const std::string& cluster) {
   Header header;
-  std::memcpy(&header, block, sizeof header);
-  if (IsZero(block, kBlockBytes)) return "unprepared";
+  std::memcpy(&header, blocks, sizeof header);
+  if (IsZero(blocks, sizeof header)) return HasForeignData(blocks, count) ? "foreign" : "unprepared";
   if (std::memcmp(header.magic, kMagic, sizeof kMagic) != 0) return "foreign";
   // The rest of a later version may look different.
   if (header.version != kVersion) return "version " + std::to_string(header.version);
-  if (header.checksum != ChecksumOf(header)) return "foreign";
+  if (header.checksum != ChecksumOf(header) || HasForeignData(blocks, count)) return "foreign";
   const std::string name(header.cluster, strnlen(header.cluster, sizeof header.cluster));
   return name == cluster.substr(0, sizeof header.cluster - 1) ? "" : "cluster " + name;
 }

@@ -13,6 +13,9 @@ constexpr size_t kBlockBytes = 4096;
 constexpr uint32_t kBlocks = 1024;
 constexpr size_t kDiskBytes = kBlockBytes * kBlocks;
 constexpr size_t kIdBytes = 16;
+// Every round reads at least this many blocks. Some programs leave block 0 alone when they take a disk, and put their
+// superblock further in: up to 64 KiB, for GFS2 and Btrfs.
+constexpr uint32_t kGuardedBlocks = 17;
 
 // Integers have the byte order of the machine, which is little endian on all that Holdfast runs on.
 struct Header {
@@ -28,8 +31,9 @@ static_assert(sizeof(Header) == 296, "the layout of the header must not depend o
 // Returns false if there are no random numbers.
 bool MakeHeader(const std::string& cluster, Header* header);
 
-// Returns nothing if the block is the header of this cluster, else a problem (see problems.h).
-std::string CheckHeader(const char* block, const std::string& cluster);
+// Checks the first `count` blocks of a disk. Returns nothing if they are the header of this cluster and slots, else a problem
+// (see problems.h).
+std::string CheckBlocks(const char* blocks, size_t count, const std::string& cluster);
 
 bool IsZero(const char* data, size_t bytes);
 

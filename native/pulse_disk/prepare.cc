@@ -62,7 +62,7 @@ std::string PrepareExisting(const std::string& path, const std::string& cluster)
   const Blocks all(kBlocks);
   problem = ReadBlocks(disk, all);
   if (!problem.empty()) return problem;
-  problem = CheckHeader(all.data(), cluster);
+  problem = CheckBlocks(all.data(), kBlocks, cluster);
   if (problem.empty()) return "ready";
   if (problem != "unprepared") return problem;
   return IsZero(all.data(), all.bytes()) ? WriteHeader(disk, cluster, isFile) : "foreign";

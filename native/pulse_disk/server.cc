@@ -74,6 +74,8 @@ void Server::Round() {
   if (problem.empty() && pulse_) {
     const int64_t writeFromNs = BootNs();
     problem = disk_->Write(*pulse_);
+    // So the agent is told of its own slot only if that does not read back as it was written.
+    if (problem.empty()) std::memcpy(told_->at(disk_->ownSlot()), disk_->written().data(), kBlockBytes);
     tookUs = static_cast<uint32_t>(std::min<int64_t>((readNs + BootNs() - writeFromNs) / 1'000 + 1, UINT32_MAX));
   }
   pulse_.reset();
@@ -85,7 +87,7 @@ void Server::Round() {
 void Server::TellChanges() {
   for (uint32_t slot = 1; slot < disk_->slots(); ++slot) {
     const char* content = disk_->blocks().at(slot);
-    if (slot == disk_->ownSlot() || std::memcmp(content, told_->at(slot), kBlockBytes) == 0) continue;
+    if (std::memcmp(content, told_->at(slot), kBlockBytes) == 0) continue;
     std::memcpy(told_->at(slot), content, kBlockBytes);
     Send(Kind::kSlot, Encode(slot) + std::string(content, kBlockBytes));
   }

@@ -29,6 +29,8 @@ export interface DiskRequest {
 export interface DiskAnswers {
   /** The content of another node's slot has changed. After each connect, all slots that are in use are told. */
   readonly onSlot: (slot: number, content: Buffer) => void;
+  /** The slot of this node has changed, and not by a write of this connection. */
+  readonly onOverwritten: () => void;
   /** All slots were read. `tookMs` also covers the write; null if there was none. */
   readonly onRound: (id: string, tookMs: number | null) => void;
   /** See native/pulse_disk/problems.h; and `connect ERROR` if the program cannot be reached. */
@@ -44,6 +46,8 @@ export class PulseDiskClient {
   #received: Buffer = Buffer.alloc(0);
   /** The program has taken the last pulse, or there was none since the last round. */
   #isReady = false;
+  /** Until its first round has ended, a connection reports what was in the slots before. */
+  #hasRead = false;
   /** The newest pulse that was not sent yet. */
   #waiting: Buffer | null = null;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -74,6 +78,7 @@ export class PulseDiskClient {
     const { path, clusterName, slot, slots } = this.#request;
     this.#received = Buffer.alloc(0);
     this.#isReady = false;
+    this.#hasRead = false;
     const socket = createConnection(this.#socketPath);
     socket.unref();
     socket.on('data', (data: Buffer) => this.#receive(data));
@@ -114,9 +119,12 @@ export class PulseDiskClient {
 
   #take(kind: number, content: Buffer): void {
     if (kind === kinds.slot) {
-      this.#answers.onSlot(content.readUInt32LE(), content.subarray(4));
+      const slot = content.readUInt32LE();
+      if (slot !== this.#request.slot) this.#answers.onSlot(slot, content.subarray(4));
+      else if (this.#hasRead) this.#answers.onOverwritten();
       return;
     }
+    this.#hasRead ||= kind === kinds.round;
     this.#isReady = true;
     this.#sendWaiting();
     const tookUs = kind === kinds.round ? content.readUInt32LE() : 0;

@@ -7,7 +7,11 @@ const sentences: Readonly<Record<string, (path: string, detail: string) => strin
   missing: (path) =>
     `is missing on this node: connect or mount it, and run 'holdfast disk prepare ${path}' if no node has done that`,
   foreign: () =>
-    'contains other data than pulses: name another disk, or write zeros over its first 4 MiB if nobody needs them',
+    'contains other data, such as a partition table, a file system or LVM, so Holdfast does not write to it: ' +
+    'name another disk, or write zeros over its first 4 MiB if nobody needs that data',
+  overwritten: () =>
+    "is also used by another cluster with the same name, such as a clone, which overwrites this cluster's heartbeats: " +
+    'give each cluster its own device or directory',
   cluster: (_path, name) => `belongs to the cluster ${name}: name another disk`,
   version: () => 'was prepared by a later version of Holdfast: update this node',
   kind: () => 'is neither a block device nor a file nor a directory: name one of these',

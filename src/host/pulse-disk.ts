@@ -16,6 +16,11 @@ import { pulseDiskProblem } from './pulse-disk-problems.js';
 const lookMs = 10_000;
 /** The program answers about once a second. A disk that takes longer than this is too slow to rely on. */
 const patienceMs = 5_000;
+/**
+ * Another writer uses the slot of this node if that was overwritten this often within this time. Once or twice proves nothing:
+ * the write of an earlier holdfast-disk that hung may arrive late, and a write that failed may have been made all the same.
+ */
+const overwrites = { count: 3, withinMs: 30_000 } as const;
 
 const noSecret = new Error('corosync does not tell its key: update corosync to version 3');
 
@@ -43,6 +48,8 @@ export class HostPulseDisk implements PulseDisk {
   #condition: DiskCondition;
   /** The time at which the program last said anything, or was asked to begin. */
   #heardMs = 0;
+  /** The last times at which the slot of this node was found overwritten, the oldest first. */
+  #overwrittenMs: readonly number[] = [];
   #view: LastView | null = null;
   #saving: Promise<void> = Promise.resolve();
 
@@ -73,13 +80,7 @@ export class HostPulseDisk implements PulseDisk {
   }
 
   get condition(): DiskCondition {
-    const silentMs = this.#client === null ? 0 : this.#options.clock.bootMs() - this.#heardMs;
-    if (silentMs < patienceMs) return this.#condition;
-    const seconds = Math.floor(silentMs / 1_000);
-    return {
-      ...this.#condition,
-      problem: `has not answered for ${seconds} s: check the storage and the way to it`,
-    };
+    return { ...this.#condition, problem: this.#problem(this.#options.clock.bootMs()) };
   }
 
   remember(view: LastView): void {
@@ -97,6 +98,17 @@ export class HostPulseDisk implements PulseDisk {
     clearTimeout(this.#timer);
     this.#client?.close();
     this.#client = null;
+  }
+
+  #problem(nowMs: number): string | null {
+    const silentMs = this.#client === null ? 0 : nowMs - this.#heardMs;
+    if (silentMs >= patienceMs) {
+      return `has not answered for ${Math.floor(silentMs / 1_000)} s: check the storage and the way to it`;
+    }
+    // Writing continues: if both clusters stopped, each would find the disk free again.
+    const isShared =
+      this.#overwrittenMs.filter((atMs) => nowMs - atMs < overwrites.withinMs).length >= overwrites.count;
+    return this.#condition.problem ?? (isShared ? pulseDiskProblem(this.#options.path, 'overwritten') : null);
   }
 
   /** Reads the key, now and from time to time, and connects as soon as there is one. */
@@ -126,6 +138,9 @@ export class HostPulseDisk implements PulseDisk {
     this.#tell({ problem: null });
     return new PulseDiskClient(socket, request, {
       onSlot: (slot, content) => this.#receive(slot, content),
+      onOverwritten: () => {
+        this.#overwrittenMs = [...this.#overwrittenMs, this.#options.clock.bootMs()].slice(-overwrites.count);
+      },
       onRound: (id, tookMs) => {
         const answeredMs = this.#options.clock.bootMs();
         this.#tell({ id, answeredMs, problem: null, ...(tookMs === null ? {} : { tookMs }) });

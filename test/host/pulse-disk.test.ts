@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -183,7 +184,7 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   const header = readFileSync(file);
   disk.write(pulseOf(1));
   writeFileSync(file, 'other data', { flag: 'r+' });
-  t.ok(await node.has(/^contains other data than pulses: /), 'the header is read again and again');
+  t.ok(await node.has(/^contains other data, such as /), 'the header is read again and again');
   const before = readFileSync(file);
   disk.write(pulseOf(2));
   await sleep(2_500); // two rounds
@@ -197,6 +198,77 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   t.ok(await node.has(/^has slots for node ids up to 1023, but this node has 1024: .*nodeid/));
   disk.configure(configurationOf(1, { network: { nodes: [], keyFile: '/missing', key: '' } }));
   t.ok(await node.has(/^cannot be used, because the key of corosync, \/missing, cannot be read \(ENOENT\): /));
+});
+
+/** Keeps the nodes writing until the test ends. */
+function keepWriting(t: Test, ...nodes: readonly DiskNode[]): void {
+  let number = 0;
+  const timer = setInterval(() => {
+    for (const { disk } of nodes) disk.write(pulseOf(++number));
+  }, 50);
+  t.teardown(() => clearInterval(timer));
+}
+
+t.test('a second cluster on the disk is noticed, whatever its key', async (t) => {
+  const keys = { 'different keys': ['a', 'b'], 'the same key': ['a', 'a'], 'no key': ['', ''] };
+  for (const [name, both] of Object.entries(keys)) {
+    await t.test(name, async (t) => {
+      const path = diskDirectory(t);
+      prepare(path);
+      const twins = both.map((key) => {
+        const node = new DiskNode(t, path, new DiskProgram(t).socket);
+        node.disk.configure(configurationOf(1, { network: { nodes: [], keyFile: '', key } }));
+        return node;
+      });
+      keepWriting(t, ...twins);
+      for (const twin of twins) t.ok(await twin.has(/^is also used by another cluster .*: give each cluster its own/));
+    });
+  }
+});
+
+t.test('a node does not take its own writes, or those of its last agent, for another cluster', async (t) => {
+  const { programs, nodes } = await pair(t);
+  const [one, two] = nodes;
+  keepWriting(t, one, two);
+  for (let restarts = 0; restarts < 4; restarts++) {
+    await programs[0].kill();
+    programs[0].restart();
+    const { answeredMs } = one.disk.condition;
+    t.ok(await until(() => one.disk.condition.answeredMs !== answeredMs));
+    const heard = two.heard.length;
+    t.ok(await until(() => two.heard.length > heard + 3));
+  }
+  t.strictSame([one.disk.condition.problem, two.disk.condition.problem], [null, null]);
+});
+
+t.test('writing stops when the disk is put to another use that leaves the header intact', async (t) => {
+  const at = (offset: number, text: string) => (file: string) => {
+    const args = [`of=${file}`, `seek=${offset}`, 'oflag=seek_bytes', 'conv=notrunc,fsync', 'status=none'];
+    execFileSync('dd', args, { input: Buffer.from(text, 'latin1') });
+  };
+  const uses = {
+    'a DOS partition table': at(510, '\x55\xaa'),
+    'a GPT': at(512, 'EFI PART'),
+    LVM: at(512, 'LABELONE'),
+    'md RAID, in the slot of node 1': at(4_096, '\xfc\x4e\x2b\xa9'),
+    'GFS2, beyond the last slot': at(65_536, '\x01\x16\x19\x70'),
+    ext4: (file: string) => execFileSync('mkfs.ext4', ['-qF', '-E', 'nodiscard', file]),
+  };
+  for (const [name, use] of Object.entries(uses)) {
+    await t.test(name, async (t) => {
+      const { file, programs, nodes } = await pair(t);
+      nodes[0].disk.write(pulseOf(1));
+      t.ok(await until(() => nodes[1].heard.includes('1 1')));
+      await programs[1].kill();
+      use(file);
+      const before = readFileSync(file);
+      keepWriting(t, nodes[0]);
+      t.ok(await nodes[0].has(/^contains other data, such as a partition table, .*: name another disk/));
+      await sleep(300);
+      t.ok(readFileSync(file).equals(before), 'not a byte has changed');
+      t.equal(prepare(file), 'foreign');
+    });
+  }
 });
 
 t.test('a file of another cluster, and what is no disk, is refused', async (t) => {
