@@ -7,7 +7,7 @@ import { defaultConfigFile } from '../host/config.js';
 import { readClusterFiles } from '../host/corosync/setup.js';
 import { runProcess } from '../host/process.js';
 import { pulseDiskProblem, sandboxProblem } from '../host/pulse-disk-problems.js';
-import { storageProblems } from '../host/storage-problems.js';
+import { deviceRefusal, storageProblems } from '../host/storage-problems.js';
 import { noCluster } from './cluster-setup.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from './output.js';
 import { section } from './render.js';
@@ -17,8 +17,16 @@ const diskProgram = fileURLToPath(new URL('../../../build/Release/holdfast-disk'
 /** A disk that takes longer is of no use for pulses. */
 const timeoutMs = 60_000;
 
-/** @param corosyncDirectory for tests */
-export async function prepareDisk(typed: string, json: boolean, corosyncDirectory?: string): Promise<ExitCode> {
+/**
+ * @param corosyncDirectory for tests
+ * @param root prefix of /proc, /sys, /dev and /run, for tests
+ */
+export async function prepareDisk(
+  typed: string,
+  json: boolean,
+  corosyncDirectory?: string,
+  root = '/',
+): Promise<ExitCode> {
   const path = resolve(typed);
   if (process.getuid?.() !== 0) {
     throw new HoldfastError('HF_FORBIDDEN', `the pulse disk ${path} can only be prepared by root: run this as root`);
@@ -27,12 +35,14 @@ export async function prepareDisk(typed: string, json: boolean, corosyncDirector
   if (hidden !== null) throw new HoldfastError('HF_CONFLICT', `the pulse disk ${path} ${hidden}`);
   const { conf } = await readClusterFiles(corosyncDirectory);
   if (conf === null) throw noCluster();
+  const unfit = await deviceRefusal(path, root);
+  if (unfit !== null) throw new HoldfastError('HF_CONFLICT', unfit);
   const result = await withProgress(path, prepare(path, conf.clusterName));
   if (result !== 'prepared' && result !== 'ready') throw refusal(path, result);
   const unchanged = result === 'ready';
   // Laboratories may use storage that is of no use elsewhere.
   const links = conf.nodes.flatMap(({ addresses }) => addresses);
-  const warnings = await storageProblems(path, links);
+  const warnings = await storageProblems(path, links, root);
   if (json) await printJson({ path, cluster: conf.clusterName, unchanged, warnings });
   else {
     const done = unchanged ? 'is prepared already' : 'is prepared';

@@ -76,6 +76,10 @@ const localPlace = /\/ata\d+\/|\/usb\d+\//;
 const uniqueLinks = [/^wwn-/, /^scsi-3/, /^nvme-(?:eui|uuid)\./, /^dm-uuid-(?:part\d+-)?mpath-/, /^virtio-/];
 const exclusiveLock = 0x4;
 
+export function hasExclusiveLock({ rbd }: BlockDevice): boolean {
+  return ((rbd?.features ?? 0) & exclusiveLock) !== 0;
+}
+
 export function sharedDisks(devices: readonly BlockDevice[], mounts: readonly Mount[]): SharedStorage[] {
   const byName = new Map(devices.map((device) => [device.name, device]));
   const below = ({ slaves }: BlockDevice) => slaves.flatMap((name) => byName.get(name) ?? []);
@@ -89,10 +93,9 @@ export function sharedDisks(devices: readonly BlockDevice[], mounts: readonly Mo
     const known = rbd === null ? nameOf(device) : nameOfImage(device, rbd);
     if (known === null) return [];
     const use = useOf(device, devices, mounts);
-    const isLocked = ((rbd?.features ?? 0) & exclusiveLock) !== 0;
     const against =
       use ??
-      (isLocked ? "it has an exclusive lock: create it with 'rbd create --image-shared'" : null) ??
+      (hasExclusiveLock(device) ? "it has an exclusive lock: create it with 'rbd create --image-shared'" : null) ??
       (known.path === `/dev/${name}` ? `its name ${known.path} may change with the next boot` : null);
     return [{ ...known, mayBeLocal, against }];
   });

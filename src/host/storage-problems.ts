@@ -12,7 +12,7 @@ import { basename, join } from 'node:path';
 import { readAttribute } from './files.js';
 import { type Mount, mountOf, readMounts } from './mounts.js';
 import { runProcess } from './process.js';
-import { type BlockDevice, readBlockDevices, refusedType } from './shared-storage.js';
+import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } from './shared-storage.js';
 
 /**
  * Returns what speaks against a pulse disk at this path, as sentences with a remedy.
@@ -21,11 +21,10 @@ import { type BlockDevice, readBlockDevices, refusedType } from './shared-storag
  */
 export async function storageProblems(path: string, links: readonly string[], root = '/'): Promise<string[]> {
   if (path.startsWith('/dev/')) {
-    const name = basename(await readlink(join(root, path)).catch(() => path));
-    const devices = await readBlockDevices(root);
-    const device = devices.find((each) => each.name === name);
+    const { device, devices } = await deviceAt(path, root);
     if (device === undefined) return [];
-    const isQueueing = device.dmUuid !== '' && (await waitsForPaths(name, root));
+    if (hasExclusiveLock(device)) return [lockProblem(path)];
+    const isQueueing = device.dmUuid !== '' && (await waitsForPaths(device.name, root));
     const waiting = `writes to ${path} wait while no path works (queue_if_no_path): set no_path_retry to fail for it in multipath.conf`;
     return [
       ...(isQueueing ? [waiting] : []),
@@ -42,6 +41,24 @@ export async function storageProblems(path: string, links: readonly string[], ro
     ];
   }
   return routeProblem(path, serversOf(mount), links);
+}
+
+/** Returns why the device at this path must not be prepared although it can be written, with a remedy; else null. */
+export async function deviceRefusal(path: string, root = '/'): Promise<string | null> {
+  const { device } = await deviceAt(path, root);
+  return device !== undefined && hasExclusiveLock(device) ? lockProblem(path) : null;
+}
+
+async function deviceAt(path: string, root: string) {
+  const devices = path.startsWith('/dev/') ? await readBlockDevices(root) : [];
+  const name = devices.length === 0 ? '' : basename(await readlink(join(root, path)).catch(() => path));
+  return { device: devices.find((each) => each.name === name), devices };
+}
+
+function lockProblem(path: string): string {
+  const cause =
+    'it is an RBD image with exclusive-lock, so the nodes would take the lock from each other for every write';
+  return `${path} cannot be the heartbeat disk, because ${cause}: create an image with 'rbd create --image-shared'`;
 }
 
 const localTypes: readonly string[] = [

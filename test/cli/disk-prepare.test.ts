@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { prepareDisk } from '../../src/cli/disk-prepare.js';
 import { mountOf, readMounts } from '../../src/host/mounts.js';
+import { deviceRefusal, storageProblems } from '../../src/host/storage-problems.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { diskDirectory, needsLoop, prepare } from '../fixtures/pulse-disks.js';
 import { runHoldfast, withOutput } from '../fixtures/run-holdfast.js';
@@ -92,7 +93,7 @@ t.test('a file is used only if it has the right size and nothing in it', needsRo
     const path = file(`data-${at}`, diskBytes);
     put(path, Buffer.from('x'), at);
     const before = readFileSync(path);
-    await t.rejects(run(path), { code: 'HF_CONFLICT', message: /contains other data than pulses: / });
+    await t.rejects(run(path), { code: 'HF_CONFLICT', message: /contains other data, such as / });
     t.ok(readFileSync(path).equals(before), `one byte at ${at}`);
   }
   await t.rejects(run(file('long', diskBytes + 1)), { code: 'HF_CONFLICT', message: /not one of exactly 4 MiB: / });
@@ -163,6 +164,23 @@ function partition(device: string): void {
   // The kernel may not know this kind of table itself.
   execFileSync('partx', ['--update', device]);
 }
+
+t.test('an RBD image with exclusive-lock is refused, and doctor is told of it', needsRoot, async (t) => {
+  const rootWith = (features: string) => {
+    const image = { pool: 'ha', name: 'pulses', features };
+    const block = { rbd0: t.fixture('symlink', '../../devices/rbd/0/block/rbd0') };
+    const devices = { rbd: { 0: { block: { rbd0: { dev: '252:0' } } } } };
+    const dev = { rbd: { 'holdfast-test': { pulses: t.fixture('symlink', '../../rbd0') } } };
+    return { dev, sys: { class: { block }, devices, bus: { rbd: { devices: { 0: image } } } } };
+  };
+  const roots = t.testdir({ locked: rootWith('0x000000000000003d'), shared: rootWith('0x0000000000000001') });
+  const path = '/dev/rbd/holdfast-test/pulses';
+  const message = /RBD image with exclusive-lock, .*: create an image with 'rbd create --image-shared'$/;
+  await t.rejects(prepareDisk(path, false, corosync, join(roots, 'locked')), { code: 'HF_CONFLICT', message });
+  t.match(await storageProblems(path, [], join(roots, 'locked')), [message]);
+  t.equal(await deviceRefusal(path, join(roots, 'shared')), null);
+  t.strictSame(await storageProblems(path, [], join(roots, 'shared')), []);
+});
 
 t.test('wrong arguments are refused at once', async (t) => {
   t.match(await runHoldfast(['disk', 'prepare', '']), { exitCode: 2, stderr: /the path must not be empty/ });
