@@ -341,7 +341,7 @@ export class Agent {
     this.#lastLoadMs = nowMs;
     this.#measuredIndex = this.node.log.record.commitIndex;
     const { incidents, pulseDisk, sharedStorage } = this.#ports;
-    const storage = storageReport(pulseDisk?.condition ?? null, sharedStorage?.() ?? []);
+    const storage = storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []);
     const known = incidents === undefined ? {} : { incidents: incidents.news() };
     const fenceProblems = deviceProblems(cluster);
     const more = fenceProblems.length === 0 ? known : { ...known, fenceProblems };

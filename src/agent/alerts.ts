@@ -21,8 +21,8 @@ import type { NotificationEvent } from '../ports/notifier.js';
 import { oneLine } from '../resets/report.js';
 import { cutOffWarning } from './cut-off.js';
 import type { Decisions } from './decisions.js';
+import { pulseDiskStatus } from './disk-status.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-status.js';
-import { pulseDiskStatus } from './pulse-disk.js';
 import { isKept } from './running.js';
 import type { AgentEvent, FenceDeviceStatus, NodePulseDisk, NodeStatus, StatusReport } from './status-report.js';
 import { lostSupplies, supplyWarnings } from './supplies.js';
@@ -285,10 +285,8 @@ function largePacketsLost({ node, decisions }: Knowledge): Alert {
 const diskPatienceMs = 60_000;
 
 function pulseDiskFailed({ node, decisions }: Knowledge): Alert {
-  const failing = (): readonly NodePulseDisk[] => {
-    const status = node.cluster && pulseDiskStatus(node.cluster);
-    return (status?.nodes ?? []).filter(({ state }) => state === 'failed' || state === 'other');
-  };
+  const all = (): readonly NodePulseDisk[] => (node.cluster && pulseDiskStatus(node.cluster))?.nodes ?? [];
+  const failing = () => all().filter(({ state }) => state === 'failed' || state === 'other');
   return {
     event: 'pulse-disk-failed',
     node: null,
@@ -308,7 +306,12 @@ function pulseDiskFailed({ node, decisions }: Knowledge): Alert {
       };
     },
     isOver: () => failing().length === 0,
-    end: () => ({ title: 'All nodes reach the pulse disk again', more: '' }),
+    end: () => {
+      const unproven = all().flatMap(({ node: name, state }) => (state === 'ok' ? [] : [name]));
+      if (unproven.length === 0) return { title: 'All nodes reach the pulse disk again', more: '' };
+      const more = `It is not known to work on ${list(unproven)}: see 'holdfast disk'.`;
+      return { title: 'No node reports a fault of the heartbeat disk any more', more };
+    },
   };
 }
 

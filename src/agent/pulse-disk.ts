@@ -1,19 +1,25 @@
 /** Shows people the pulse disk, and the storage that could be one. For that, each node tells the others what it sees. */
 
-import type { LoadReport, SharedStorage, StorageReport } from '../core/log/messages.js';
+import type { DiskHearing } from '../core/links/disk-pulse.js';
+import type { SharedStorage, StorageReport } from '../core/log/messages.js';
 import { compareText, list, sortedUnique } from '../core/names.js';
 import { heartbeatMs } from '../core/node/heartbeats.js';
 import { forcedStopMs, patience } from '../core/node/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { isQuorum, nodeName } from '../core/state/electorate.js';
+import { nodeName } from '../core/state/electorate.js';
 import type { DiskCondition } from '../ports/pulse-disk.js';
 import { storageLimits } from '../wire/codec.js';
+import { loadOf, pulseDiskStatus, type Reporters } from './disk-status.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from './status-report.js';
 
 // ---- what this node tells ----
 
 /** Keeps to the limits of the receivers: they would not hear this node any more. */
-export function storageReport(condition: DiskCondition | null, shared: readonly SharedStorage[]): StorageReport {
+export function storageReport(
+  condition: DiskCondition | null,
+  hearing: DiskHearing,
+  shared: readonly SharedStorage[],
+): StorageReport {
   const { pathCharacters, textCharacters } = storageLimits;
   const fitting = shared.filter(({ id, path }) => Math.max(id.length, path.length) <= pathCharacters);
   return {
@@ -22,6 +28,7 @@ export function storageReport(condition: DiskCondition | null, shared: readonly 
       id: condition.id?.slice(0, 64) ?? null,
       tookMs: condition.tookMs === null ? null : Math.min(Math.max(0, condition.tookMs || 0), storageLimits.tookMs),
       problem: condition.problem?.slice(0, textCharacters) ?? null,
+      hearing,
     },
     shared: fitting
       .map((each) => ({ ...each, against: each.against?.slice(0, textCharacters) ?? null }))
@@ -36,51 +43,6 @@ function rank({ against, mayBeLocal }: SharedStorage): number {
 }
 
 // ---- the pulse disk ----
-
-/** The part of the cluster that knows the reports of all nodes. */
-type Reporters = Pick<ClusterPart, 'electorate' | 'peers' | 'selfId' | 'load'>;
-
-/** Returns null if no node has a pulse disk. */
-export function pulseDiskStatus(cluster: Reporters): PulseDiskStatus | null {
-  const loads = cluster.electorate.nodes.map(({ nodeId }) => ({ nodeId, load: loadOf(cluster, nodeId) }));
-  const disks = loads.flatMap(({ load }) => load?.storage?.pulseDisk ?? []);
-  if (disks.length === 0) return null;
-  const id = mostFrequent(disks.flatMap((disk) => (disk.problem === null ? (disk.id ?? []) : [])));
-  const nodes = loads.map(({ nodeId, load }) => {
-    const { path = null, id: seenId = null, tookMs = null, problem = null } = load?.storage?.pulseDisk ?? {};
-    const node = nodeName(cluster.electorate, nodeId);
-    return { nodeId, seen: { node, state: stateOf(load, id), path, id: seenId, tookMs, problem } };
-  });
-  const reaching = nodes.filter(({ seen: { state } }) => state === 'ok' || state === 'unknown');
-  return {
-    isReachedByMajority: isQuorum(
-      cluster.electorate,
-      reaching.map(({ nodeId }) => nodeId),
-    ),
-    nodes: nodes.map(({ seen }) => seen),
-  };
-}
-
-function loadOf({ peers, selfId, load }: Reporters, nodeId: number): LoadReport | null {
-  // The last report of this node may not have come back to it.
-  return nodeId === selfId ? load : (peers.get(nodeId)?.load ?? null);
-}
-
-function stateOf(load: LoadReport | null, id: string | undefined): NodePulseDisk['state'] {
-  if (load === null) return 'unknown';
-  if (load.storage === undefined) return 'outdated';
-  const { pulseDisk } = load.storage;
-  if (pulseDisk === null) return 'none';
-  if (pulseDisk.problem !== null) return 'failed';
-  if (pulseDisk.id === null) return 'unknown';
-  return pulseDisk.id === id ? 'ok' : 'other';
-}
-
-/** Returns the first of the texts that occur most often. */
-function mostFrequent(texts: readonly string[]): string | undefined {
-  const countOf = (text: string): number => texts.filter((each) => each === text).length;
-  return [...texts].sort((a, b) => countOf(b) - countOf(a))[0];
-}
 
 /** A crash of an agent during a failure of all links is survived only if a write takes less than 1.5 s. */
 const slowMs = 1_000;
@@ -123,8 +85,10 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
   const { nodes, isReachedByMajority } = status;
   const those = (state: NodePulseDisk['state']) => nodes.filter((each) => each.state === state);
   const named = (some: readonly NodePulseDisk[]) => list(some.map(({ node }) => node));
-  const path = (those('ok')[0] ?? nodes.find((each) => each.path !== null))?.path;
   const [failed] = those('failed');
+  const usual = nodes.filter(({ state, id }) => id !== null && (state === 'ok' || state === 'unknown'));
+  const usualNames = usual.length === 0 ? 'the other nodes' : named(usual);
+  const path = (usual[0] ?? nodes.find((each) => each.path !== null))?.path;
   const misnamed = those('other').filter((each) => each.path !== path);
   const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))}, and not ${path}`;
   const setPath = `set pulseDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
@@ -138,8 +102,8 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
     [misnamed, `names another pulse disk (${namedDisks})`, `name other pulse disks (${namedDisks})`, setPath],
     [
       those('other').filter((each) => each.path === path),
-      `sees another pulse disk than ${named(those('ok'))}`,
-      `see other pulse disks than ${named(those('ok'))}`,
+      `sees another pulse disk than ${usualNames}`,
+      `see other pulse disks than ${usualNames}`,
       `check that ${path} is the same storage there, for instance that it is mounted`,
     ],
     [those('none'), 'has no pulse disk', 'have no pulse disk', setPath],
@@ -155,7 +119,7 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
     const [fault, they] = some.length === 1 ? [ofOne, 'it is'] : [ofMany, 'they are'];
     const fate = isReachedByMajority
       ? `so ${they} reset if all links fail`
-      : 'and the disk saves no node, because no majority reaches it';
+      : 'and the disk saves no node, because no majority is known to reach it';
     return [`${named(some)} ${fault}, ${fate}: ${remedy}`];
   });
   const slow = those('ok').filter(({ tookMs }) => (tookMs ?? 0) >= slowMs);

@@ -249,7 +249,7 @@ export interface FenceDeviceStatus {
 }
 
 export interface PulseDiskStatus {
-  /** As far as it is known: nodes out of reach may reach it. Without a majority, the disk saves no node. */
+  /** The nodes in the state `ok` have a quorum. Without that, the disk saves no node. */
   readonly isReachedByMajority: boolean;
   readonly nodes: readonly NodePulseDisk[];
 }
@@ -257,8 +257,9 @@ export interface PulseDiskStatus {
 export interface NodePulseDisk {
   readonly node: string;
   /**
-   * `ok`: the node reaches the disk that most nodes see. `other`: it sees another one. `none`: its configuration names none.
-   * `outdated`: its agent knows no pulse disks. `unknown`: the node is out of reach, or has not read the disk yet.
+   * `ok`: the node and the others hear each other through the disk. `failed`: see `problem`. `other`: it sees another disk
+   * than most nodes. `none`: its configuration names none. `outdated`: its agent knows no pulse disks. `unknown`: the node is
+   * unreachable, has only just started, or no other node can confirm that it is heard.
    */
   readonly state: 'ok' | 'failed' | 'other' | 'none' | 'outdated' | 'unknown';
   readonly path: string | null;

@@ -19,10 +19,11 @@ import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electo
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
 import { cutOffOf, isHeardOnDiskOnly } from './cut-off.js';
+import { pulseDiskStatus } from './disk-status.js';
 import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-status.js';
 import { lossStatus } from './losses.js';
-import { pulseDiskStatus, pulseDiskTimes } from './pulse-disk.js';
+import { pulseDiskTimes } from './pulse-disk.js';
 import type {
   LeaseStatus,
   NodeStatus,

@@ -36,7 +36,7 @@ export async function listDisks({ socket, json }: CommonOptions): Promise<ExitCo
   const disks = { ...report, candidates: await withProgress('the storage', examine(report.candidates)) };
   if (json) await printJson(disks);
   else await print(renderDisks(disks, paintFor()).join('\n'));
-  const isFaulty = report.pulseDisk !== null && ['INCOMPLETE', 'USELESS'].includes(verdictOnDisk(report.pulseDisk));
+  const isFaulty = report.pulseDisk !== null && verdictOnDisk(report.pulseDisk) !== 'OK';
   return isFaulty ? exitCodes.failed : exitCodes.done;
 }
 
@@ -93,7 +93,7 @@ function nodeLine({ node, state, path, tookMs, problem }: NodePulseDisk, paint: 
     other: `${where}${paint('bad', 'is another disk')} than on the other nodes`,
     none: paint('notable', 'none is configured'),
     outdated: paint('notable', 'its agent knows no pulse disks'),
-    unknown: `${where}not known yet`,
+    unknown: `${where}${paint('notable', 'UNKNOWN')}: no other node confirms that it is heard through the disk`,
   };
   return `${printable(node)}: ${texts[state]}`;
 }

@@ -136,9 +136,9 @@ export function pulseDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>, pa
 const diskTones = { OK: 'good', UNKNOWN: 'notable', INCOMPLETE: 'notable', USELESS: 'bad' } as const;
 
 export function verdictOnDisk({ nodes, isReachedByMajority }: PulseDiskStatus): keyof typeof diskTones {
-  if (!isReachedByMajority) return 'USELESS';
-  if (nodes.some(({ state }) => state !== 'ok' && state !== 'unknown')) return 'INCOMPLETE';
-  return nodes.some(({ state }) => state === 'ok') ? 'OK' : 'UNKNOWN';
+  const hasFault = nodes.some(({ state }) => state !== 'ok' && state !== 'unknown');
+  if (hasFault) return isReachedByMajority ? 'INCOMPLETE' : 'USELESS';
+  return nodes.every(({ state }) => state === 'ok') ? 'OK' : 'UNKNOWN';
 }
 
 function quorumLine({ cluster }: StatusReport, paint: Paint): string {

@@ -11,6 +11,7 @@ import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
 import type { Message } from '../core/log/messages.js';
 import { limits } from '../core/state/cluster-state.js';
+import { diskHearing } from './disk-pulse.js';
 import { forOlderAgents } from './older-agents.js';
 import {
   commandSchema,
@@ -87,6 +88,7 @@ const storageReport = z.object({
       id: shortText.nullable(),
       tookMs: z.number().nonnegative().max(storageLimits.tookMs).nullable(),
       problem: remark,
+      hearing: z.exactOptional(diskHearing),
     })
     .nullable(),
   shared: z.array(z.object({ id: path, path, mayBeLocal: z.boolean(), against: remark })).max(storageLimits.shared),

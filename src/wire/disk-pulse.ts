@@ -13,13 +13,14 @@ export const slotBytes = 4_096;
 /** Block 0 of the disk is its header. So this is also the highest id of a node that has a slot. */
 export const highestSlot = 1_023;
 
-/** The first bytes of each slot in use. The digit is the version of the format. */
+/** The first bytes of each slot in use. The digit is the version of the format; holdfast-disk knows the letters. */
 const magic = Buffer.from('HFD1');
 /** The signature covers all that follows it: the length of the text in two bytes, and the text. */
 const lengthAt = magic.length + signatureBytes;
 const headBytes = lengthAt + 2;
 
 const ids = z.array(count).max(highestSlot);
+export const diskHearing = z.object({ heardIds: ids, missedIds: ids });
 const slotSchema = z.object({
   nodeId: count,
   incarnation: shortText,
@@ -31,13 +32,16 @@ const slotSchema = z.object({
   echoes: z.array(z.tuple([count, shortText, count])).max(highestSlot),
   leads: z.object({ epoch: count, memberIds: ids }).nullable(),
   withdrawn: z.object({ epoch: count, commitIndex: count }).nullable(),
+  hearing: z.exactOptional(diskHearing),
 });
 
-/** If the echoes of a very large cluster do not fit, the last ones are left out. */
+/** If the pulse of a very large cluster does not fit, it loses what only the status needs, and then its last echoes. */
 export function encodeDiskPulse(nodeId: number, pulse: DiskPulse, key: Uint8Array): Buffer {
   const echoes = pulse.echoes.map((echo) => [echo.nodeId, echo.incarnation, echo.seq]);
   const text = Buffer.from(JSON.stringify({ nodeId, ...pulse, echoes }));
   const excess = (headBytes + text.length) / slotBytes;
+  const { hearing, ...essential } = pulse;
+  if (excess > 1 && hearing !== undefined) return encodeDiskPulse(nodeId, essential, key);
   if (excess > 1 && echoes.length > 0) {
     const fewer = pulse.echoes.slice(0, Math.floor(echoes.length / excess));
     return encodeDiskPulse(nodeId, { ...pulse, echoes: fewer }, key);

@@ -1,6 +1,7 @@
 import t from 'tap';
+import { pulseDiskStatus } from '../../src/agent/disk-status.js';
 import { News } from '../../src/agent/news.js';
-import { diskReport, pulseDiskStatus, pulseDiskWarnings, storageReport } from '../../src/agent/pulse-disk.js';
+import { diskReport, pulseDiskWarnings, storageReport } from '../../src/agent/pulse-disk.js';
 import { timingReport } from '../../src/agent/status.js';
 import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/log/messages.js';
 import type { Notification } from '../../src/ports/notifier.js';
@@ -15,6 +16,7 @@ import { newWorld } from '../fixtures/simulated-cluster.js';
 
 const good: DiskCondition = { path: '/mnt/ha', id: 'a1', tookMs: 2, answeredMs: 1, problem: null };
 const hanging = { ...good, problem: 'does not answer: check its storage' };
+const hearsAll = { heardIds: [1, 2, 3], missedIds: [] };
 const nfs: SharedStorage = { id: 'nas:/ha', path: '/mnt/ha', mayBeLocal: false, against: null };
 
 const plainLoad: LoadReport = {
@@ -33,11 +35,19 @@ function clusterOf(...reports: Reports) {
   const loads = reports.map((storage) => (storage ? { ...plainLoad, storage } : storage === null ? null : plainLoad));
   const peer = { incarnation: 'i', heartbeat: null, loadMs: 0, heardMs: 0 };
   const peers = new Map(loads.map((load, i) => [i + 1, { ...peer, nodeId: i + 1, load }]));
-  return { electorate: voters(reports.length), peers, selfId: 1, load: loads[0] ?? null };
+  const hearing = { ...hearsAll, heardIds: hearsAll.heardIds.filter((nodeId) => reports[nodeId - 1]?.pulseDisk) };
+  return {
+    electorate: voters(reports.length),
+    peers,
+    selfId: 1,
+    load: loads[0] ?? null,
+    disk: { slots: new Map(), hearing },
+    links: { sentMs: 0 },
+  };
 }
 
 const withDisk = (condition: DiskCondition | null, ...shared: readonly SharedStorage[]) =>
-  storageReport(condition, shared);
+  storageReport(condition, hearsAll, shared);
 const states = (...reports: Reports) => pulseDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
 const warnings = (...reports: Reports) => pulseDiskWarnings(pulseDiskStatus(clusterOf(...reports)));
 
@@ -93,9 +103,9 @@ t.test('nothing is said where no node has a pulse disk, nor where all is well', 
   t.equal(pulseDiskStatus(clusterOf(withDisk(null), undefined, null)), null);
   t.strictSame(warnings(withDisk(good), withDisk(good), withDisk(good)), []);
   const outage = [withDisk(good), null, null] as const;
-  t.strictSame(states(...outage), ['ok', 'unknown', 'unknown']);
+  t.strictSame(states(...outage), ['unknown', 'unknown', 'unknown'], 'nobody confirms that node1 is heard');
   t.strictSame(warnings(...outage), [], 'nodes out of reach may well reach the disk');
-  t.equal(pulseDiskStatus(clusterOf(...outage))?.isReachedByMajority, true);
+  t.equal(pulseDiskStatus(clusterOf(...outage))?.isReachedByMajority, false);
 });
 
 t.test('each fault names its nodes, what follows, and the remedy', async (t) => {
@@ -128,7 +138,7 @@ t.test('whatever the disk reports, the other nodes accept the heartbeat', async 
     { ...good, tookMs: -1 },
   ];
   for (const condition of conditions) {
-    const storage = storageReport(condition, [...shared, { ...nfs, path: long }, nfs]);
+    const storage = storageReport(condition, hearsAll, [...shared, { ...nfs, path: long }, nfs]);
     const message = heartbeat(1, {}, { load: { ...plainLoad, storage } });
     const [bytes = new Uint8Array()] = encode(message, 1, 1_000_000);
     t.strictSame(new Decoder().decode('1/1', bytes), { type: 'message', message });
@@ -186,7 +196,13 @@ t.test('an agent tells how its disk is, and people hear of a disk that fails for
   }).start();
   await all.settle(15_000);
   const told = () => all.agent.node.cluster?.peers.get(1)?.load?.storage?.pulseDisk;
-  t.strictSame(told(), { path: '/mnt/ha', id: 'a1', tookMs: 2, problem: null });
+  t.strictSame(told(), {
+    path: '/mnt/ha',
+    id: 'a1',
+    tookMs: 2,
+    problem: null,
+    hearing: { heardIds: [], missedIds: [] },
+  });
   condition = hanging;
   await all.settle(50_000);
   t.equal(told()?.problem, hanging.problem);

@@ -12,6 +12,7 @@ import { runHoldfast as run } from '../fixtures/run-holdfast.js';
 
 const ok: NodePulseDisk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 1.2, problem: null };
 const failed: NodePulseDisk = { ...ok, node: 'node3', state: 'failed', problem: 'does not answer: check its storage' };
+const unknown: NodePulseDisk = { ...ok, node: 'node3', state: 'unknown' };
 const disk = (...nodes: readonly NodePulseDisk[]): PulseDiskStatus => ({ isReachedByMajority: true, nodes });
 const free = { id: 'nas:/ha', path: '/mnt/ha', missingOn: [], against: [] };
 
@@ -21,6 +22,7 @@ t.test('the status has one line about the pulse disk, and none without one', asy
   t.strictSame(lines(null), []);
   t.strictSame(lines(disk(ok, ok, { ...ok, tookMs: 0.3 })), ['pulse disk OK (3 of 3 nodes, 2 ms)']);
   t.strictSame(lines(disk(ok, ok, failed)), ['pulse disk INCOMPLETE (2 of 3 nodes, 2 ms)']);
+  t.strictSame(lines(disk(ok, ok, unknown)), ['pulse disk UNKNOWN (2 of 3 nodes, 2 ms)']);
   t.strictSame(lines({ nodes: [ok, failed, failed], isReachedByMajority: false }), [
     'pulse disk USELESS (1 of 3 nodes, 2 ms)',
   ]);
@@ -80,5 +82,7 @@ t.test('holdfast disk', async (t) => {
   t.strictSame(report.pulseDisk, control.knownDisks.pulseDisk);
   t.ok((report.candidates[0]?.writeMs ?? 0) > 0);
   t.match((await ask()).stdout, /node3: \/mnt\/ha FAILED: it does not answer: check its storage\n/);
+  control.knownDisks = { pulseDisk: disk(ok, ok, unknown), candidates: [] };
+  t.match(await ask(), { exitCode: 1, stdout: /node3: \/mnt\/ha UNKNOWN: / }, 'unknown is not healthy');
   t.match(await ask('nonsense'), { exitCode: 2 });
 });

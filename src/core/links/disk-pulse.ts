@@ -21,6 +21,15 @@ export interface DiskPulse {
    * committed the log up to this index.
    */
   readonly withdrawn: { readonly epoch: number; readonly commitIndex: number } | null;
+  /** For the status only. Agents of protocol 2 do not send it, and it is the first thing to go if a slot is too small. */
+  readonly hearing?: DiskHearing;
+}
+
+/** Whom an agent hears through the disk. Of a node in neither list, it cannot tell. */
+export interface DiskHearing {
+  readonly heardIds: readonly number[];
+  /** The nodes that it does not hear through the disk, although their agents have been running for long enough. */
+  readonly missedIds: readonly number[];
 }
 
 /** All that this agent remembers of the pulse disk. */
@@ -31,6 +40,10 @@ export interface DiskLinks {
   readonly slots: Map<number, DiskSlot>;
   /** The epoch of the view that was last stored for the next agent. */
   rememberedEpoch: number;
+  /** The agents that corosync reaches, and since when this agent has heard each without a break. */
+  readonly present: Map<number, { readonly incarnation: string | null; readonly sinceMs: number }>;
+  /** As of the last pulse that was written. */
+  hearing: DiskHearing;
 }
 
 export interface DiskSlot {
@@ -38,10 +51,17 @@ export interface DiskSlot {
   readonly numbers: Map<string, number>;
   /** Time at which the newest pulse came; null if it was in the slot before this agent read it first. */
   readonly atMs: number | null;
+  readonly pulse: DiskPulse;
 }
 
 export function newDiskLinks(): DiskLinks {
-  return { written: 0, slots: new Map(), rememberedEpoch: 0 };
+  return {
+    written: 0,
+    slots: new Map(),
+    rememberedEpoch: 0,
+    present: new Map(),
+    hearing: { heardIds: [], missedIds: [] },
+  };
 }
 
 export interface Isolation {

@@ -5,6 +5,7 @@
  */
 
 import type { ErrorCode } from '../errors.js';
+import type { DiskHearing } from '../links/disk-pulse.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
@@ -220,6 +221,8 @@ export interface PulseDiskReport {
   readonly id: string | null;
   readonly tookMs: number | null;
   readonly problem: string | null;
+  /** For the nodes that cannot read this on the disk. Agents of protocol 2 do not send it. */
+  readonly hearing?: DiskHearing;
 }
 
 /** A disk or a directory that other nodes may reach as well. */

@@ -4,8 +4,9 @@
  */
 
 import { grant, noteEcho, silenceMs } from '../fencing/lease.js';
-import type { DiskPulse, DiskSlot } from '../links/disk-pulse.js';
+import type { DiskHearing, DiskPulse, DiskSlot } from '../links/disk-pulse.js';
 import type { Effect } from '../log/effects.js';
+import { isLive } from '../log/membership.js';
 import { leads } from '../log/replica.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
@@ -21,6 +22,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
     otherIds.includes(nodeId) ? [{ nodeId, ...echo }] : [],
   );
   disk.written++;
+  disk.hearing = listen(cluster, cluster.links.sentMs);
   effects.push({
     type: 'disk-pulse',
     pulse: {
@@ -35,12 +37,29 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
           ? { epoch: view.epoch, memberIds: view.members.map(({ nodeId }) => nodeId) }
           : null,
       withdrawn: withdrawal(node, cluster),
+      hearing: disk.hearing,
     },
   });
   if (view !== null && view.epoch > disk.rememberedEpoch) {
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
+}
+
+/** Notes which agents are running, and returns which of the nodes this agent hears through the disk. */
+function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): DiskHearing {
+  const heardIds: number[] = [];
+  const missedIds: number[] = [];
+  for (const nodeId of otherIds) {
+    const peer = peers.get(nodeId);
+    if (peer === undefined || !isLive(peer, selfId, nowMs)) disk.present.delete(nodeId);
+    else if (disk.present.get(nodeId)?.incarnation !== peer.incarnation) {
+      disk.present.set(nodeId, { incarnation: peer.incarnation, sinceMs: nowMs });
+    }
+    if (isFresh(disk.slots.get(nodeId), nowMs)) heardIds.push(nodeId);
+    else if (nowMs - (disk.present.get(nodeId)?.sinceMs ?? nowMs) >= slotLifeMs) missedIds.push(nodeId);
+  }
+  return { heardIds, missedIds };
 }
 
 /**
@@ -63,7 +82,7 @@ export function onDiskPulse(
   const numbers = known?.numbers ?? new Map<string, number>();
   if (number <= (numbers.get(incarnation) ?? 0)) return;
   numbers.set(incarnation, number);
-  disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs });
+  disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
   if (known === undefined) return;
   if (mayGrantOnDisk(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, incarnation, pulse.seq, nowMs);
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);
@@ -98,6 +117,11 @@ export function keptBreakMs({ options, log }: LocalNode, { lease }: ClusterPart)
 
 /** A slot that has not changed for longer than this says nothing about now. A slow disk may need some seconds. */
 export const slotLifeMs = 12_000;
+
+function isFresh(slot: DiskSlot | undefined, nowMs: number): boolean {
+  return slot?.atMs != null && nowMs - slot.atMs < slotLifeMs;
+}
+
 /** Heartbeats and pulses come every second. */
 const networkSilentMs = 5_000;
 
@@ -106,8 +130,7 @@ const networkSilentMs = 5_000;
  * is not so.
  */
 export function withoutNetworkMs({ disk, links, heardMs, otherIds }: ClusterPart, nowMs: number): number | null {
-  const isHeardOnDisk = ({ atMs }: DiskSlot): boolean => atMs !== null && nowMs - atMs < slotLifeMs;
-  if (![...disk.slots.values()].some(isHeardOnDisk)) return null;
+  if (![...disk.slots.values()].some((slot) => isFresh(slot, nowMs))) return null;
   const lastMs = Math.max(
     links.startedMs,
     ...otherIds.map((id) => Math.max(heardMs.get(id) ?? 0, links.heard.get(id)?.atMs ?? 0)),
