@@ -26,6 +26,8 @@ export interface Facts extends CorosyncFacts {
   readonly files: readonly FileFacts[];
   /** Null if it is not known. */
   readonly isClockSynchronized: boolean | null;
+  /** The kinds of sleep that systemd would put this node into, such as `suspend`; null if logind does not answer. */
+  readonly sleepModes: readonly string[] | null;
   /** See host/drivers/libvirt/moves.ts. */
   readonly moveProblems: readonly Line[];
   /** Sentences about the pulse disk of this node, see host/storage-problems.ts. */
@@ -52,7 +54,7 @@ export interface Finding {
 type Line = readonly [Warning['level'], string];
 
 interface Check {
-  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'versions';
+  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'versions';
   /** Returns false if there is nothing to check, so that nothing is to be said. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
@@ -94,6 +96,12 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this machine, and no other program takes it`,
       look: lookAtWatchdog,
     },
+    {
+      name: 'sleep',
+      good: () => 'systemd neither suspends nor hibernates this node',
+      unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
+      look: lookAtSleep,
+    },
     { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
     { name: 'resets', good: () => 'all unexpected resets of this node are acknowledged', unknown: withoutAgent },
   ],
@@ -106,13 +114,18 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'links',
       good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them work`,
-      unknown: (facts) => withoutConf(facts) ?? (facts.neighbours === null ? 'corosync does not answer' : null),
+      unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
       look: lookAtLinks,
     },
     {
       name: 'disk',
       isNeeded: ({ status }) => status !== null && status.pulseDisk !== null,
-      good: () => 'all nodes reach the pulse disk, and nothing is known that would make it fail with the network',
+      good: () =>
+        'all nodes hear each other through the disk, and nothing is known that would make it fail with the network',
+      unknown: ({ status }) => {
+        const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
+        return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
+      },
       look: ({ diskProblems }) => diskProblems.map((text) => ['warning', text]),
     },
     {
@@ -224,8 +237,18 @@ function linksIn({ nodes }: CorosyncConf): number {
   return Math.max(0, ...nodes.map(({ addresses }) => addresses.length));
 }
 
-function lookAtLinks({ corosyncConf, neighbours }: Facts): Line[] {
+function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null {
+  if (neighbours === null) return 'corosync does not answer';
+  const missing = (corosyncConf?.nodes.length ?? 0) - 1 - [...neighbours.matchAll(/^nodeid: \d+ reachable/gm)].length;
+  return missing > 0 ? `corosync does not reach ${missing} of the other nodes` : null;
+}
+
+function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
   const lines: Line[] = [];
+  const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
+  if (isolated.length > 0) {
+    lines.push(['problem', `all links to ${list(isolated)} are down: check the cables and switches`]);
+  }
   if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksIn(corosyncConf) < 2) {
     const text = 'corosync has a single link, so one cable or switch can cut off a node';
     lines.push(['warning', `${text}: add a second network (ring1_addr in corosync.conf)`]);
@@ -293,6 +316,14 @@ function lookAtWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rival
     lines.push(['note', `${text}: if you do not want that, load the driver with nowayout=0`]);
   }
   return lines;
+}
+
+/** A watchdog does not count while its node sleeps, so the node outlives its lease. */
+function lookAtSleep({ sleepModes }: Facts): Line[] {
+  if (sleepModes === null || sleepModes.length === 0) return [];
+  const text = `systemd allows ${list(sleepModes)} here, and on resume this node's resources would briefly run twice`;
+  const settings = 'AllowSuspend, AllowHibernation, AllowHybridSleep and AllowSuspendThenHibernate';
+  return [['warning', `${text}: set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`]];
 }
 
 // ---- nodes and files ----

@@ -25,6 +25,7 @@ import {
   withProgress,
 } from './output.js';
 import { section } from './render.js';
+import { allowedSleepModes } from './sleep-modes.js';
 import { readWatchdogs } from './watchdog-list.js';
 
 export interface DoctorOptions {
@@ -75,6 +76,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
     volatileWarning: await volatileWarning(config.stateDir),
     files: (await Promise.all(files)).filter((file) => file !== null),
     isClockSynchronized: clock === null ? null : clock === 'yes',
+    sleepModes: await allowedSleepModes(),
     moveProblems: await moveProblems(agent.status, config.migrateUri),
     diskProblems: await diskProblems(agent.status, corosync),
   };

@@ -13,6 +13,7 @@ import { createStatusServer } from '../../src/api/status-server.js';
 import { exitCodeFor, renderFindings } from '../../src/cli/doctor.js';
 import { checks, diagnose, type Facts, type Finding } from '../../src/cli/doctor-checks.js';
 import { plain } from '../../src/cli/output.js';
+import { allowedSleepModes } from '../../src/cli/sleep-modes.js';
 import { deriveBudget } from '../../src/core/fencing/budget.js';
 import { parseConf } from '../../src/host/corosync/conf.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
@@ -88,6 +89,7 @@ const healthy: Facts = {
     { path: '/etc/corosync/authkey', userId: 0, mode: 0o100400, isSecret: true },
   ],
   isClockSynchronized: true,
+  sleepModes: [],
   moveProblems: [],
   diskProblems: [],
 };
@@ -124,6 +126,28 @@ t.test('a healthy node has one good line for each check', async (t) => {
 t.test('nothing is said about a pulse disk or fence devices where there are none', async (t) => {
   const findings = diagnose({ ...healthy, status: { ...status, pulseDisk: null, fenceDevices: [] } });
   t.notOk(findings.some(({ check }) => ['disk', 'fence-devices'].includes(check)));
+});
+
+t.test('what cannot be confirmed is not called good', async (t) => {
+  const unknown = { ...pulseDisk, nodes: [disk, { ...disk, node: 'node2', state: 'unknown' }] } as const;
+  const cases: readonly (readonly [Partial<Facts>, string, RegExp])[] = [
+    [{ status: { ...status, pulseDisk: unknown } }, 'disk', /^not known, because no node confirms that it hears node2/],
+    [{ neighbours: 'Local node ID 1, transport knet' }, 'links', /^not known, because corosync does not reach 1 of/],
+    [{ sleepModes: null }, 'sleep', /^not known, because systemd-logind/],
+  ];
+  for (const [facts, check, text] of cases) t.match(found(facts), [{ check, level: 'note', text }]);
+});
+
+t.test('only a refusal by logind rules out a kind of sleep', async (t) => {
+  const modes = (answers: Readonly<Record<string, string | null>>) =>
+    allowedSleepModes(async (...args) => {
+      const answer = answers[args.at(-1) ?? ''];
+      return answer === undefined ? 's "na"' : answer;
+    });
+  t.strictSame(await modes({ CanSuspend: 's "no"' }), []);
+  t.strictSame(await modes({ CanSuspend: 's "yes"', CanHibernate: 's "challenge"' }), ['suspend', 'hibernate']);
+  t.strictSame(await modes({ CanSuspend: null }), null);
+  t.strictSame(await modes({ CanSuspend: null, CanHybridSleep: 's "yes"' }), ['hybrid-sleep']);
 });
 
 /** What is wrong, and the only finding that must follow: its check, level, text and remedy. */
@@ -168,6 +192,22 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     'note',
     /^corosync and the fence device node3\/1 seem to share a network/,
     /^connect the devices to another switch/,
+  ],
+  [
+    'a node that can sleep',
+    { sleepModes: ['suspend', 'hibernate'] },
+    'sleep',
+    'warning',
+    /^systemd allows suspend and hibernate here, .* run twice$/,
+    /^set AllowSuspend, .* to no in \/etc\/systemd\/sleep\.conf\.d/,
+  ],
+  [
+    'a node that is heard through the disk only',
+    withNodes(node(1), node(2), node(3, { heardOnDiskOnly: true })),
+    'links',
+    'problem',
+    /^all links to node3 are down$/,
+    /^check the cables/,
   ],
   ['a disabled unit', { unitState: 'disabled' }, 'boot', 'warning', /is disabled/, /^run 'systemctl enable/],
   [
