@@ -5,7 +5,7 @@ import { isOlder } from '../core/log/membership.js';
 import type { Entry, LoadReport, Message, SharedStorage } from '../core/log/messages.js';
 import { newRequestId, userOf } from '../core/log/origin.js';
 import type { ManagerInput } from '../core/manager/round.js';
-import { deviceProblems } from '../core/node/device-checks.js';
+import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import {
   type ClusterPart,
   type LocalNode,

@@ -1,8 +1,9 @@
 /** Describes the fence devices to people, in each status and in the warnings. */
 
+import { leastLimitMs } from '../core/manager/shots.js';
 import { list } from '../core/names.js';
-import { deviceProblems } from '../core/node/device-checks.js';
-import { shotSilenceMs } from '../core/node/hearing.js';
+import { deviceProblems } from '../core/node/fence-devices/checks.js';
+import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
@@ -84,18 +85,23 @@ const proofMs = 2_000;
 export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
   const { tokenMs, consensusMs } = cluster.budgetInput;
-  const silenceMs = shotSilenceMs(node, cluster);
+  const silenceMs = requiredSilenceMs(node, cluster);
   const shotMs = Math.max(silenceMs, tokenMs + consensusMs);
+  const { leaseMs } = cluster.budget;
+  const only =
+    shotMs > leaseMs - leastLimitMs
+      ? `; only for nodes without an armed watchdog, since the lease (${leaseMs}) ends too soon`
+      : '';
   return [
     {
       name: 'fence device: switched off',
       valueMs: shotMs,
-      source: `the larger of fence-silence (${silenceMs}) and token + consensus (${tokenMs + consensusMs}), after the last sign of a lost node`,
+      source: `the larger of fence-silence (${silenceMs}) and token + consensus (${tokenMs + consensusMs}), after the last sign of a lost node${only}`,
     },
     {
       name: 'fence device: takeover',
       valueMs: shotMs + proofMs,
-      source: `+ ${proofMs}, and the time that the device needs; the takeover wait counts if it fails`,
+      source: `+ ${proofMs}, and the time that the device needs; the takeover wait counts if it fails${only}`,
     },
   ];
 }

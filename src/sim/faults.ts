@@ -242,6 +242,8 @@ const bmcBehaviours = {
   silent: { silent: true },
   refuses: { refuses: true },
   slow: { lagMs: 4_000 },
+  'very-slow': { lagMs: 30_000 },
+  'shared-nic': { linkOutageMs: 25_000 },
 } as const satisfies Readonly<Record<string, Partial<BmcBehaviour> | null>>;
 /** Additional duration of a `slow` operation, milliseconds. */
 const slowMs = [5_000, 40_000] as const;

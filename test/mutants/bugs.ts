@@ -222,16 +222,16 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'shot-hits-next-boot': {
     flaw: 'The leader switches a node off without looking again, when it has perhaps come back.',
-    file: 'src/core/node/power-cycles.ts',
-    code: `if (presence === 'settled' || limitMs === null) return [this.#next('undo')];`,
-    replacement: `if (limitMs === null && presence === 'heard') return [this.#next('undo')];`,
+    file: 'src/core/node/fence-devices/fencing.ts',
+    code: `const { presence, limitMs } = look(turn, record, job);`,
+    replacement: `const { presence, limitMs } = { presence: String('silent'), limitMs: 15_000 };`,
     needs: 'fence-devices',
   },
   'shot-without-quorum': {
     flaw: 'Nodes that have lost their quorum switch off the machines that a former leader has begun to switch.',
-    file: 'src/core/node/power-cycles.ts',
-    code: "action: 'on', limitMs: switchLimitMs });",
-    replacement: "action: 'off', limitMs: switchLimitMs });",
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: "send(turn, 'on', devices, switchLimitMs);",
+    replacement: "send(turn, run.duty === 'stalled' ? 'off' : 'on', devices, switchLimitMs);",
     needs: 'fence-devices',
   },
   'takeover-by-one-clock': {

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { deviceProblems } from '../../src/core/node/device-checks.js';
+import { deviceProblems } from '../../src/core/node/fence-devices/checks.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { FenceDevice } from '../../src/core/state/fence-devices.js';
 import { recordWithDevices } from '../../src/sim/fuzz/power-faults.js';
@@ -81,8 +81,13 @@ t.test('a device that does not help costs no time', async (t) => {
   for (const trouble of [{ silent: true }, { refuses: true }]) {
     const { world, lines } = await withDevices(1);
     world.bmcs.behave('node3', trouble);
+    const cutMs = world.nowMs;
     world.networkOff(3);
-    const seconds = (await untilElsewhere(world, 3)) ?? 0;
+    // A real reset keeps the power on. If the BMC found the node off, that would be a proof.
+    await world.runUntil(() => !world.node(3).up, world.nowMs + 60_000);
+    world.node(3).powerOn();
+    await untilElsewhere(world, 3);
+    const seconds = (world.nowMs - cutMs) / 1_000;
     t.ok(seconds > 55 && seconds < 65, `${JSON.stringify(trouble)}: ${seconds} s`);
     t.match(lines.join('\n'), /node3 could not be switched off: the fence device node3\/2 has not answered/);
     t.same(world.violations, []);
@@ -173,7 +178,7 @@ t.test('an operator validates the devices of an empty node', async (t) => {
 t.test('a device of another machine, one that lies, and one that fails prove nothing', async (t) => {
   const cases = [
     [2, { switches: 'node2' }, /node2 vanished when they switched off node3/],
-    [2, { refuses: true }, /node3\/2 has not answered/],
+    [2, { refuses: true }, /node3\/2 has not powered the node off within 60 s.*it has not answered/],
     [1, {}, /node3\/1 says that the machine is off/],
   ] as const;
   for (const [testedLevel, behaviour, problem] of cases) {
@@ -183,7 +188,8 @@ t.test('a device of another machine, one that lies, and one that fails prove not
     await world.runFor(20_000);
     const { bootId } = world.node(3);
     await ask(t, world, { type: 'node-power', nodeId: 3, bootId, phase: 'off', testedLevel });
-    await world.runFor(120_000);
+    // A minute for the power-off, and one in which it may still land.
+    await world.runFor(130_000);
     const device = devicesOf(world, 3).find(({ level }) => level === testedLevel);
     t.equal(device?.machine, null);
     t.match(device?.problem, problem);

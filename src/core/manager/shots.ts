@@ -8,12 +8,12 @@ import { type NodeRecord, provedDead } from '../state/cluster-state.js';
 import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './round.js';
 
-/** A device gets this long to switch a machine, milliseconds. */
-export const switchLimitMs = 15_000;
+/** A device gets this long to power a node off or on. Some BMCs need 30 s or more; a slower one would never beat the watchdog. */
+export const switchLimitMs = 60_000;
 /** Members report every second. */
 const freshMs = 1_500;
 /** A device that does not answer at once still has to have this much time, milliseconds. */
-const leastLimitMs = 2_000;
+export const leastLimitMs = 2_000;
 
 /**
  * `silent`: no member hears anything of the node. `heard`: some may, or have not reported yet. `settled`: it is back or proved dead,

@@ -16,8 +16,8 @@ import { propose } from '../log/replication.js';
 import { newLrm } from '../lrm/lrm.js';
 import { newManagerMemory } from '../manager/round.js';
 import { deviceTimeoutMs, type Electorate, fingerprint, quorumValue, sameVotes } from '../state/electorate.js';
+import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
-import { newDeviceChecks, newPowerJobs } from './power-jobs.js';
 import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
 
 export function onConfiguration(node: LocalNode, configuration: Configuration, effects: Effect[]): void {
@@ -96,7 +96,8 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     lrm: newLrm(selfId, bootId),
     unstoppable: { lookedMs: 0, due: null, isResetting: false },
     watchdog: newWatchdogControl(node.options.watchdog?.active ?? false),
-    power: newPowerJobs(startedMs),
+    power: newPowerMemory(startedMs),
+    hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
     hasKnownAll: false,
     lastHeartbeat: { atMs: 0, epoch: 0, facts: [], load: null, awaitsNone: false },

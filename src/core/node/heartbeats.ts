@@ -26,7 +26,7 @@ import { fingerprint, hasDevice, isAbout } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { mayStart } from './acting.js';
 import { recentResets } from './earlier-resets.js';
-import { shotSilenceMs, unheardMs } from './hearing.js';
+import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
@@ -86,7 +86,7 @@ function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sin
     const isTakeover = isJustDue(silentMs - neededSilenceMs(cluster.electorate, fenceBoundMs));
     const isShot =
       node.log.committed.fenceDevices !== undefined &&
-      isJustDue(Math.min(silentMs, unheardMs(cluster, nodeId, nowMs)) - shotSilenceMs(node, cluster));
+      isJustDue(Math.min(silentMs, unheardMs(node, cluster, nodeId, nowMs)) - requiredSilenceMs(node, cluster));
     return (isTakeover || isShot) && !presentNodes(node, cluster).has(nodeId);
   });
 }
@@ -167,7 +167,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | nul
     silences: awaitedNodes(node, cluster).map((nodeId) => ({
       nodeId,
       silenceMs: silenceTowards(cluster, nodeId, nowMs),
-      unheardMs: unheardMs(cluster, nodeId, nowMs),
+      unheardMs: unheardMs(node, cluster, nodeId, nowMs),
     })),
     lrm: lrmReport(node, cluster, nowMs),
     ...(resets.length > 0 ? { resetFor: resets.map(({ sid }) => sid) } : {}),

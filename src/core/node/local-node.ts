@@ -16,7 +16,7 @@ import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { PowerAnswer } from '../state/fence-devices.js';
 import type { ServiceLoad } from '../state/load.js';
-import type { DeviceChecks, PowerJobs } from './power-jobs.js';
+import type { DeviceChecks, Hearing, PowerMemory } from './fence-devices/memory.js';
 
 /**
  * The state of this node in the core, and the events that can happen to it. step.ts changes the state, one event at a
@@ -141,7 +141,8 @@ export interface ClusterPart {
   /** When this node last asked whether it has to reset itself for a service that it cannot stop; `due`: it has to. */
   readonly unstoppable: { lookedMs: number; due: SelfReset | null; isResetting: boolean };
   readonly watchdog: WatchdogControl;
-  readonly power: PowerJobs;
+  readonly power: PowerMemory;
+  readonly hearing: Hearing;
   readonly deviceChecks: DeviceChecks;
   /**
    * This agent has at least once known everything that was committed. Before that, it cannot know which services an

@@ -10,7 +10,7 @@ import { decide } from '../manager/manager.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
 import { isHeldByOther } from '../state/cluster-state.js';
-import { shotSilenceMs } from './hearing.js';
+import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { awaitedNodes } from './heartbeats.js';
 import { withdrawnFrom } from './isolation.js';
 import type { ClusterPart, CompiledRulesOf, LocalNode } from './local-node.js';
@@ -114,7 +114,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     serviceLoads: cluster.serviceLoads,
     leaseMs: cluster.budget.leaseMs,
     inRing: node.membership.quorum?.members ?? [],
-    shotSilenceMs: shotSilenceMs(node, cluster),
+    shotSilenceMs: requiredSilenceMs(node, cluster),
     nowMs,
     memory,
   };

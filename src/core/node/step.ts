@@ -35,13 +35,15 @@ import { isAbout } from '../state/electorate.js';
 import { act, resetIfFenced, watchLease } from './acting.js';
 import { onEnd } from './agent-end.js';
 import { onConfiguration, reconfigure } from './configuration.js';
-import { checkDevices, onChecked } from './device-checks.js';
+import { onPowered } from './fence-devices/calls.js';
+import { checkDevices, onChecked } from './fence-devices/checks.js';
+import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
+import { continuePowerCycles } from './fence-devices/power-cycles.js';
+import { untilReadingMs } from './fence-devices/power-off.js';
 import { heartbeatMs, isRepetition, onHeartbeat, sendHeartbeat } from './heartbeats.js';
 import { considerIsolation } from './isolation.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now } from './local-node.js';
 import { manage } from './manager-turn.js';
-import { switchPower } from './power-cycles.js';
-import { onPowered } from './power-jobs.js';
 import { keptBreakMs, onDiskPulse, writeDiskPulse } from './pulse-disk.js';
 import { attendLinks, onPulse } from './pulses.js';
 import { tellRisks } from './risks.js';
@@ -61,11 +63,13 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   if (cluster === null) return beforeConfiguration(event, effects);
   if (event.type === 'pulse') {
     // Nothing else can have become due: the next tick looks, which comes soon.
+    beforeHearing(node, cluster, now.bootMs);
     onPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
     return effects;
   }
   if (event.type === 'disk-pulse') {
     onDiskPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
+    afterDiskPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
     return effects;
   }
   const { hold, view, enteredMs } = cluster.replica;
@@ -141,7 +145,8 @@ const busyTickMs = 250;
  */
 export function nextTickMs(node: LocalNode, nowMs: number): number {
   const { cluster } = node;
-  if (cluster === null || !isCalm(node, cluster, nowMs)) return busyTickMs;
+  if (cluster === null) return busyTickMs;
+  if (!isCalm(node, cluster, nowMs)) return Math.min(busyTickMs, untilReadingMs(cluster.power, nowMs));
   const heartbeatDueMs = cluster.lastHeartbeat.atMs + heartbeatMs - nowMs;
   const pulseDueMs = Math.max(0, cluster.links.sentMs + pulseMs - nowMs);
   const [first, second] = [Math.min(heartbeatDueMs, pulseDueMs), Math.max(heartbeatDueMs, pulseDueMs)];
@@ -270,6 +275,7 @@ function onMessage(
   const { replica } = cluster;
   switch (message.type) {
     case 'heartbeat':
+      beforeHearing(node, cluster, context.nowMs);
       onHeartbeat(node, cluster, fromId, message, context, effects);
       break;
     case 'start-view-change':
@@ -355,7 +361,7 @@ function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   echoOnlyTo(cluster.grants, grantees, sparedMs, context.nowMs);
   reconfigure(node, cluster, context, effects);
   manage(node, cluster, context, effects);
-  switchPower(node, cluster, context, effects);
+  continuePowerCycles(node, cluster, context, effects);
   checkDevices(node, cluster, context, effects);
   followTimes(node, cluster, context.nowMs, effects);
   watchLease(node, cluster, context, effects);

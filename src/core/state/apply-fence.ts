@@ -12,22 +12,8 @@ import {
   sizeOfParameters,
 } from './cluster-state.js';
 import { isDeviceQuorum, isQuorum } from './electorate.js';
-import { type DeviceSettings, devicesOf, type FenceDevice, type PowerStep } from './fence-devices.js';
+import { type DeviceSettings, devicesOf, type FenceDevice, type PowerStep, switchesTheSame } from './fence-devices.js';
 import { mayRun } from './service-states.js';
-
-/** Parameters that do not decide which machine a device switches. */
-const credentials: ReadonlySet<string> = new Set(['username', 'login', 'password', 'passwd', 'cipher', 'privlvl']);
-
-/** True if the changed device switches the same machine as before, so that it need not be validated again. */
-function switchesTheSame(
-  old: FenceDevice,
-  device: Pick<FenceDevice, 'nodeId' | 'level' | 'agent' | 'parameters'>,
-): boolean {
-  const names = new Set([...Object.keys(old.parameters), ...Object.keys(device.parameters)]);
-  const isSame = (name: string): boolean => credentials.has(name) || old.parameters[name] === device.parameters[name];
-  const { nodeId, level, agent } = device;
-  return old.nodeId === nodeId && old.level === level && old.agent === agent && [...names].every(isSame);
-}
 
 export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'add' | 'set'): ApplyResult {
   const { id, nodeId, level } = device;

@@ -20,7 +20,7 @@ export interface FenceDevice {
 export interface PowerCycle {
   /** The boot that is to end. No later one may be switched off. */
   readonly bootId: string;
-  /** `undo`: the validation has failed, and whatever the devices have switched off is switched on again. */
+  /** `undo`: like `on`, but a power-off has failed or may still land, so the return of the node does not end the cycle at once. */
   readonly phase: 'off' | 'on' | 'undo';
   /** The level that an operator validates; null: the node is lost, and its services wait for this. */
   readonly testedLevel: number | null;
@@ -72,4 +72,18 @@ export function provingLevels(state: Devices, nodeId: number, bootId: string): F
   return levelsOf(state, nodeId).filter((devices) =>
     devices.every((each) => each.machine !== null && each.machine === machine),
   );
+}
+
+/** Parameters that do not decide which machine a device switches. */
+const credentials: ReadonlySet<string> = new Set(['username', 'login', 'password', 'passwd', 'cipher', 'privlvl']);
+
+/** True if the changed device switches the same machine as before, so that it need not be validated again. */
+export function switchesTheSame(
+  old: FenceDevice,
+  device: Pick<FenceDevice, 'nodeId' | 'level' | 'agent' | 'parameters'>,
+): boolean {
+  const names = new Set([...Object.keys(old.parameters), ...Object.keys(device.parameters)]);
+  const isSame = (name: string): boolean => credentials.has(name) || old.parameters[name] === device.parameters[name];
+  const { nodeId, level, agent } = device;
+  return old.nodeId === nodeId && old.level === level && old.agent === agent && [...names].every(isSame);
 }

@@ -12,7 +12,7 @@ import type { FuzzPlan } from './plan.js';
 
 /** Keeps these draws apart from those of the plan and of the world. */
 const powerSalt = 13 * 2 ** 32;
-const troubles = ['silent', 'refuses', 'slow'] as const;
+const troubles = ['silent', 'refuses', 'slow', 'very-slow', 'shared-nic'] as const;
 /** The nodes that get devices, with the spare ones. */
 const mostNodes = 9;
 

@@ -17,13 +17,24 @@ export interface BmcBehaviour {
   readonly lies: boolean;
   /** It needs this long to carry out a command, milliseconds. It does so even if nobody waits any more. */
   readonly lagMs: number;
+  /** It shares the host's NIC, and is unreachable for this long after each change of the power state, milliseconds. */
+  readonly linkOutageMs: number;
   /** It is connected to this machine instead. */
   readonly switches: string | null;
 }
 
-const healthy: BmcBehaviour = { silent: false, refuses: false, lies: false, lagMs: 300, switches: null };
+const healthy: BmcBehaviour = {
+  silent: false,
+  refuses: false,
+  lies: false,
+  lagMs: 300,
+  linkOutageMs: 0,
+  switches: null,
+};
 /** The time until a fence agent has logged in and read the state, milliseconds. */
 const loginMs = [60, 250] as const;
+/** After this time, a fence agent gives up on a BMC that does not answer or does not obey. */
+const giveUpMs = 20_000;
 
 /** The names of a machine that is about to be switched off by a fence device, and of the node that has asked for it. */
 export interface SimShot {
@@ -48,6 +59,8 @@ export class SimBmcs {
   readonly #world: BmcSurroundings;
   readonly #behaviour = new Map<string, BmcBehaviour>();
   readonly #strangers = new Set<string>();
+  /** By address, when the link of a BMC is back. */
+  readonly #linkUpMs = new Map<string, number>();
 
   constructor(world: BmcSurroundings) {
     this.#world = world;
@@ -97,12 +110,18 @@ export class SimBmcs {
     const beganMs = timeline.nowMs;
     const isInTime = (): boolean => timeline.nowMs - beganMs < limitMs;
     const tooLate = (): void => answer({ problem: 'has not answered: check the way to it' });
+    const giveUp = (): void => void timeline.after(Math.min(giveUpMs, beganMs + limitMs - timeline.nowMs), tooLate);
     if (behaviour.lies) {
       timeline.after(random.within(loginMs), () => answer({ power: 'off' }));
       return;
     }
-    if (behaviour.silent || target === undefined || this.#strangers.has(ip)) {
-      timeline.after(limitMs, tooLate);
+    if (
+      behaviour.silent ||
+      target === undefined ||
+      this.#strangers.has(ip) ||
+      beganMs < (this.#linkUpMs.get(ip) ?? 0)
+    ) {
+      giveUp();
       return;
     }
     const read = (): PowerAnswer => ({ power: target.up ? 'on' : 'off' });
@@ -110,17 +129,18 @@ export class SimBmcs {
       const isSwitched = action === 'status' || target.up === (action === 'on');
       if (!isInTime()) return tooLate();
       if (isSwitched) return answer(read());
-      if (behaviour.refuses) {
-        timeline.after(limitMs, tooLate);
-        return;
-      }
+      if (behaviour.refuses) return giveUp();
       if (action === 'off') onShot({ by, target: behaviour.switches ?? ip });
       timeline.after(behaviour.lagMs, () => {
         if (action === 'on') target.powerOn();
         else target.powerOff();
-        if (isInTime()) answer(read());
+        this.#linkUpMs.set(ip, timeline.nowMs + behaviour.linkOutageMs);
+        if (!isInTime()) return;
+        if (behaviour.linkOutageMs > 0) giveUp();
+        else answer(read());
       });
-      if (behaviour.lagMs >= limitMs) timeline.after(limitMs, tooLate);
+      const leftMs = beganMs + limitMs - timeline.nowMs;
+      if (behaviour.lagMs >= leftMs) timeline.after(leftMs, tooLate);
     });
   }
 }

@@ -3,12 +3,14 @@
  * leader asks often, and the others rarely, in case one of them becomes the leader. A node that lives must read `on`.
  */
 
-import type { Effect } from '../log/effects.js';
-import { isSettledLeader, type ViewContext } from '../log/replica.js';
-import { propose } from '../log/replication.js';
-import { limits } from '../state/cluster-state.js';
-import type { FenceDevice, PowerAnswer } from '../state/fence-devices.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { Effect } from '../../log/effects.js';
+import { isSettledLeader, type ViewContext } from '../../log/replica.js';
+import { propose } from '../../log/replication.js';
+import { limits } from '../../state/cluster-state.js';
+import type { FenceDevice, PowerAnswer } from '../../state/fence-devices.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import { statusLimitMs } from './calls.js';
+import type { Failure } from './memory.js';
 
 const leaderIntervalMs = 300_000;
 const memberIntervalMs = 3_600_000;
@@ -16,7 +18,6 @@ const memberIntervalMs = 3_600_000;
 const repeatMs = 30_000;
 /** A fault counts from the second time on. */
 const certainFailures = 2;
-const limitMs = 20_000;
 /** A message may arrive this long after its sender has died. */
 const heardAfterMs = 2_000;
 /** A BMC has few sessions, so the nodes ask a new device one after the other. */
@@ -32,7 +33,7 @@ export function checkDevices(node: LocalNode, cluster: ClusterPart, context: Vie
   if (replica.view === null) return;
   distrust(node, cluster, context, effects);
   const { nowMs } = context;
-  if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * limitMs) return;
+  if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * statusLimitMs) return;
   const place = replica.view.members.findIndex(({ nodeId }) => nodeId === selfId);
   if (nowMs - node.options.startedMs < place * turnMs) return;
   const intervalMs = replica.leadership === null ? memberIntervalMs : leaderIntervalMs;
@@ -48,7 +49,7 @@ export function checkDevices(node: LocalNode, cluster: ClusterPart, context: Vie
   const callId = ++power.calls;
   deviceChecks.call = { callId, device, sinceMs: nowMs };
   const { agent, parameters } = device;
-  effects.push({ type: 'power', callId, device: { agent, parameters }, action: 'status', limitMs });
+  effects.push({ type: 'power', callId, device: { agent, parameters }, action: 'status', limitMs: statusLimitMs });
 }
 
 function isSameWay(a: FenceDevice, b: FenceDevice): boolean {
@@ -107,16 +108,9 @@ function distrust(node: LocalNode, cluster: ClusterPart, context: ViewContext, e
 }
 
 /** Takes note of devices that have failed when they were needed. */
-export function noteFailures(
-  { deviceChecks }: ClusterPart,
-  devices: readonly FenceDevice[],
-  answers: readonly PowerAnswer[],
-  nowMs: number,
-): void {
-  for (const [i, device] of devices.entries()) {
-    const answer = answers[i];
-    if (answer === undefined || !('problem' in answer)) continue;
-    const { problem } = answer;
+export function noteFailures({ deviceChecks }: ClusterPart, failures: readonly Failure[], nowMs: number): void {
+  for (const { device, problem } of failures) {
+    if (problem === null) continue;
     const { misreadings = 0 } = deviceChecks.done.get(device.id) ?? {};
     deviceChecks.done.set(device.id, {
       ...{ device, atMs: nowMs, problem, misreadings },

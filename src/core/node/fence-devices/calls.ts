@@ -1,0 +1,65 @@
+/** Sends one action to all fence devices of a level, and collects their answers. */
+
+import type { Effect } from '../../log/effects.js';
+import type { FenceDevice, PowerAction, PowerAnswer } from '../../state/fence-devices.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import type { Call, Failure, PowerMemory, Round } from './memory.js';
+
+/** The time limit for reading the power state. */
+export const statusLimitMs = 20_000;
+/** A BMC that shares the host's NIC is unreachable for up to 30 s after the power has changed, while the link comes back. */
+export const linkOutageMs = 35_000;
+/** The agent gives up a call at its limit. If it does not, the call counts as failed this much later. */
+const overdueMs = 5_000;
+const firstRetryMs = 5_000;
+const longestRetryMs = 300_000;
+
+/** One step of the core, as the modules in this directory see it. */
+export interface Turn {
+  readonly node: LocalNode;
+  readonly cluster: ClusterPart;
+  readonly nowMs: number;
+  readonly effects: Effect[];
+}
+
+export function send(
+  { cluster: { power }, nowMs, effects }: Turn,
+  action: PowerAction,
+  devices: readonly FenceDevice[],
+  limitMs: number,
+): Round {
+  const calls = devices.map((device): Call => ({ device, answer: null }));
+  for (const call of calls) {
+    const callId = ++power.calls;
+    const { agent, parameters } = call.device;
+    power.unanswered.set(callId, call);
+    effects.push({ type: 'power', callId, device: { agent, parameters }, action, limitMs });
+  }
+  return { sentMs: nowMs, limitMs, calls };
+}
+
+export function onPowered({ unanswered }: PowerMemory, callId: number, answer: PowerAnswer): void {
+  const call = unanswered.get(callId);
+  if (call !== undefined) call.answer = answer;
+  unanswered.delete(callId);
+}
+
+/** Returns the devices that have not reported the wanted state; null while an answer is outstanding. */
+export function failuresOf({ sentMs, limitMs, calls }: Round, wanted: 'on' | 'off', nowMs: number): Failure[] | null {
+  if (nowMs - sentMs < limitMs + overdueMs && calls.some(({ answer }) => answer === null)) return null;
+  return calls.flatMap(({ device, answer }): Failure[] => {
+    if (answer === null) return [{ device, problem: 'does not answer: check the network path to it' }];
+    if ('problem' in answer) return [{ device, problem: answer.problem }];
+    return answer.power === wanted ? [] : [{ device, problem: null }];
+  });
+}
+
+/** Returns the failure as a clause that begins with the id of the device. */
+export function describe({ device, problem }: Failure, wanted: 'on' | 'off'): string {
+  return `${device.id} ${problem ?? `says that the machine is ${wanted === 'on' ? 'off' : 'on'}`}`;
+}
+
+/** Returns the pause after all levels have failed this many times. */
+export function retryPauseMs(failedPasses: number): number {
+  return Math.min(longestRetryMs, firstRetryMs * 2 ** (failedPasses - 1));
+}

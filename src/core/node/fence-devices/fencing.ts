@@ -1,0 +1,104 @@
+/**
+ * Fences a lost node (§2.7): the leader powers it off, level by level, until all devices of one level confirm that it is off. Only
+ * then is it declared fenced. power-on.ts brings it back.
+ */
+
+import { notice } from '../../log/effects.js';
+import { type Presence, presenceOf, shotLimitMs } from '../../manager/shots.js';
+import { list } from '../../names.js';
+import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
+import { provingLevels } from '../../state/fence-devices.js';
+import { managerInput } from '../manager-turn.js';
+import { describe, retryPauseMs, type Turn } from './calls.js';
+import { noteFailures } from './checks.js';
+import { enterPhase, judge } from './commands.js';
+import type { PowerJob, PowerOff } from './memory.js';
+import { beginPowerOff, continuePowerOff } from './power-off.js';
+import { presentBootId, vanishMs } from './presence.js';
+
+/** A level that has not answered by then gets help from the next one. It may still succeed first. */
+const escalateMs = 15_000;
+
+/** Returns what follows for the log. */
+export function continueFencing(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
+  if (job.cycle.phase !== 'off') return awaitPowerOn(turn, record, job);
+  for (const attempt of job.attempts) follow(turn, record, attempt);
+  const confirmed = job.attempts.find(({ result }) => result === 'off');
+  const commands = confirmed === undefined ? tryLevels(turn, record, job) : awaitSilence(turn, record, job, confirmed);
+  for (const { result, failures } of job.attempts) {
+    if (commands.length > 0 || result === 'failed') noteFailures(turn.cluster, failures, turn.nowMs);
+  }
+  return commands;
+}
+
+function follow(turn: Turn, { nodeId, name }: NodeRecord, attempt: PowerOff): void {
+  const hadFailed = attempt.firstFailed !== null;
+  continuePowerOff(turn, attempt);
+  for (const failure of hadFailed ? [] : attempt.failures) {
+    const text = `${name} could not be switched off: the fence device ${describe(failure, 'off')}`;
+    notice(turn.effects, 'node', 'warn', text, { nodeId });
+  }
+}
+
+/** Returns what the members hear of the boot that is to end, and the time limit for a power-off; null if none may be sent. */
+function look(
+  { node, cluster, nowMs }: Turn,
+  record: NodeRecord,
+  { cycle }: PowerJob,
+): { readonly presence: Presence; readonly limitMs: number | null } {
+  if (record.bootId !== cycle.bootId) return { presence: 'settled', limitMs: null };
+  const input = managerInput(node, cluster, nowMs);
+  const isHolder = holdersOf(node.log.committed).has(record.nodeId);
+  return { presence: presenceOf(record, isHolder, input), limitMs: shotLimitMs(record, input) };
+}
+
+function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
+  const { node, cluster, nowMs, effects } = turn;
+  const { nodeId, bootId, name } = record;
+  const { attempts, tried } = job;
+  const last = attempts.at(-1);
+  const waitedMs = last === undefined ? 0 : nowMs - (last.firstFailed?.atMs ?? last.beganMs + escalateMs);
+  if (waitedMs < 0) return [];
+  const { presence, limitMs } = look(turn, record, job);
+  // The node may be off all the same, or go off later, by a command of this leader or of a former one.
+  const undo = [enterPhase(nodeId, job.cycle, 'undo')];
+  if (presence === 'settled') return attempts.every(isFailing) ? undo : [];
+  if (limitMs === null) return attempts.every(({ result }) => result === 'failed') ? undo : [];
+  // A validation may power this node off in a moment, and nobody would be left to power the other one on.
+  if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power !== undefined) return [];
+  const levels = provingLevels(node.log.committed, nodeId, bootId);
+  if (tried > 0 && tried % levels.length === 0 && waitedMs < retryPauseMs(tried / levels.length)) return [];
+  const devices = levels[tried % levels.length] ?? [];
+  const earlier = attempts.find((attempt) => attempt.devices[0]?.level === devices[0]?.level);
+  if (earlier !== undefined && !isFailing(earlier)) return [];
+  const names = `its fence device${devices.length === 1 ? '' : 's'} ${list(devices.map(({ id }) => id))}`;
+  notice(effects, 'node', 'warn', `${name} is being switched off by ${names}`, { nodeId });
+  job.tried++;
+  job.attempts = [...attempts.filter((attempt) => attempt !== earlier), beginPowerOff(turn, devices, limitMs)];
+  return [];
+}
+
+function isFailing({ failures }: PowerOff): boolean {
+  return failures.length > 0;
+}
+
+/** The devices confirm that the node is off. If it was heard just before, it still has to be silent for a while. */
+function awaitSilence(turn: Turn, record: NodeRecord, job: PowerJob, { devices, answeredMs }: PowerOff): Command[] {
+  const { nodeId, name } = record;
+  const { bootId } = job.cycle;
+  // Another power-off command may still land, even after the node is back.
+  const powerOn = enterPhase(nodeId, job.cycle, job.tried > 1 || job.isInherited ? 'undo' : 'on');
+  const { presence } = look(turn, record, job);
+  if (presence === 'silent') return [{ type: 'node-fenced', nodeId, bootId, proof: 'device' }, powerOn];
+  const isBack = presentBootId(turn, nodeId) === bootId;
+  if (turn.nowMs - answeredMs < vanishMs) return presence === 'heard' || isBack ? [] : [powerOn];
+  if (!isBack) return [powerOn];
+  return [...judge(devices, null, `${name} went on running after they had said that it was off`), powerOn];
+}
+
+function awaitPowerOn(turn: Turn, { nodeId }: NodeRecord, { cycle }: PowerJob): Command[] {
+  const bootId = presentBootId(turn, nodeId);
+  const hasRebooted = cycle.phase === 'on' && bootId !== null && bootId !== cycle.bootId;
+  const hasEnded = turn.cluster.power.powerOns.get(nodeId)?.run?.result != null;
+  return hasRebooted || hasEnded ? [enterPhase(nodeId, cycle, 'done')] : [];
+}

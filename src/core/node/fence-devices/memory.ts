@@ -1,0 +1,136 @@
+/** The in-memory state of the modules in this directory. None of it survives a restart of the agent. */
+
+import type { FenceDevice, PowerAnswer, PowerCycle } from '../../state/fence-devices.js';
+
+/** One action, sent to all devices of a level at once (calls.ts). */
+export interface Round {
+  readonly sentMs: number;
+  readonly limitMs: number;
+  readonly calls: readonly Call[];
+}
+
+export interface Call {
+  readonly device: FenceDevice;
+  answer: PowerAnswer | null;
+}
+
+/** One power-off command to one level, and the readings that follow it (power-off.ts). */
+export interface PowerOff {
+  readonly devices: readonly FenceDevice[];
+  readonly beganMs: number;
+  /** The calls in flight; null between two rounds. */
+  round: Round | null;
+  answeredMs: number;
+  /** Rounds in which all devices reported `off`, since one last reported `on`. */
+  offReadings: number;
+  /** The devices that did not report `off` in the last round. */
+  failures: readonly Failure[];
+  /** The first round that failed; null if none has. */
+  firstFailed: { readonly atMs: number; readonly failures: readonly Failure[] } | null;
+  /** Null while it is in progress. */
+  result: 'off' | 'failed' | null;
+}
+
+export interface Failure {
+  readonly device: FenceDevice;
+  /** A clause about the device; null if it works and reports the wrong power state. */
+  readonly problem: string | null;
+}
+
+/** The leader's work on one phase of a power cycle (fencing.ts, validation.ts). */
+export interface PowerJob {
+  readonly cycle: PowerCycle;
+  readonly sinceMs: number;
+  /** A former leader may already have sent a power-off command. */
+  readonly isInherited: boolean;
+  /** When the next phase was proposed; null if it was not. */
+  proposedMs: number | null;
+  /** The reading before a validation. */
+  precheck: Round | null;
+  /** The latest power-off of each level that was tried, the newest last. */
+  attempts: PowerOff[];
+  /** Power-off commands so far. */
+  tried: number;
+}
+
+/** What this node does to power one node back on (power-on.ts). */
+export interface PowerOn {
+  readonly cycle: PowerCycle;
+  /** The devices that could be used when this agent learned of the cycle. */
+  readonly devices: readonly FenceDevice[];
+  /** Null while another node is in charge, or the node is still to be powered off. */
+  run: PowerOnRun | null;
+}
+
+export interface PowerOnRun {
+  readonly duty: 'leader' | 'stalled';
+  readonly phase: PowerCycle['phase'];
+  readonly sinceMs: number;
+  round: Round | null;
+  /** A pass goes through all levels. This is the position in it. */
+  level: number;
+  /** When the present pass began, or the next one is due. */
+  passMs: number;
+  hasPassFailed: boolean;
+  failedPasses: number;
+  /** Some level has reported `on`. */
+  hasWorked: boolean;
+  /** `left-alone`: the node is in maintenance or was removed, or no device may be used. Null: still in progress. */
+  result: 'on' | 'failed' | 'left-alone' | null;
+}
+
+export interface PowerMemory {
+  /** By node id. */
+  readonly jobs: Map<number, PowerJob>;
+  readonly powerOns: Map<number, PowerOn>;
+  /** The latest leadership of this node that has looked at the power cycles in the log. */
+  epoch: number;
+  /** Number of calls so far. */
+  calls: number;
+  /** By call id. */
+  readonly unanswered: Map<number, Call>;
+  /** The last time that the cluster was seen to be able to commit, and the commit index then. */
+  readonly progress: { atMs: number; commitIndex: number };
+}
+
+export function newPowerMemory(startedMs: number): PowerMemory {
+  const progress = { atMs: startedMs, commitIndex: 0 };
+  return { jobs: new Map(), powerOns: new Map(), epoch: 0, calls: 0, unanswered: new Map(), progress };
+}
+
+/** See hearing.ts. */
+export interface Hearing {
+  /** Since when this node has heard a quorum without a break, provided that it still does. */
+  quorumSinceMs: number;
+  /** By node id, the last write to the heartbeat disk by the machine that the log knows under that id. */
+  readonly diskMs: Map<number, number>;
+}
+
+export function newHearing(startedMs: number): Hearing {
+  return { quorumSinceMs: startedMs, diskMs: new Map() };
+}
+
+export interface DeviceCheck {
+  /** The device as it was asked. If it has changed, the answer is out of date. */
+  readonly device: FenceDevice;
+  /** Time of the last answer. */
+  readonly atMs: number;
+  /** The number of failures in a row. */
+  readonly failures: number;
+  /** It has worked at least once as it is configured now. */
+  readonly hasWorked: boolean;
+  /** The present fault, as a clause about the device; null if there is none. */
+  readonly problem: string | null;
+  /** The number of times in a row that it has called a machine off whose node lives. */
+  readonly misreadings: number;
+}
+
+export interface DeviceChecks {
+  /** By the id of the device. */
+  readonly done: Map<string, DeviceCheck>;
+  call: { readonly callId: number; readonly device: FenceDevice; readonly sinceMs: number } | null;
+}
+
+export function newDeviceChecks(): DeviceChecks {
+  return { done: new Map(), call: null };
+}

@@ -1,0 +1,69 @@
+/**
+ * Drives the power cycles in the log (§2.7). The log names the node and the phase, so a new leader continues where the last one
+ * stopped. A cycle either fences a lost node (fencing.ts) or validates devices (validation.ts). Both end with power-on.ts.
+ */
+
+import type { Effect } from '../../log/effects.js';
+import { isSettledLeader, type ViewContext } from '../../log/replica.js';
+import { propose } from '../../log/replication.js';
+import type { PowerCycle } from '../../state/fence-devices.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import type { Turn } from './calls.js';
+import { continueFencing } from './fencing.js';
+import type { PowerJob } from './memory.js';
+import { continuePowerOns } from './power-on.js';
+import { continueValidation } from './validation.js';
+
+/** A phase that was proposed is in the log by then, or was refused. */
+const commitMs = 5_000;
+
+/** Called after every event. */
+export function continuePowerCycles(
+  node: LocalNode,
+  cluster: ClusterPart,
+  context: ViewContext,
+  effects: Effect[],
+): void {
+  const { power, replica } = cluster;
+  const { fenceDevices, nodes } = node.log.committed;
+  const { nowMs } = context;
+  if (
+    fenceDevices === undefined &&
+    power.powerOns.size === 0 &&
+    Object.values(nodes).every((each) => each.power === undefined)
+  ) {
+    power.jobs.clear();
+    power.progress.atMs = nowMs;
+    return;
+  }
+  const turn = { node, cluster, nowMs, effects };
+  continuePowerOns(turn);
+  if (replica.leadership === null) power.jobs.clear();
+  // While something is being committed, its result is not known yet.
+  if (!isSettledLeader(replica)) return;
+  const epoch = replica.leadership?.epoch ?? 0;
+  const isFirstLook = power.epoch !== epoch;
+  power.epoch = epoch;
+  for (const nodeId of power.jobs.keys()) if (nodes[nodeId]?.power === undefined) power.jobs.delete(nodeId);
+  const cycles = Object.values(nodes).flatMap((record) =>
+    record.power === undefined ? [] : [{ record, job: jobOf(turn, record.nodeId, record.power, isFirstLook) }],
+  );
+  for (const { record, job } of cycles) {
+    if (job.proposedMs !== null && nowMs - job.proposedMs < commitMs) continue;
+    const commands = (job.cycle.testedLevel === null ? continueFencing : continueValidation)(turn, record, job);
+    if (commands.length === 0) continue;
+    const proposals = commands.map((command) => ({ command, origin: null }));
+    if (propose(replica, proposals, context, effects)) job.proposedMs = nowMs;
+    // Whatever comes next depends on these.
+    return;
+  }
+}
+
+/** Each phase of a cycle is a new job. */
+function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isInherited: boolean): PowerJob {
+  const known = cluster.power.jobs.get(nodeId);
+  if (known?.cycle.bootId === cycle.bootId && known.cycle.phase === cycle.phase) return known;
+  const job = { cycle, sinceMs: nowMs, isInherited, proposedMs: null, precheck: null, attempts: [], tried: 0 };
+  cluster.power.jobs.set(nodeId, job);
+  return job;
+}

@@ -1,0 +1,75 @@
+/**
+ * Powers a node off with the devices of one level, and finds out whether that has worked. Fencing and validation share it.
+ *
+ * A failed command proves nothing either way: a slow BMC is still working on it, and one that shares the host's NIC loses its link
+ * because it has succeeded. So the power state is polled afterwards, which is harmless at any time.
+ */
+
+import { switchLimitMs } from '../../manager/shots.js';
+import type { FenceDevice } from '../../state/fence-devices.js';
+import { describe, failuresOf, linkOutageMs, send, statusLimitMs, type Turn } from './calls.js';
+import type { PowerMemory, PowerOff } from './memory.js';
+
+/** Some BMCs report `off` too early, so it takes two readings, this far apart. */
+const confirmMs = 1_000;
+const neededReadings = 2;
+/** Between readings after a failure. A BMC has few sessions. */
+const pollMs = 2_000;
+
+/** @param limitMs the time limit of the command itself */
+export function beginPowerOff(turn: Turn, devices: readonly FenceDevice[], limitMs: number): PowerOff {
+  const { nowMs } = turn;
+  const round = send(turn, 'off', devices, limitMs);
+  return {
+    ...{ devices, beganMs: nowMs, round, answeredMs: nowMs },
+    ...{ offReadings: 0, failures: [], firstFailed: null, result: null },
+  };
+}
+
+export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
+  const { nowMs } = turn;
+  if (attempt.result !== null) return;
+  if (attempt.round === null) {
+    if (nowMs >= nextReadingMs(attempt)) attempt.round = send(turn, 'status', attempt.devices, statusLimitMs);
+    return;
+  }
+  const failures = failuresOf(attempt.round, 'off', nowMs);
+  if (failures === null) return;
+  const askedAfterMs = attempt.round.sentMs - attempt.beganMs;
+  Object.assign(attempt, { round: null, answeredMs: nowMs, failures });
+  if (failures.length === 0) {
+    if (++attempt.offReadings >= neededReadings) attempt.result = 'off';
+    return;
+  }
+  attempt.firstFailed ??= { atMs: nowMs, failures };
+  const isStillOn = failures.some(({ problem }) => problem === null);
+  if (isStillOn) attempt.offReadings = 0;
+  if (askedAfterMs >= switchLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
+}
+
+function nextReadingMs({ answeredMs, failures }: PowerOff): number {
+  return answeredMs + (failures.length === 0 ? confirmMs : pollMs);
+}
+
+/** Returns the time until the next reading is due, which a failover may be waiting for; infinity if there is none. */
+export function untilReadingMs({ jobs }: PowerMemory, nowMs: number): number {
+  const waiting = [...jobs.values()].flatMap(({ attempts }) =>
+    attempts.filter(({ round, result }) => round === null && result === null),
+  );
+  return Math.min(...waiting.map((attempt) => nextReadingMs(attempt) - nowMs).filter((leftMs) => leftMs > 0));
+}
+
+/** Returns why the attempt has failed, as clauses about its devices. */
+export function whyFailed({ failures, firstFailed, beganMs }: PowerOff): string {
+  // A command that ran into its time limit says no more than that the device is slow.
+  const early =
+    firstFailed !== null && firstFailed.atMs - beganMs < switchLimitMs - confirmMs ? firstFailed.failures : [];
+  const clauses = failures.map((failure) => {
+    if (failure.problem !== null) return describe(failure, 'off');
+    const { id } = failure.device;
+    const slow = `${id} has not powered the node off within ${switchLimitMs / 1_000} s, so it is too slow or ignores the command`;
+    const problem = early.find(({ device }) => device.id === id)?.problem ?? null;
+    return problem === null ? slow : `${slow} (it ${problem})`;
+  });
+  return clauses.join('; ');
+}

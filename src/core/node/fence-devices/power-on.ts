@@ -1,0 +1,205 @@
+/**
+ * Powers nodes back on that fence devices may have powered off (§2.7). This needs no commit, because the missing node may be the
+ * vote without which nothing commits. It cannot cause a split brain: it begins a new boot, in which nothing runs.
+ *
+ * The leader does it as soon as the log says so. If the cluster has been unable to commit for a while, every node does it, by its
+ * own copy of the log. That copy may be stale, so each run ends by itself.
+ */
+
+import { notice } from '../../log/effects.js';
+import { entriesAfter, lastIndex } from '../../log/log.js';
+import { isSettledLeader } from '../../log/replica.js';
+import { switchLimitMs } from '../../manager/shots.js';
+import type { NodeRecord } from '../../state/cluster-state.js';
+import {
+  devicesOf,
+  type FenceDevice,
+  levelsOf,
+  type PowerCycle,
+  provingLevels,
+  switchesTheSame,
+} from '../../state/fence-devices.js';
+import { describe, failuresOf, linkOutageMs, retryPauseMs, send, type Turn } from './calls.js';
+import { noteFailures } from './checks.js';
+import type { Failure, PowerOn, PowerOnRun } from './memory.js';
+import { absentOther, presentBootId } from './presence.js';
+
+/** After this time without progress, nodes no longer wait for the leader. */
+const stalledMs = 30_000;
+/** A leader whose heartbeats have been missing for this long is not making progress. */
+const leaderSilenceMs = 5_000;
+/** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
+const lateMs = 60_000;
+const recheckMs = 15_000;
+/** The leader knows whether the node is still wanted, so it can wait for a power supply or a device to come back. */
+const patientMs = 86_400_000;
+/** A stalled node cannot know that, and a validation cannot tell its own maintenance from a repair. */
+const briefMs = 900_000;
+/** Failures are logged for this many passes. */
+const loggedPasses = 3;
+
+/** Called after every event, on every node. */
+export function continuePowerOns(turn: Turn): void {
+  const { node, cluster, nowMs } = turn;
+  const { power, replica } = cluster;
+  const isStalled = nowMs - progressMs(turn) >= stalledMs;
+  const known = knownCycles(turn, isStalled);
+  for (const nodeId of power.powerOns.keys()) if (!known.has(nodeId)) power.powerOns.delete(nodeId);
+  for (const [nodeId, cycle] of known) {
+    const record = node.log.committed.nodes[nodeId];
+    if (record === undefined) continue;
+    const powerOn = powerOnOf(turn, nodeId, cycle);
+    const { phase } = cycle;
+    const duty = isStalled ? 'stalled' : replica.leadership !== null && phase !== 'off' ? 'leader' : null;
+    if (duty === null) {
+      powerOn.run = null;
+      continue;
+    }
+    if (powerOn.run?.duty !== duty || powerOn.run.phase !== phase) {
+      powerOn.run = {
+        ...{ duty, phase, sinceMs: nowMs, round: null, result: null },
+        ...{ level: 0, passMs: nowMs, hasPassFailed: false, failedPasses: 0, hasWorked: false },
+      };
+    }
+    if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);
+  }
+}
+
+/** Returns when the cluster was last seen to be able to commit. A view alone does not show that. */
+function progressMs({ node, cluster, nowMs }: Turn): number {
+  const { replica, heardMs, power } = cluster;
+  const { view, leadership } = replica;
+  const { record } = node.log;
+  const hearsLeader = view !== null && nowMs - (heardMs.get(view.leaderId) ?? 0) < leaderSilenceMs;
+  const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
+  if (hearsLeader && (isIdle || record.commitIndex !== power.progress.commitIndex)) power.progress.atMs = nowMs;
+  power.progress.commitIndex = record.commitIndex;
+  return power.progress.atMs;
+}
+
+/** Returns the power cycles by node id. A stalled node may have stored entries without learning that they were committed. */
+function knownCycles({ node: { log } }: Turn, isStalled: boolean): Map<number, PowerCycle> {
+  const cycles = new Map<number, PowerCycle>();
+  for (const { nodeId, power } of Object.values(log.committed.nodes))
+    if (power !== undefined) cycles.set(nodeId, power);
+  for (const { command } of isStalled ? entriesAfter(log.record, log.record.commitIndex) : []) {
+    if (command.type !== 'node-power') continue;
+    const { nodeId, bootId, phase, testedLevel } = command;
+    if (phase === 'done') cycles.delete(nodeId);
+    else cycles.set(nodeId, { bootId, phase, testedLevel });
+  }
+  return cycles;
+}
+
+function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): PowerOn {
+  const { bootId, testedLevel } = cycle;
+  const known = cluster.power.powerOns.get(nodeId);
+  if (known?.cycle.bootId === bootId && known.cycle.testedLevel === testedLevel) return known;
+  const devices =
+    testedLevel === null
+      ? provingLevels(node.log.committed, nodeId, bootId).flat()
+      : devicesOf(node.log.committed, nodeId).filter(({ level }) => level === testedLevel);
+  const powerOn = { cycle, devices, run: null };
+  cluster.power.powerOns.set(nodeId, powerOn);
+  return powerOn;
+}
+
+/**
+ * Returns the devices that may have powered the node off, with their present credentials. Any other device may belong to another
+ * machine. The highest level comes first, because an outlet has to be on before the BMC behind it can answer.
+ */
+function levelsToUse({ node }: Turn, nodeId: number, { devices }: PowerOn): FenceDevice[][] {
+  const wasUsable = (device: FenceDevice): boolean => devices.some((old) => switchesTheSame(old, device));
+  return levelsOf(node.log.committed, nodeId)
+    .map((level) => level.filter(wasUsable))
+    .filter((level) => level.length > 0)
+    .reverse();
+}
+
+/** Returns why the node must not be powered on, as a clause; null if it may be. */
+function whyLeftAlone({ node: { log } }: Turn, record: NodeRecord, { testedLevel }: PowerCycle): string | null {
+  if (record.state === 'gone') return 'it was removed from the cluster';
+  // Maintenance is a precondition of a validation.
+  if (testedLevel !== null) return null;
+  const isRequested = entriesAfter(log.record, log.record.commitIndex).some(
+    ({ command }) => command.type === 'node-maintenance' && command.nodeId === record.nodeId && command.enabled,
+  );
+  return record.maintenance || isRequested ? 'it is in maintenance' : null;
+}
+
+function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: PowerOnRun): void {
+  const { nowMs, effects } = turn;
+  const { nodeId, name } = record;
+  const levels = levelsToUse(turn, nodeId, powerOn);
+  const why =
+    whyLeftAlone(turn, record, powerOn.cycle) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
+  if (why !== null) {
+    run.result = 'left-alone';
+    notice(effects, 'node', 'warn', `${name} is not powered on, because ${why}: if it is off, power it on by hand`, {
+      nodeId,
+    });
+    return;
+  }
+  // There is no point in waiting for one more call to devices that do not work.
+  if (!run.hasWorked && nowMs - run.sinceMs >= lateMs && isBack(turn, nodeId, powerOn.cycle)) {
+    run.result = 'on';
+    return;
+  }
+  if (run.round !== null) {
+    const failures = failuresOf(run.round, 'on', nowMs);
+    if (failures === null) return;
+    report(turn, record, run, failures);
+    run.round = null;
+    run.hasPassFailed ||= failures.length > 0;
+    run.hasWorked ||= failures.length === 0;
+    run.level++;
+  }
+  const devices = levels[run.level];
+  if (devices === undefined) endPass(turn, record, powerOn.cycle, run);
+  else if (nowMs >= run.passMs) {
+    if (run.duty === 'stalled' && nowMs === run.sinceMs) {
+      notice(effects, 'node', 'warn', `${name} is being powered on, because this node sees no working quorum`, {
+        nodeId,
+      });
+    }
+    run.round = send(turn, 'on', devices, switchLimitMs);
+  }
+}
+
+function report(
+  { cluster, nowMs, effects }: Turn,
+  { nodeId, name }: NodeRecord,
+  run: PowerOnRun,
+  failures: Failure[],
+): void {
+  // Until then, a BMC that shares the host's NIC is expected to fail.
+  if (run.round !== null && run.round.sentMs - run.sinceMs >= lateMs + linkOutageMs)
+    noteFailures(cluster, failures, nowMs);
+  for (const failure of run.failedPasses < loggedPasses ? failures : []) {
+    const text = `${name} could not be switched on: the fence device ${describe(failure, 'on')}`;
+    notice(effects, 'node', 'warn', text, { nodeId });
+  }
+}
+
+/** Devices that are being validated may have powered off another node instead, so all have to be present then. */
+function isBack(turn: Turn, nodeId: number, { testedLevel }: PowerCycle): boolean {
+  return presentBootId(turn, nodeId) !== null && (testedLevel === null || absentOther(turn, nodeId) === undefined);
+}
+
+function endPass(turn: Turn, { nodeId, name }: NodeRecord, cycle: PowerCycle, run: PowerOnRun): void {
+  const { nowMs, effects } = turn;
+  const isOn = isBack(turn, nodeId, cycle) || !run.hasPassFailed;
+  const giveUpMs = run.duty === 'leader' && cycle.testedLevel === null ? patientMs : briefMs;
+  if (isOn && run.passMs - run.sinceMs >= lateMs) run.result = 'on';
+  else if (!isOn && nowMs - run.sinceMs >= giveUpMs) {
+    run.result = 'failed';
+    const text = `${name} may still be off, because its fence devices cannot power it on: power it on by hand`;
+    notice(effects, 'node', 'error', text, { nodeId });
+  }
+  if (!isOn) run.failedPasses++;
+  const nextMs = nowMs + (isOn ? recheckMs : retryPauseMs(run.failedPasses));
+  // The pass that can end the run is not put off.
+  run.passMs = isOn ? Math.min(nextMs, Math.max(nowMs, run.sinceMs + lateMs)) : nextMs;
+  run.level = 0;
+  run.hasPassFailed = false;
+}

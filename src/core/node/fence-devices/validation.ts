@@ -1,0 +1,144 @@
+/**
+ * Validates the devices of one level (§2.7): the leader powers off a node that runs nothing. The devices are valid if exactly this
+ * node vanishes, and comes back in a new boot after power-on.ts has powered it on.
+ */
+
+import { notice } from '../../log/effects.js';
+import { switchLimitMs } from '../../manager/shots.js';
+import { type Command, isSameMachine, type NodeRecord } from '../../state/cluster-state.js';
+import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
+import { describe, failuresOf, send, statusLimitMs, type Turn } from './calls.js';
+import { noteFailures } from './checks.js';
+import { enterPhase, judge } from './commands.js';
+import { requiredSilenceMs, unheardMs } from './hearing.js';
+import type { PowerJob, PowerOff, Round } from './memory.js';
+import { beginPowerOff, continuePowerOff, whyFailed } from './power-off.js';
+import { absentOther, memberIds, presentBootId, vanishMs } from './presence.js';
+
+/** Heartbeats come every second. */
+const freshMs = 1_500;
+/** A server may check its memory for a quarter of an hour before it boots. */
+const returnMs = 1_200_000;
+
+/** Returns what follows for the log. */
+export function continueValidation(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
+  return new Validation(turn, record, job).continue();
+}
+
+class Validation {
+  readonly #turn: Turn;
+  readonly #record: NodeRecord;
+  readonly #job: PowerJob;
+  readonly #devices: readonly FenceDevice[];
+
+  constructor(turn: Turn, record: NodeRecord, job: PowerJob) {
+    this.#turn = turn;
+    this.#record = record;
+    this.#job = job;
+    const all = devicesOf(turn.node.log.committed, record.nodeId);
+    this.#devices = all.filter(({ level }) => level === job.cycle.testedLevel);
+  }
+
+  continue(): Command[] {
+    const { cycle, precheck, attempts } = this.#job;
+    if (cycle.phase === 'off') {
+      const [attempt] = attempts;
+      if (attempt !== undefined) return this.#awaitPowerOff(attempt);
+      return precheck === null ? this.#begin() : this.#awaitPrecheck(precheck);
+    }
+    const result = this.#turn.cluster.power.powerOns.get(this.#record.nodeId)?.run?.result ?? null;
+    if (result === 'failed') return this.#reject('they cannot switch the machine on', 'done');
+    if (cycle.phase === 'on') return this.#awaitReturn();
+    return result === null ? [] : [this.#enter('done')];
+  }
+
+  #begin(): Command[] {
+    const { nodeId, bootId, name } = this.#record;
+    const presentId = presentBootId(this.#turn, nodeId);
+    if (bootId !== this.#job.cycle.bootId || (presentId !== null && presentId !== bootId)) {
+      return this.#reject(`${name} has booted again before they could switch it off`, 'undo');
+    }
+    // A new leader may find the node off already.
+    if (presentId === null) return this.#powerOff();
+    if (this.#absentOther() !== undefined) return this.#cancel();
+    this.#job.precheck = send(this.#turn, 'status', this.#devices, statusLimitMs);
+    return [];
+  }
+
+  /** A device that refuses its password, for instance, has switched nothing, and can be corrected at once. */
+  #awaitPrecheck(precheck: Round): Command[] {
+    const failures = failuresOf(precheck, 'on', this.#turn.nowMs);
+    if (failures === null) return [];
+    if (failures.length === 0) return this.#absentOther() === undefined ? this.#powerOff() : this.#cancel();
+    const problem = failures.map((failure) => describe(failure, 'on')).join('; ');
+    return this.#reject(problem, this.#job.isInherited ? 'undo' : 'done');
+  }
+
+  #powerOff(): Command[] {
+    this.#job.attempts = [beginPowerOff(this.#turn, this.#devices, switchLimitMs)];
+    return [];
+  }
+
+  /** With another node missing, nobody may be left to power this one on. That says nothing about the devices. */
+  #cancel(): Command[] {
+    const { nodeId, name } = this.#record;
+    const text = `${name} is not switched off for a test now, because another node is out of reach`;
+    notice(this.#turn.effects, 'node', 'warn', text, { nodeId });
+    return [this.#enter(this.#job.isInherited ? 'undo' : 'done')];
+  }
+
+  #awaitPowerOff(attempt: PowerOff): Command[] {
+    const { node, cluster, nowMs } = this.#turn;
+    const { nodeId, name } = this.#record;
+    continuePowerOff(this.#turn, attempt);
+    if (attempt.result === null) return [];
+    if (attempt.result === 'failed') {
+      noteFailures(cluster, attempt.failures, nowMs);
+      return this.#reject(whyFailed(attempt), 'undo');
+    }
+    const other = this.#absentOther();
+    if (other !== undefined) return this.#rejectFor(other);
+    const isSilent = unheardMs(node, cluster, nodeId, nowMs) >= requiredSilenceMs(node, cluster);
+    if (isSilent && !memberIds(this.#turn).includes(nodeId) && this.#areOthersHeard()) return [this.#enter('on')];
+    if (nowMs - attempt.answeredMs < vanishMs + requiredSilenceMs(node, cluster)) return [];
+    return this.#reject(`${name} went on running after they had said that it was off`, 'undo');
+  }
+
+  #awaitReturn(): Command[] {
+    const { nodeId, name } = this.#record;
+    const { cycle, sinceMs } = this.#job;
+    const other = this.#absentOther();
+    if (other !== undefined) return this.#rejectFor(other);
+    const bootId = presentBootId(this.#turn, nodeId);
+    if (bootId === null) {
+      const isLate = this.#turn.nowMs - sinceMs >= returnMs;
+      return isLate ? this.#reject(`${name} has not come back since they switched it on`, 'done') : [];
+    }
+    if (bootId === cycle.bootId) return this.#reject(`${name} came back without a new boot`, 'undo');
+    if (!isSameMachine(bootId, cycle.bootId)) return this.#reject(`another machine came back as ${name}`, 'undo');
+    return this.#areOthersHeard() ? [...judge(this.#devices, machineOf(bootId), ''), this.#enter('done')] : [];
+  }
+
+  #absentOther(): NodeRecord | undefined {
+    return absentOther(this.#turn, this.#record.nodeId);
+  }
+
+  /** Corosync may need some seconds to miss a node that was powered off as well. */
+  #areOthersHeard(): boolean {
+    const { cluster, nowMs } = this.#turn;
+    const isHeard = (nodeId: number): boolean => nowMs - (cluster.heardMs.get(nodeId) ?? 0) < freshMs;
+    return memberIds(this.#turn).every((nodeId) => nodeId === this.#record.nodeId || isHeard(nodeId));
+  }
+
+  #rejectFor(other: NodeRecord): Command[] {
+    return this.#reject(`${other.name} vanished when they switched off ${this.#record.name}`, 'undo');
+  }
+
+  #reject(problem: string, phase: PowerStep['phase']): Command[] {
+    return [...judge(this.#devices, null, problem), this.#enter(phase)];
+  }
+
+  #enter(phase: PowerStep['phase']): Command {
+    return enterPhase(this.#record.nodeId, this.#job.cycle, phase);
+  }
+}

@@ -1,0 +1,73 @@
+/** Powering a node back on needs no commit, ends by itself, and leaves alone what an operator has taken over. */
+
+import t from 'tap';
+import type { World } from '../../src/sim/world/world.js';
+import { ask, withDevices } from '../fixtures/cluster-with-devices.js';
+
+async function cutUntilOff(world: World, nodeId: number): Promise<void> {
+  world.networkOff(nodeId);
+  await world.runUntil(() => !world.node(nodeId).up, world.nowMs + 30_000);
+  if (world.node(nodeId).up) throw new Error('the node was not powered off');
+}
+
+/** Node3 dies with its power supply, which its BMC shares. */
+async function losePowerSupply(world: World): Promise<void> {
+  world.bmcs.behave('node3', { silent: true });
+  world.node(3).powerOff();
+  await world.runFor(300_000);
+}
+
+t.test('a node is powered on although the others have quorum and cannot commit', async (t) => {
+  for (const fullId of [1, 2]) {
+    const { world } = await withDevices(1);
+    await cutUntilOff(world, 3);
+    world.node(fullId).disk.full = true;
+    world.networkOn(3);
+    t.ok(await world.runUntil(() => world.node(3).up, world.nowMs + 45_000), `the disk of node${fullId} is full`);
+    await world.runFor(120_000);
+    t.equal(world.where('vm:3').length, 1);
+    t.same(world.violations, []);
+  }
+});
+
+t.test('a node that was cut off during a power cycle stops powering on', async (t) => {
+  const { world } = await withDevices(1, 5, { offAfterResetMs: [200, 1_000] });
+  await ask(world, { type: 'node-maintenance', nodeId: 4, enabled: true });
+  await world.runFor(20_000);
+  await cutUntilOff(world, 5);
+  world.networkOff(4);
+  world.networkOn(5);
+  await world.runFor(180_000);
+  t.equal(world.state.nodes[5]?.power, undefined);
+  t.not(world.node(4).agent?.node.log.committed.nodes[5]?.power, undefined, 'node4 does not know that');
+  world.node(5).shutDown('poweroff');
+  await world.runUntil(() => !world.node(5).up, world.nowMs + 120_000);
+  t.notOk(await world.runUntil(() => world.node(5).up, world.nowMs + 600_000));
+});
+
+t.test('a node whose power returns is powered on, unless it is in maintenance', async (t) => {
+  for (const isUnderRepair of [false, true]) {
+    const { world } = await withDevices(1);
+    await losePowerSupply(world);
+    if (isUnderRepair) await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+    await world.runFor(1_000_000);
+    t.equal(world.state.nodes[3]?.power === undefined, isUnderRepair);
+    world.bmcs.behave('node3', null);
+    await world.runFor(400_000);
+    t.equal(world.node(3).up, !isUnderRepair);
+  }
+});
+
+t.test('a device that was never validated powers nothing on', async (t) => {
+  for (const losesQuorum of [false, true]) {
+    const { world } = await withDevices(1, 5);
+    const device = { id: 'node3/3', nodeId: 3, level: 3, agent: 'fence_ipmilan', parameters: { ip: 'node5' } };
+    t.equal(await ask(world, { type: 'fence-device-set', mode: 'add', device }), 'done');
+    world.node(5).shutDown('poweroff');
+    await world.runUntil(() => !world.node(5).up, world.nowMs + 120_000);
+    await cutUntilOff(world, 3);
+    if (losesQuorum) world.node(4).powerOff();
+    await world.runFor(200_000);
+    t.strictSame([world.node(3).up, world.node(5).up], [true, false]);
+  }
+});
