@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { World } from '../../src/sim/world/world.js';
-import { ask, withDevices } from '../fixtures/cluster-with-devices.js';
+import { ask, beginTest, withDevices } from '../fixtures/cluster-with-devices.js';
 
 async function cutUntilOff(world: World, nodeId: number): Promise<void> {
   world.networkOff(nodeId);
@@ -70,4 +70,36 @@ t.test('a device that was never validated powers nothing on', async (t) => {
     await world.runFor(200_000);
     t.strictSame([world.node(3).up, world.node(5).up], [true, false]);
   }
+});
+
+t.test('after a failed power-off, the device can be corrected or removed while the node is away', async (t) => {
+  const corrected = {
+    id: 'node3/2',
+    nodeId: 3,
+    level: 2,
+    agent: 'fence_ipmilan',
+    parameters: { ip: 'node3', password: 'new' },
+  };
+  for (const isRemoved of [false, true]) {
+    const { world } = await withDevices(1);
+    await losePowerSupply(world);
+    const answer = isRemoved
+      ? await ask(world, { type: 'fence-device-remove', id: corrected.id })
+      : await ask(world, { type: 'fence-device-set', mode: 'set', device: corrected });
+    t.equal(answer, 'done');
+    world.bmcs.behave('node3', null);
+    await world.runFor(400_000);
+    t.equal(world.node(3).up, !isRemoved);
+    t.equal(world.state.nodes[3]?.power, undefined);
+  }
+});
+
+t.test('a validation that cannot power its node on gives up, and frees the device', async (t) => {
+  const { world } = await withDevices(1);
+  await beginTest(world, 3, 2);
+  await world.runUntil(() => !world.node(3).up, world.nowMs + 30_000);
+  world.bmcs.behave('node3', { silent: true });
+  await world.runFor(1_500_000);
+  t.equal(await ask(world, { type: 'fence-device-remove', id: 'node3/2' }), 'done');
+  t.equal(world.state.nodes[3]?.power, undefined);
 });

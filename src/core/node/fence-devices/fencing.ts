@@ -14,6 +14,7 @@ import { noteFailures } from './checks.js';
 import { enterPhase, judge } from './commands.js';
 import type { PowerJob, PowerOff } from './memory.js';
 import { beginPowerOff, continuePowerOff } from './power-off.js';
+import { lateMs } from './power-on.js';
 import { presentBootId, vanishMs } from './presence.js';
 
 /** A level that has not answered by then gets help from the next one. It may still succeed first. */
@@ -96,9 +97,12 @@ function awaitSilence(turn: Turn, record: NodeRecord, job: PowerJob, { devices, 
   return [...judge(devices, null, `${name} went on running after they had said that it was off`), powerOn];
 }
 
-function awaitPowerOn(turn: Turn, { nodeId }: NodeRecord, { cycle }: PowerJob): Command[] {
+function awaitPowerOn(turn: Turn, { nodeId }: NodeRecord, { cycle, sinceMs }: PowerJob): Command[] {
   const bootId = presentBootId(turn, nodeId);
+  const run = turn.cluster.power.powerOns.get(nodeId)?.run;
   const hasRebooted = cycle.phase === 'on' && bootId !== null && bootId !== cycle.bootId;
-  const hasEnded = turn.cluster.power.powerOns.get(nodeId)?.run?.result != null;
-  return hasRebooted || hasEnded ? [enterPhase(nodeId, cycle, 'done')] : [];
+  if (hasRebooted || run?.result != null) return [enterPhase(nodeId, cycle, 'done')];
+  // No power-off can land any more. In phase `on`, the log lets an operator correct or remove the devices that fail.
+  const isStuck = bootId === null && (run?.failedPasses ?? 0) > 0 && turn.nowMs - sinceMs >= lateMs;
+  return cycle.phase === 'undo' && isStuck ? [enterPhase(nodeId, cycle, 'on')] : [];
 }

@@ -29,7 +29,7 @@ const stalledMs = 30_000;
 /** A leader whose heartbeats have been missing for this long is not making progress. */
 const leaderSilenceMs = 5_000;
 /** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
-const lateMs = 60_000;
+export const lateMs = 60_000;
 const recheckMs = 15_000;
 /** The leader knows whether the node is still wanted, so it can wait for a power supply or a device to come back. */
 const patientMs = 86_400_000;
