@@ -94,6 +94,27 @@ t.test('a word that the node has withdrawn counts only for the view that it was 
   t.same(world.violations, []);
 });
 
+t.test('a node that has handed over starts nothing after a view that ends before its first commit', async (t) => {
+  for (const seed of seeds) {
+    // With the lowest id it leads the new view, and has the log of the others before it knows what they have committed.
+    const world = await clusterAtHome(seed);
+    world.networkOff(1);
+    await world.runFor(60_000);
+    t.notOk(isAtHome(world.node(1)), `seed ${seed}: it has handed over`);
+    world.networkOn(1);
+    await world.runUntil(() => world.node(1).agent?.node.cluster?.replica.view != null, world.nowMs + 30_000);
+    world.networkOff(1);
+    await world.runFor(120_000);
+    t.equal(world.where('vm:1').length, 1);
+    t.same(world.violations, []);
+    world.networkOn(1);
+    await world.runFor(30_000);
+    const move = { type: 'resource-move', sid: 'vm:1', kind: 'relocate', nodeId: 1 } as const;
+    await Promise.all([world.request('node1', move), world.runFor(30_000)]);
+    t.ok(isAtHome(world.node(1)), 'once it has caught up, it runs resources again');
+  }
+});
+
 t.test('nothing is started elsewhere before the node that is cut off has stopped all of it', async (t) => {
   const world = await clusterAtHome(1);
   world.setBehaviour('vm:3', { stopMs: [8_000, 8_000] });

@@ -248,6 +248,18 @@ export function declaresFenced(log: Log, nodeId: number, bootId: string): boolea
   );
 }
 
+/**
+ * Does this log say that the boot has released its resources? As with fencing, an entry that is not committed here counts:
+ * others may have committed it, and started those resources.
+ */
+export function declaresReleased({ committed, record }: Log, nodeId: number, bootId: string): boolean {
+  if (committed.nodes[nodeId]?.releasedBootId === bootId) return true;
+  if (lastIndex(record) === record.commitIndex) return false;
+  return entriesAfter(record, record.commitIndex).some(
+    ({ command }) => command.type === 'node-released' && command.nodeId === nodeId && command.bootId === bootId,
+  );
+}
+
 function declares(command: Command, nodeId: number, bootId: string): boolean {
   return command.type === 'node-fenced' && command.nodeId === nodeId && command.bootId === bootId;
 }

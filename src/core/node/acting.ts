@@ -6,7 +6,7 @@
 import { isHeld, renew } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
 import { type Effect, notice } from '../log/effects.js';
-import { committedAfter, registeredBoundMs } from '../log/log.js';
+import { committedAfter, declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
 import { follow, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
@@ -128,15 +128,14 @@ function isBoundKnown({ log, options }: LocalNode, { selfId, boundMs }: ClusterP
 /**
  * May this node start a service now, or take one over by migration? It must hold a lease with its watchdog armed on it.
  * The others must know this boot and its bound, because they go by them if the node is lost. And the node must not have
- * said that it will start nothing more.
+ * said that it will start nothing more: a lease proves that this boot was not fenced, but not that it has kept its resources.
  */
 export function mayStart(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const registered = node.log.committed.nodes[cluster.selfId];
   return (
     cluster.watchdog.state === 'armed' &&
     isHeld(cluster.lease, nowMs) &&
     isBoundKnown(node, cluster) &&
-    registered?.releasedBootId === null &&
+    !declaresReleased(node.log, cluster.selfId, node.options.bootId) &&
     node.log.committed.disarm?.phase !== 'disarmed' &&
     node.shutdown === null &&
     node.end === null

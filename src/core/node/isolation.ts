@@ -4,13 +4,14 @@
  * start them at once, and no watchdog has to reset it.
  *
  * The word is bound to the view that the node is outside of. Only the leader of that very view may use it. The node starts
- * nothing before it is in a later view, and the log of that one has everything that was committed in the former.
+ * nothing before it has caught up in a later view, because only then does it know what was committed in the former.
  */
 
 import { isEnforced, releaseWatchdog } from '../fencing/watchdog-control.js';
 import type { DiskPulse, Isolation, IsolationPhase, Withdrawal } from '../links/disk-pulse.js';
 import { type BadLink, badLinks } from '../links/links.js';
 import { type Effect, notice } from '../log/effects.js';
+import { hasCaughtUp } from '../log/replica.js';
 import { lookForAll } from '../lrm/lrm.js';
 import { isSomethingRunning } from '../lrm/report.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
@@ -57,8 +58,9 @@ export function hearOfView(
 export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
   const { isolation, replica, watchdog, lrm } = cluster;
   if (replica.view !== null) {
-    enter(isolation, 'none');
-    isolation.others = null;
+    // Entering a view is not enough: it may end before this node learns that its resources have failed over.
+    if (hasCaughtUp(replica)) enter(isolation, 'none');
+    if (isolation.phase === 'none') isolation.others = null;
     return;
   }
   if (isolation.phase === 'none') {
@@ -113,7 +115,7 @@ function areLinked(cluster: ClusterPart, nodeId: number, nowMs: number): boolean
   return reports.some((report) => report.nodeId === nodeId) && !badLinks(reports).some(isBad);
 }
 
-/** True from the moment when this node begins to stop its services until it is in a view again. */
+/** True from the moment when this node begins to stop its services until it has caught up in a view again. */
 export function isIsolated({ isolation }: ClusterPart): boolean {
   return isolation.phase !== 'none';
 }
