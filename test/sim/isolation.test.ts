@@ -73,6 +73,20 @@ t.test('with the option isolated keep, a node that is cut off goes on', async (t
   }
 });
 
+t.test('with the option isolated keep, a node that is cut off restarts a resource that crashes', async (t) => {
+  const world = await clusterAtHome(1);
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
+    world.runFor(5_000),
+  ]);
+  world.networkOff(3);
+  await world.runFor(120_000);
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(30_000);
+  t.ok(world.nodes.every(isAtHome));
+  t.same(world.violations, []);
+});
+
 t.test('a word that the node has withdrawn counts only for the view that it was outside of', async (t) => {
   const world = await clusterAtHome(1);
   world.partition([[1, 2], [3]]);

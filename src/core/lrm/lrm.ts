@@ -126,8 +126,8 @@ export interface Permission {
   /** This node is in a view, and knows everything that was committed before it joined. */
   readonly caughtUp: boolean;
   /**
-   * No node reaches any other, but this one holds its lease over the pulse disk. So nobody can have taken anything from it,
-   * and it starts again what has run here.
+   * This node has no view, but holds its lease through the heartbeat disk. It restarts what has run here, as far as `mayStart`
+   * and `stopAll` allow.
    */
   readonly goesOnAlone: boolean;
   /** This node holds a lease, its watchdog is armed, and the log has its present boot. */

@@ -110,11 +110,15 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   prepareEnd(node, cluster, context, effects);
 }
 
-/** True if no node reaches any other, and this one lives on over the pulse disk (§2.6). */
-function goesOnAlone({ options }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+/**
+ * True if this node has no view and keeps its resources through the heartbeat disk (§2.6): either the whole network is down,
+ * or the others have a view and `isolated=keep` leaves them here.
+ */
+function goesOnAlone({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   const { replica, isolation, watchdog } = cluster;
-  if (options.pulseDisk === null || replica.view !== null || isolation.others !== null) return false;
-  return !watchdog.declaredFenced && withoutNetworkMs(cluster, nowMs) !== null;
+  if (options.pulseDisk === null || replica.view !== null || watchdog.declaredFenced) return false;
+  if (isolation.others !== null) return log.committed.options.isolated === 'keep';
+  return withoutNetworkMs(cluster, nowMs) !== null;
 }
 
 /**
