@@ -241,7 +241,7 @@ t.test('a node does not take its own writes, or those of its last agent, for ano
   t.strictSame([one.disk.condition.problem, two.disk.condition.problem], [null, null]);
 });
 
-t.test('writing stops when the disk is put to another use that leaves the header intact', async (t) => {
+t.test('writing stops when the disk is put to another use, even if the header survives that', async (t) => {
   const at = (offset: number, text: string) => (file: string) => {
     const args = [`of=${file}`, `seek=${offset}`, 'oflag=seek_bytes', 'conv=notrunc,fsync', 'status=none'];
     execFileSync('dd', args, { input: Buffer.from(text, 'latin1') });
