@@ -32,11 +32,17 @@ export class Lab extends Agents {
   /**
    * @param name the first part of the names of its temporary directories
    * @param settings the settings of `scripts/lab`, such as BOUND
+   * @param place the directory in which it makes its own
    */
-  constructor(name: string, settings: Readonly<Record<string, string>> = {}, size: number = machines.length) {
+  constructor(
+    name: string,
+    settings: Readonly<Record<string, string>> = {},
+    size: number = machines.length,
+    place = tmpdir(),
+  ) {
     super(size);
     this.#name = name;
-    this.#parent = mkdtempSync(join(tmpdir(), `${name}-`));
+    this.#parent = mkdtempSync(join(place, `${name}-`));
     this.dir = join(this.#parent, 'lab');
     this.env = { PATH: process.env.PATH, HOME: process.env.HOME, LAB: this.dir, ...settings };
   }

@@ -31,6 +31,10 @@ noted() {
   [ "$(start_of "$pid")" = "$start" ] && echo "$pid"
 }
 
+# installed DIR PATH: prints where `scripts/lab install` has put this file of a build on the machine with the directory DIR.
+# Fails if it has not.
+installed() { readlink -e "$1/installed/$2"; }
+
 # until_gone PID START: waits at most 10 s for the end of the process. The PID 1 of a pid namespace ends after all
 # others in it.
 until_gone() {
