@@ -8,6 +8,7 @@ import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import { apply } from '../../src/core/state/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { type ResourceSettings, settingDefaults } from '../../src/core/state/settings.js';
+import { protocolVersion } from '../../src/core/versions.js';
 import { World } from '../../src/sim/world/world.js';
 
 const settings: ResourceSettings = {
@@ -227,6 +228,7 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
     ...world.compiled,
     members: new Map(present.map((nodeId) => [nodeId, heartbeatOf(nodeId, results.get(nodeId) ?? [])])),
     newcomers: new Map(),
+    usableVersion: protocolVersion,
     unheard: new Set(),
     withdrawn: new Map(),
     silences: new Map(absent === null ? [] : [[absent, present.map((fromId) => ({ fromId, silenceMs: takeoverMs }))]]),

@@ -1,7 +1,7 @@
 import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js';
+import { whyTooNew } from '../core/log/compatibility.js';
 import type { Effect, Notice } from '../core/log/effects.js';
 import { type DurableRecord, replay } from '../core/log/log.js';
-import { isOlder } from '../core/log/membership.js';
 import type { Entry, LoadReport, Message, SharedStorage } from '../core/log/messages.js';
 import { newRequestId, userOf } from '../core/log/origin.js';
 import type { ManagerInput } from '../core/manager/round.js';
@@ -30,7 +30,6 @@ import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
 import type { Watchdog } from '../ports/watchdog.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
-import { newerNamesIn } from '../wire/older-agents.js';
 import { Checks } from './checks.js';
 import type { Decision } from './control.js';
 import { isHere, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
@@ -229,22 +228,18 @@ export class Agent {
     }
     const { refusal } = this.#requests;
     if (refusal !== null) return rejection('HF_BUSY', refusal);
-    const unknown = this.#whoDoesNotKnow(command);
-    if (unknown !== null) return rejection('HF_CONFLICT', unknown);
+    const tooNew = this.whyTooNew(command);
+    if (tooNew !== null) return rejection('HF_CONFLICT', tooNew);
     const requestId = newRequestId(this.node.options.incarnation, ++this.#requestNumber, user);
     const answer = this.#requests.add(requestId);
     this.dispatch({ type: 'request', requestId, command });
     return answer;
   }
 
-  /** Returns a refusal if some agent would not understand the command, and could not follow the log any more; else null. */
-  #whoDoesNotKnow(command: Command): string | null {
-    const [newer] = newerNamesIn(command);
-    if (newer === undefined) return null;
-    const older = [...(this.node.cluster?.peers ?? [])].find(([, { heartbeat }]) => heartbeat && isOlder(heartbeat));
-    if (older === undefined) return null;
-    const name = this.#nodeName(older[0]);
-    return `${name} runs an older version of Holdfast, which does not know ${newer}: upgrade it first`;
+  /** Returns why the command is too new for the cluster, or null. The leader checks again, but it may be an older agent. */
+  whyTooNew(command: Command): string | null {
+    const { cluster } = this.node;
+    return cluster && whyTooNew(cluster.replica, cluster.peers, command);
   }
 
   subscribe(listener: (event: AgentEvent) => void): () => void {

@@ -100,6 +100,7 @@ export type Mutation =
   | { readonly type: 'maintenance'; readonly node: string; readonly enabled: boolean }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
+  | { readonly type: 'upgrade-finish'; readonly force: boolean }
   | {
       readonly type: 'fence-add';
       readonly node: string;

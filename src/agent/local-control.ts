@@ -56,6 +56,7 @@ import { finishRetry, planRetry } from './retry.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 import { stoppingWith, warningsAfter } from './staying.js';
 import { supplyObstacles } from './supplies.js';
+import { planFinishUpgrade } from './upgrade.js';
 
 /** The part of `Agent` that is needed here. */
 export interface ControlledAgent {
@@ -67,6 +68,7 @@ export interface ControlledAgent {
   readonly fenceDevices: FenceDevices;
   managerInput(): ManagerInput | null;
   request(command: Command, user: string | null): Promise<number>;
+  whyTooNew(command: Command): string | null;
   subscribe(listener: (event: AgentEvent) => void): () => void;
   decisions(limit: number): readonly Decision[];
   eventsAfter(number: number): readonly AgentEvent[];
@@ -367,7 +369,15 @@ export class LocalControl implements AgentControl {
     return this.#agent.managerInput()?.rules ?? compileRules(ruleInput(this.#state, this.#nodeNames));
   }
 
+  /** Real changes and dry runs are planned here alike, so both are refused with the same error. */
   async #plan(mutation: Mutation, state: ClusterState, isReal = false): Promise<PlannedChange> {
+    const change = await this.#planByType(mutation, state, isReal);
+    const tooNew = this.#agent.whyTooNew(change.command);
+    if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
+    return change;
+  }
+
+  async #planByType(mutation: Mutation, state: ClusterState, isReal: boolean): Promise<PlannedChange> {
     const context = this.#context(state, isReal);
     switch (mutation.type) {
       case 'add':
@@ -402,6 +412,11 @@ export class LocalControl implements AgentControl {
         return planned('', { type: 'disarm', mode: mutation.mode });
       case 'arm':
         return planned('', { type: 'arm' });
+      case 'upgrade-finish': {
+        const { cluster } = this.#agent.node;
+        if (cluster === null) throw clusterUnknown();
+        return planFinishUpgrade(cluster, mutation.force);
+      }
       case 'confirm-off':
         return planConfirmOff(context, mutation);
       case 'fence-add':

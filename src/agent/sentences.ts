@@ -42,6 +42,8 @@ export function describe(command: Command, name: Name): string {
       return "the cluster is disarmed: no node is fenced and no service is recovered until 'holdfast arm'";
     case 'arm':
       return 'the cluster is armed again';
+    case 'cluster-version':
+      return `the cluster version is now ${command.version}: agents of earlier versions are left out`;
     case 'electorate':
       return `the votes ${command.electorate.former ? 'are changing to' : 'are now'} ${votes(command.electorate)}`;
     case 'service-state':

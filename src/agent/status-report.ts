@@ -37,6 +37,8 @@ export interface NodeStatus {
   readonly storeOk: boolean | null;
   /** The version of its agent; null if the agent is not heard, or does not tell. */
   readonly version: string | null;
+  /** The protocol version of its agent; null if the agent is not heard. Absent in the answers of 0.1.0. */
+  readonly protocol?: number | null;
   /** Milliseconds until the node can be declared fenced at the earliest; null if it need not be fenced. */
   readonly takeoverInMs: number | null;
   /** Its machine is being switched off or on by its fence devices; null if not. */
@@ -159,6 +161,7 @@ export interface Warning {
     | 'services'
     | 'store'
     | 'times'
+    | 'versions'
     | 'watchdog';
   /** `problem`: services do not run, or are not protected. `warning`: that may happen. `note`: nothing has to be mended. */
   readonly level: 'problem' | 'warning' | 'note';
@@ -166,8 +169,24 @@ export interface Warning {
   readonly text: string;
 }
 
+/** How far a rolling upgrade is. */
+export interface VersionStatus {
+  /** The newest protocol version that this agent speaks. */
+  readonly protocol: number;
+  /** The version that an agent needs to take part. */
+  readonly cluster: number;
+  /** The oldest release to which a node can still be downgraded; null if that is none with an earlier protocol. */
+  readonly downgradeTo: string | null;
+  /** Milliseconds until the cluster version is raised, if all nodes are reachable then; null unless all are upgraded. */
+  readonly finishesInMs: number | null;
+  /** The reachable nodes whose agent is too old to take part. */
+  readonly leftOut: readonly string[];
+}
+
 export interface StatusReport {
   readonly version: string;
+  /** Absent in the answers of 0.1.0. */
+  readonly versions?: VersionStatus;
   /** Wall clock of this node when it made the report. */
   readonly wallMs: number;
   readonly cluster: {

@@ -6,6 +6,7 @@ import { budgetLines } from '../core/fencing/budget.js';
 import { isHeld } from '../core/fencing/lease.js';
 import { untilTakeoverMs } from '../core/fencing/takeover.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
+import { protocolOf } from '../core/log/compatibility.js';
 import { isQuorate } from '../core/log/membership.js';
 import { isMine, type LocalService } from '../core/lrm/lrm.js';
 import { whyWaiting } from '../core/manager/explanation.js';
@@ -35,6 +36,7 @@ import type {
 } from './status-report.js';
 import { type Staying, stayingIn } from './staying.js';
 import { lostSupplies, pauseOf } from './supplies.js';
+import { versionStatus } from './upgrade.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
@@ -62,6 +64,7 @@ export function statusSummary(input: ReportInput, staying = stayingIn(input)): S
   const view = cluster?.replica.view ?? null;
   return {
     version: input.version,
+    versions: versionStatus(node, input.nowMs),
     wallMs: input.wallMs,
     cluster: {
       name: cluster?.configuration.clusterName ?? null,
@@ -173,6 +176,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     lrm: heartbeat === null ? 'unknown' : heartbeat.lrm.active ? 'active' : 'idle',
     storeOk: heartbeat?.storing ?? null,
     version: heartbeat?.incarnation.split('/')[1] ?? null,
+    protocol: heartbeat ? protocolOf(heartbeat) : null,
     takeoverInMs: takeoverIn(input, cluster, nodeId),
     power: record?.power === undefined ? null : record.power.phase === 'off' ? 'off' : 'on',
     services: services.filter((service) => service.nodeId === nodeId && mayRun(service.state)).length,

@@ -20,6 +20,7 @@ import { pulseDiskWarnings } from './pulse-disk.js';
 import type { StatusReport, Warning } from './status-report.js';
 import { type Staying, stayingWarnings } from './staying.js';
 import { haltWarnings, lostSupplies, supplyWarnings } from './supplies.js';
+import { versionWarnings } from './upgrade.js';
 
 export interface ReportInput {
   readonly node: LocalNode;
@@ -86,6 +87,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
       'problem',
       refusal !== null && refusal !== input.watchdogProblem && `nothing is started on this node: ${refusal}`,
     ],
+    ...versionWarnings(cluster).map(({ about, level, text }): Line => [about, level, text]),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),
     ...each('nodes', 'warning', outOfRing(cluster, nowMs)),

@@ -301,6 +301,12 @@ export function parseArm(_name: string, body: unknown): Mutation {
   return { type: 'arm' };
 }
 
+const upgradeSchema = z.strictObject({ force: z.exactOptional(boolean) });
+
+export function parseUpgradeFinish(_name: string, body: unknown): Mutation {
+  return { type: 'upgrade-finish', force: parse(upgradeSchema, body).force === true };
+}
+
 const balanceSchema = z.strictObject({ interrupt: z.exactOptional(boolean) });
 
 /** Returns true if services may be stopped for a move. */

@@ -43,6 +43,7 @@ import {
   parseSet,
   parseShutdown,
   parseStop,
+  parseUpgradeFinish,
   quoted,
   rehearse,
 } from './requests.js';
@@ -258,6 +259,7 @@ export const routes: readonly Route[] = [
   ),
   change('/v1/disarm', 'suspends fencing and recovery: {mode: freeze or ignore}', null, parseDisarm),
   change('/v1/arm', 'resumes fencing and recovery', null, parseArm),
+  change('/v1/upgrade/finish', 'raises the cluster version: {force}', null, parseUpgradeFinish),
   act(
     '/v1/node/shutdown',
     'prepares the shutdown of this node: {kind: reboot or poweroff}; repeat it until it is prepared',

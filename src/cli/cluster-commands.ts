@@ -20,6 +20,7 @@ import {
 import { addFenceCommands } from './fence-commands.js';
 import { addMoveCommands, stopChange } from './resource-commands.js';
 import { parseSince } from './since.js';
+import { addUpgradeCommands } from './upgrade.js';
 
 /** Only `holdfast` can show a part of the services. */
 function addStatusCommand(program: Command, finish: Finish): void {
@@ -131,6 +132,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
   );
   addConfirmOff(program, finish);
   if (!isHaManager(program)) addFenceCommands(program, finish);
+  if (!isHaManager(program)) addUpgradeCommands(program, finish);
   program
     .command('shutdown')
     .description('prepare the shutdown of this node, and wait until no service runs here')

@@ -10,6 +10,7 @@ import { list } from '../core/names.js';
 import { type CorosyncConf, isDebianDefault } from '../host/corosync/conf.js';
 import type { CorosyncFacts } from './corosync-facts.js';
 import type { WatchdogList } from './render-watchdogs.js';
+import { upgradeSentence } from './upgrade.js';
 
 export interface Facts extends CorosyncFacts {
   /** Null if the agent does not answer. */
@@ -54,7 +55,7 @@ export interface Finding {
 type Line = readonly [Warning['level'], string];
 
 interface Check {
-  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'versions';
+  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep';
   /** Returns false if there is nothing to check, so that nothing is to be said. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
@@ -148,7 +149,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'versions',
-      good: ({ status }) => `all agents that are present have version ${status?.version}`,
+      good: ({ status }) =>
+        `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
       unknown: withoutCorosync,
       look: lookAtVersions,
     },
@@ -361,11 +363,13 @@ function lookAtServices({ status }: Facts): Line[] {
 
 function lookAtVersions({ status }: Facts): Line[] {
   const heard = (status?.nodes ?? []).filter(({ mode }) => mode !== null);
-  const versions = [...new Set(heard.map(({ version }) => version))];
-  if (versions.length < 2) return [];
-  const nodesWith = (version: string | null) =>
-    heard.filter((node) => node.version === version).map(({ name }) => name);
-  const texts = versions.map((version) => `${version ?? 'an unknown one'} on ${list(nodesWith(version))}`);
+  // Two releases call themselves 0.1.0, and only their protocol tells them apart.
+  const labelOf = ({ version, protocol }: (typeof heard)[number]): string =>
+    `${version ?? 'an unknown one'}${protocol == null ? '' : ` with protocol ${protocol}`}`;
+  const labels = [...new Set(heard.map(labelOf))];
+  if (labels.length < 2) return [];
+  const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);
+  const texts = labels.map((label) => `${label} on ${list(nodesWith(label))}`);
   return [['warning', `the agents have different versions (${texts.join('; ')}): upgrade all nodes to the newest`]];
 }
 

@@ -18,6 +18,7 @@ import { blankRecord, type DurableRecord } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
 import { resetsToRemember } from '../core/node/earlier-resets.js';
 import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
+import { protocolVersion } from '../core/versions.js';
 import { AdminGroup } from '../host/admin-group.js';
 import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '../host/config.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
@@ -355,6 +356,7 @@ function nodeOptions(
   const earlierResets = resetsToRemember(lastNotes?.selfResets ?? [], due);
   return {
     incarnation: `${randomBytes(8).toString('hex')}/${version}`,
+    protocol: protocolVersion,
     bootId,
     startedMs,
     fenceBoundMs: config.fenceBoundMs,

@@ -6,7 +6,8 @@
  * - `snapshot-INDEX-HASH` holds the cluster state up to that index.
  * - `unusable/` holds the last files that could not be used, for an operator who knows that they are right.
  *
- * Each file is one line with the format, the length and the SHA-256 of the rest, followed by JSON.
+ * Each file is one line with the format, the length and the SHA-256 of the rest, followed by JSON. It is written in the
+ * oldest format that can hold its content, so that the node can be downgraded until the cluster version is raised.
  *
  * A node that votes with an older log than it has stored could make the cluster lose committed commands. So `log` names its
  * own inode and time of birth: a copy of it, from a backup for instance, has others. This does not notice a file system
@@ -18,12 +19,18 @@ import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
-import type { DurableRecord } from '../core/log/log.js';
+import { type DurableRecord, versionOfRecord } from '../core/log/log.js';
+import { versionOfState } from '../core/state/needed-version.js';
+import { firstRecordedVersion, protocolVersion, releaseOf } from '../core/versions.js';
 import type { LoadResult, Store } from '../ports/store.js';
+import { entryForOlderAgents, snapshotForOlderAgents } from '../wire/older-agents.js';
 import { entriesSchema, snapshotSchema } from '../wire/schema.js';
 import { makeDirectory, markOf, storeError, writeDurably } from './files.js';
 
-const format = 'holdfast-1';
+/** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */
+function formatOf(version: number): number {
+  return version < firstRecordedVersion ? 1 : version;
+}
 
 const logSchema = z.strictObject({
   mark: z.string(),
@@ -39,6 +46,17 @@ const logSchema = z.strictObject({
 
 /** Thrown when a file exists but its content cannot be trusted. */
 class Damage extends Error {}
+
+/** The file is intact, and a later release has written it. It must be neither used nor set aside. */
+class NewerFormat extends HoldfastError {
+  constructor(format: number) {
+    const cause = `the store has format ${format}, and this agent reads formats up to ${protocolVersion}`;
+    super(
+      'HF_STORE',
+      `${cause}, because the node was downgraded after the cluster version was raised: install ${releaseOf(format)} or later`,
+    );
+  }
+}
 
 export class FileStore implements Store {
   readonly #directory: string;
@@ -59,6 +77,7 @@ export class FileStore implements Store {
       this.#snapshot = { value: found.record.snapshot, name: found.snapshotName };
       return { outcome: 'loaded', record: found.record };
     } catch (error) {
+      if (error instanceof NewerFormat) throw error;
       if (!(error instanceof Damage)) throw storeError('read', directory, error);
       this.#isDamaged = true;
       return { outcome: 'damaged', detail: `${directory}: ${error.message}` };
@@ -70,7 +89,9 @@ export class FileStore implements Store {
       if (this.#isDamaged) await this.#setAside();
       this.#isDamaged = false;
       const snapshot = await this.#saveSnapshot(record.snapshot);
-      const text = (mark: string): string => wrap(JSON.stringify({ mark, ...record, snapshot }));
+      const entries = record.entries.map(entryForOlderAgents);
+      const version = versionOfRecord(record);
+      const text = (mark: string): string => wrap(JSON.stringify({ mark, ...record, entries, snapshot }), version);
       await writeDurably(join(this.#directory, 'log'), text);
       if (this.#snapshot?.name !== snapshot) await this.#removeOldSnapshots(snapshot);
       this.#snapshot = { value: record.snapshot, name: snapshot };
@@ -111,7 +132,7 @@ export class FileStore implements Store {
   /** Writes the snapshot unless it is on disk already, and returns the name of its file. */
   async #saveSnapshot(value: DurableRecord['snapshot']): Promise<string> {
     if (this.#snapshot?.value === value) return this.#snapshot.name;
-    const text = wrap(JSON.stringify(value));
+    const text = wrap(JSON.stringify(snapshotForOlderAgents(value)), versionOfState(value.state));
     const name = `snapshot-${value.index}-${sha256(text).slice(0, 16)}`;
     await writeDurably(join(this.#directory, name), () => text);
     return name;
@@ -162,18 +183,20 @@ function sha256(text: string): string {
   return createHash('sha256').update(text, 'utf8').digest('hex');
 }
 
-function wrap(body: string): string {
-  return `${format} ${Buffer.byteLength(body)} ${sha256(body)}\n${body}`;
+function wrap(body: string, version: number): string {
+  return `holdfast-${formatOf(version)} ${Buffer.byteLength(body)} ${sha256(body)}\n${body}`;
 }
 
 function unwrap(text: string, name: string): unknown {
   const end = text.indexOf('\n');
   const [kind, length, hash] = text.slice(0, Math.max(end, 0)).split(' ');
   const body = text.slice(end + 1);
-  if (end < 0 || kind !== format) throw new Damage(`${name} is not in the format ${format}`);
+  const format = Number(/^holdfast-([1-9]\d{0,5})$/.exec(kind ?? '')?.[1]);
+  if (end < 0 || Number.isNaN(format)) throw new Damage(`${name} is not in the format of Holdfast`);
   if (Number(length) !== Buffer.byteLength(body))
     throw new Damage(`${name} should have ${length} bytes but has ${Buffer.byteLength(body)}`);
   if (hash !== sha256(body)) throw new Damage(`${name} does not match its checksum`);
+  if (format > protocolVersion) throw new NewerFormat(format);
   return JSON.parse(body);
 }
 

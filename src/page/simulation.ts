@@ -153,6 +153,7 @@ export class Simulation {
         new Promise<unknown>((resolve) => {
           this.#questions.push({ nodeId: node.nodeId, command, resolve });
         }).then(Number),
+      whyTooNew: (command) => agent.whyTooNew(command),
       subscribe: notHere,
       decisions: notHere,
       eventsAfter: notHere,

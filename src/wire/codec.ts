@@ -4,7 +4,8 @@
  *
  * During an upgrade, agents of two versions work together. So a later version may add optional fields to messages, and
  * earlier ones ignore them. Commands of the log are different: all nodes have to carry out the same, so a command with an
- * unknown field is refused. A new kind of command may only be proposed when every member of the view knows it.
+ * unknown field is refused. So is a message with an unknown word, such as a new mode or error code: like a new command, it may be
+ * sent only once the cluster version allows it (§7).
  */
 
 import * as z from 'zod';
@@ -135,6 +136,8 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     type: z.literal('heartbeat'),
     incarnation: shortText,
     bootId: shortText,
+    protocol: z.exactOptional(count),
+    logVersion: z.exactOptional(count),
     fenceBoundMs: fenceBound,
     protection: shortText,
     seq: count,

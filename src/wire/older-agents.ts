@@ -1,39 +1,28 @@
 /**
- * Writes resources and options so that agents of commit 380e5c8 can read them. They refuse a setting that they do not know,
- * and with it the whole log. So newer ones are left out while they have their defaults, and a receiver that knows
- * them puts the defaults back (`storedSettings` in schema.ts).
+ * Writes resources and options so that agents of earlier protocol versions can read them, in messages and in the store. They
+ * refuse a setting that they do not know, and with it the whole log. So newer ones are left out while they have their defaults,
+ * and a reader that knows them puts the defaults back (`storedSettings` in schema.ts).
  */
 
 import type { Entry, Message, Snapshot } from '../core/log/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
-import {
-  type ClusterOption,
-  clusterOptions,
-  type ResourceSetting,
-  resourceSettings,
-  type Setting,
-} from '../core/state/settings.js';
+import { newerRows } from '../core/state/needed-version.js';
+import { clusterOptions, isDefault, resourceSettings, type Setting } from '../core/state/settings.js';
 
-const newSettings = Object.entries<ResourceSetting>(resourceSettings).filter(([, { isNew }]) => isNew);
-const newOptions = Object.entries<ClusterOption>(clusterOptions).filter(([, { isNew }]) => isNew);
-
-/** Returns the names of what is newer in the command that a user asks for, see `forOlderAgents`. */
-export function newerNamesIn(command: Command): string[] {
-  if (command.type.startsWith('fence-device-') || command.type === 'node-power') return ['fence devices'];
-  if (command.type === 'options-set') {
-    return newOptions.flatMap(([name, { pveName }]) => (Object.hasOwn(command.changes, name) ? [pveName] : []));
-  }
-  const settings = command.type === 'resource-set' ? command.changes : ofCommand(command);
-  return newSettings.flatMap(([name, { flag }]) => (Object.hasOwn(settings, name) ? [`--${flag}`] : []));
-}
+const newSettings = newerRows<Setting>(resourceSettings);
+const newOptions = newerRows<Setting>(clusterOptions);
 
 export function forOlderAgents(message: Message): Message {
   switch (message.type) {
     case 'append':
-      return { ...message, entries: message.entries.map(ofEntry) };
+      return { ...message, entries: message.entries.map(entryForOlderAgents) };
     case 'start-view':
     case 'log-part':
-      return { ...message, snapshot: ofSnapshot(message.snapshot), entries: message.entries.map(ofEntry) };
+      return {
+        ...message,
+        snapshot: message.snapshot && snapshotForOlderAgents(message.snapshot),
+        entries: message.entries.map(entryForOlderAgents),
+      };
     case 'request':
       return { ...message, command: ofCommand(message.command) };
     default:
@@ -41,7 +30,7 @@ export function forOlderAgents(message: Message): Message {
   }
 }
 
-function ofEntry(entry: Entry): Entry {
+export function entryForOlderAgents(entry: Entry): Entry {
   const command = ofCommand(entry.command);
   return command === entry.command ? entry : { ...entry, command };
 }
@@ -50,8 +39,7 @@ function ofCommand(command: Command): Command {
   return command.type === 'resource-add' ? withoutDefaults(command, newSettings) : command;
 }
 
-function ofSnapshot(snapshot: Snapshot | null): Snapshot | null {
-  if (snapshot === null) return null;
+export function snapshotForOlderAgents(snapshot: Snapshot): Snapshot {
   const { state } = snapshot;
   const services = Object.fromEntries(
     Object.entries(state.services).map(([sid, service]) => [sid, withoutDefaults(service, newSettings)]),
@@ -61,6 +49,6 @@ function ofSnapshot(snapshot: Snapshot | null): Snapshot | null {
 
 function withoutDefaults<Values extends object>(values: Values, rows: readonly (readonly [string, Setting])[]): Values {
   const copy = { ...values };
-  for (const [name, row] of rows) if (Reflect.get(copy, name) === row.default) Reflect.deleteProperty(copy, name);
+  for (const [name, row] of rows) if (isDefault(row, Reflect.get(copy, name))) Reflect.deleteProperty(copy, name);
   return copy;
 }

@@ -16,6 +16,7 @@ import {
   type Setting,
   type ValuesOf,
 } from '../core/state/settings.js';
+import { firstRecordedVersion } from '../core/versions.js';
 
 export const count = z.int().nonnegative();
 export const shortText = z.string().max(256);
@@ -140,6 +141,7 @@ const fenceDevice = {
   agent: identifier,
   parameters,
 };
+const clusterVersion = z.int().min(firstRecordedVersion);
 const powerPhases = ['off', 'on', 'undo'] as const;
 const power = { bootId: shortText, testedLevel: count.nullable() };
 
@@ -171,6 +173,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('node-maintenance'), nodeId: count, enabled: z.boolean() }),
   z.strictObject({ type: z.literal('disarm'), mode: z.enum(['freeze', 'ignore']) }),
   z.strictObject({ type: z.literal('arm') }),
+  z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion }),
   z.strictObject({ type: z.literal('electorate'), electorate: electorateSchema }),
   z.strictObject({ type: z.literal('disarmed'), expectIndex: count }),
   z.strictObject({
@@ -300,6 +303,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
     nodes: recordOf(z.string(), nodeRecord, maxNodes, ({ nodeId }) => String(nodeId)),
     services: recordOf(sid, serviceRecord, limits.services, (service) => service.sid),
     electorate: z.exactOptional(electorateSchema),
+    clusterVersion: z.exactOptional(clusterVersion),
     groups: recordOf(identifier, group, limits.groups, ({ name }) => name),
     rules: recordOf(identifier, rule, limits.rules, ({ id }) => id),
     fenceDevices: z.exactOptional(

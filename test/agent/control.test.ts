@@ -493,6 +493,7 @@ t.test('no resource is said to be missing while this node knows nothing of the c
       checks: new Checks(new Map()),
       fenceDevices: noFenceDevices,
       managerInput: () => null,
+      whyTooNew: () => null,
       request: unasked,
       subscribe: unasked,
       eventsAfter: unasked,

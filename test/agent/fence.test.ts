@@ -8,6 +8,7 @@ import { blankRecord } from '../../src/core/log/log.js';
 import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
 import { apply } from '../../src/core/state/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../src/core/versions.js';
 import type { FenceDevices, PoweredBy } from '../../src/ports/fence-devices.js';
 import { add } from '../fixtures/add-resource.js';
 
@@ -22,6 +23,7 @@ const someOptions: NodeOptions = {
   migratesLive: [],
   aside: null,
   pulseDisk: null,
+  protocol: protocolVersion,
   selfResets: [],
 };
 const password = 'hunter2-secret';

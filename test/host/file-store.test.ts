@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { blankRecord, type DurableRecord } from '../../src/core/log/log.js';
-import { emptyState } from '../../src/core/state/cluster-state.js';
+import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../src/core/versions.js';
 import { FileStore } from '../../src/host/file-store.js';
+import { add } from '../fixtures/add-resource.js';
 
 const directory = await mkdtemp(join(tmpdir(), 'holdfast-store-'));
 t.teardown(() => rm(directory, { recursive: true, force: true }));
@@ -176,4 +178,31 @@ t.test('after a kill at any time the store holds the last saved record or the ne
     const found = loaded.outcome === 'loaded' ? loaded.record.enteredEpoch : -1;
     t.ok(found === saved || found === saved + 1, `said ${saved}, found ${found}`);
   }
+});
+
+const withEntry = (command: Command): DurableRecord => ({
+  ...recordOf(0),
+  entries: [{ index: 1, epoch: 6, command, origin: null, wallMs: 1 }],
+});
+
+t.test('the store has the oldest format that holds its content, so that a downgrade can read it', async (t) => {
+  const path = fresh();
+  const store = await opened(path);
+  const all = async () => (await Promise.all((await readdir(path)).map((name) => readFile(join(path, name))))).join();
+  await store.save(withEntry(add('vm:1')));
+  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-1 /);
+  t.notMatch(await all(), /onStopFailure|retryErrors/, 'version 1 refuses these even at their defaults');
+  t.strictSame(await new FileStore(path).load(), { outcome: 'loaded', record: withEntry(add('vm:1')) });
+  await store.save(withEntry({ type: 'cluster-version', version: 3 }));
+  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-3 /);
+  t.match(await new FileStore(path).load(), { outcome: 'loaded' });
+});
+
+t.test('a store of a later release is refused as newer, not set aside as damaged', async (t) => {
+  const path = fresh();
+  await (await opened(path)).save(withEntry({ type: 'cluster-version', version: protocolVersion + 1 }));
+  const names = await readdir(path);
+  const message = new RegExp(`format ${protocolVersion + 1}`);
+  await t.rejects(new FileStore(path).load(), { code: 'HF_STORE', message });
+  t.strictSame(await readdir(path), names);
 });

@@ -1,12 +1,12 @@
 /** Agents of commit 380e5c8 refuse a resource with a setting that they do not know. */
 
 import t from 'tap';
-import { isOlder } from '../../src/core/log/membership.js';
+import { protocolOf } from '../../src/core/log/compatibility.js';
 import type { Entry, Message } from '../../src/core/log/messages.js';
 import { apply } from '../../src/core/state/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
+import { needOf, versionNeededBy, versionOfState } from '../../src/core/state/needed-version.js';
 import { encode, wireCodec } from '../../src/wire/codec.js';
-import { newerNamesIn } from '../../src/wire/older-agents.js';
 import { add } from '../fixtures/add-resource.js';
 import { heartbeat } from '../fixtures/heartbeat.js';
 
@@ -41,13 +41,27 @@ t.test('a receiver that knows the setting gets its default', async (t) => {
   });
 });
 
-t.test('it is known which commands need newer agents, and who is older', async (t) => {
-  t.same(newerNamesIn(add('vm:1')), []);
-  t.same(newerNamesIn(add('vm:1', { onStopFailure: 'error' })), ['--on-stop-failure']);
-  t.same(newerNamesIn({ type: 'resource-set', sid: 'vm:1', changes: { onStopFailure: 'reset' }, unset: [] }), [
-    '--on-stop-failure',
-  ]);
-  t.same(newerNamesIn({ type: 'options-set', changes: { retryErrors: false } }), ['retry-errors']);
-  t.ok(isOlder(heartbeat(1)));
-  t.notOk(isOlder(heartbeat(1, { lookedThrough: 0 })));
+t.test('each command and state needs the version of the newest thing in it', async (t) => {
+  t.equal(versionNeededBy(add('vm:1')), 1);
+  const newer = { version: 2, feature: '--on-stop-failure' };
+  t.same(needOf(add('vm:1', { onStopFailure: 'error' })), newer);
+  t.same(needOf({ type: 'resource-set', sid: 'vm:1', changes: { onStopFailure: 'reset' }, unset: [] }), newer);
+  t.equal(versionNeededBy({ type: 'options-set', changes: { retryErrors: false } }), 2);
+  t.equal(versionNeededBy({ type: 'options-set', changes: { maxWorkers: 2 } }), 1);
+  t.equal(versionNeededBy({ type: 'node-fenced', nodeId: 1, bootId: 'b', proof: 'device' }), 2);
+  t.equal(versionNeededBy({ type: 'node-unprotected', nodeId: 1, bootId: 'b', isEnded: true }), 2);
+  const state = emptyState();
+  apply(state, add('vm:1'), 1);
+  t.equal(versionOfState(state), 1);
+  apply(state, add('vm:2', { onStopFailure: 'error' }), 2);
+  t.equal(versionOfState(state), 2);
+  apply(state, { type: 'cluster-version', version: 4 }, 3);
+  apply(state, { type: 'cluster-version', version: 3 }, 4);
+  t.equal(versionOfState(state), 4, 'the cluster version never falls');
+});
+
+t.test('the agents that announce no version are told apart', async (t) => {
+  t.equal(protocolOf(heartbeat(1)), 1);
+  t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 })), 2);
+  t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 }, { protocol: 3 })), 3);
 });

@@ -227,6 +227,7 @@ const rule: Rule = {
 const memo = { failedStarts: 2, failedNodeIds: [2, 2], maintenanceNodeId: 1, failedMoves: 3 };
 /** An example or more of each command, so that none is without a schema. */
 const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command, { type: T }>, 'type'>[] } = {
+  'cluster-version': [{ version: 3 }],
   'resource-add': [{ ...add('vm:100'), agent: '', nodeId: 2 }],
   'resource-set': [
     { sid: 'vm:100', changes: {}, unset: ['ip'] },

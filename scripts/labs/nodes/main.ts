@@ -28,7 +28,7 @@ async function buildPackage(version: string): Promise<string> {
 try {
   const debian = readOptions('nodes', usage, { debian: { type: 'string' } }, (values) => debianVersion(values.debian));
   const packages = await step('the package is built, and one with a newer version', async () => {
-    return [await buildPackage('0.1.0'), await buildPackage('0.1.1')] as const;
+    return [await buildPackage('0.2.0'), await buildPackage('0.2.1')] as const;
   });
   const say = (sentence: string) => print(`nodes: ${sentence}`);
   const images = await prepareImages(say, { debian });

@@ -9,6 +9,7 @@ import {
   isFenced,
 } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
+import { versionNeededBy, versionOfState } from '../state/needed-version.js';
 import { withPossibleEpochs } from './epochs.js';
 import type { Entry, Snapshot } from './messages.js';
 
@@ -26,6 +27,8 @@ export interface Log {
    * it.
    */
   electorate: Electorate | null;
+  /** See `versionOfRecord`. */
+  version: number;
 }
 
 /** The part of the log that is kept on disk. It is immutable, so it can be written while the log goes on. */
@@ -75,10 +78,23 @@ export function openLog(stored: DurableRecord): Log {
     record: { ...record, commitIndex: record.snapshot.index },
     committed: copyState(record.snapshot.state),
     electorate: null,
+    version: versionOfRecord(record),
   };
   commitTo(log, record.commitIndex, () => undefined);
   noteElectorate(log);
   return log;
+}
+
+/**
+ * Returns the protocol version that an agent needs to read all of this log. Entries count whether they are committed or not, and
+ * also if a later one has undone them: an agent that joins is sent them all.
+ */
+export function versionOfRecord({ snapshot, entries }: DurableRecord): number {
+  return versionWith(entries, versionOfState(snapshot.state));
+}
+
+function versionWith(entries: readonly Entry[], version: number): number {
+  return entries.reduce((newest, { command }) => Math.max(newest, versionNeededBy(command)), version);
 }
 
 function noteElectorate(log: Log): void {
@@ -137,6 +153,7 @@ export function follows(record: DurableRecord, entries: readonly Entry[]): boole
 export function append(log: Log, entries: readonly Entry[]): void {
   assert(follows(log.record, entries), `entry ${entries[0]?.index} does not follow ${lastIndex(log.record)}`);
   log.record = { ...log.record, entries: [...log.record.entries, ...entries] };
+  log.version = versionWith(entries, log.version);
   if (entries.some(({ command }) => command.type === 'electorate')) noteElectorate(log);
 }
 
@@ -194,6 +211,7 @@ export function install(log: Log, transfer: LogTransfer): boolean {
     `the log of view ${transfer.viewEpoch} has a gap after ${base.commitIndex}`,
   );
   log.record = { ...base, viewEpoch: transfer.viewEpoch, entries: [...kept, ...fresh] };
+  log.version = versionOfRecord(log.record);
   noteElectorate(log);
   return true;
 }
@@ -235,6 +253,7 @@ function compact(log: Log): void {
     snapshot: { index: record.commitIndex, state: copyState(log.committed) },
     entries: record.entries.slice(committedEntries),
   };
+  log.version = versionOfRecord(log.record);
 }
 
 /**

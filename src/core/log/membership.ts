@@ -88,11 +88,6 @@ export interface Peer {
 
 export type Peers = Map<number, Peer>;
 
-/** True if an agent of commit 380e5c8 has sent it. */
-export function isOlder({ lrm }: Heartbeat): boolean {
-  return lrm.lookedThrough === undefined;
-}
-
 /**
  * An agent whose corosync is there, but that has said nothing for this long, is stopped or stuck. Views are formed
  * without it. The time allows for three lost heartbeats. A wrong guess costs a view change and is never unsafe.

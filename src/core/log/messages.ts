@@ -111,6 +111,10 @@ export interface Heartbeat {
   readonly incarnation: string;
   /** The kernel's random id of this boot. */
   readonly bootId: string;
+  /** The newest protocol version that the sender speaks (§7). Read it with `protocolOf`. */
+  readonly protocol?: number;
+  /** The version that the sender's log needs. Agents of versions 1 and 2 do not send it. */
+  readonly logVersion?: number;
   readonly fenceBoundMs: number;
   /** A description for people of how well the watchdog protects this node. */
   readonly protection: string;

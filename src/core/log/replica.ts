@@ -1,5 +1,6 @@
 import { assert } from '../errors.js';
 import { type Electorate, hasDevice, sameVotes } from '../state/electorate.js';
+import { protocolVersion } from '../versions.js';
 import { believed } from './epochs.js';
 import type { DurableRecord, Log } from './log.js';
 import type { Peers } from './membership.js';
@@ -16,6 +17,10 @@ import { breakHold, newQuorumHold, type QuorumHold } from './quorum-hold.js';
 export interface Replica {
   readonly selfId: number;
   readonly incarnation: string;
+  /** The newest protocol version that this agent speaks. */
+  readonly protocol: number;
+  /** The version that each node has announced last, also if it is unreachable now. */
+  readonly protocols: Map<number, number>;
   readonly log: Log;
   readonly hold: QuorumHold;
   /**
@@ -136,7 +141,7 @@ export function enterPhase(leadership: Leadership, phase: Phase, nowMs: number):
 export interface ViewContext {
   /** The votes in corosync's configuration. */
   readonly configured: Electorate;
-  /** The agents that a message sent now will reach, this one included. */
+  /** The agents that a message sent now will reach and that can read the log, this one included. */
   readonly agentsInReach: readonly number[];
   /** Longest time that corosync needs to form a new ring and to get the vote of a quorum device. */
   readonly rideThroughMs: number;
@@ -148,10 +153,18 @@ export interface ViewContext {
 }
 
 /** @param lastView the last view of this node, as far as the agent before this one has stored it */
-export function newReplica(selfId: number, incarnation: string, log: Log, lastView: LastView | null = null): Replica {
+export function newReplica(
+  selfId: number,
+  incarnation: string,
+  log: Log,
+  lastView: LastView | null = null,
+  protocol = protocolVersion,
+): Replica {
   return {
     selfId,
     incarnation,
+    protocol,
+    protocols: new Map(),
     log,
     hold: newQuorumHold(),
     storing: true,

@@ -9,6 +9,7 @@ import { assert, type ErrorCode } from '../errors.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
+import { whyTooNew } from './compatibility.js';
 import { type Effect, notice } from './effects.js';
 import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
 import type { Ack, Append, Commit, Entry, Heartbeat, Message, Refusal, Request, StartView } from './messages.js';
@@ -113,13 +114,17 @@ export function onRequest(
     refuseMessage(replica, fromId, `only the leader decides on the command ${command.type}`, context, effects);
     return;
   }
+  const answer = (code: ErrorCode, message: string): void => {
+    effects.push({ type: 'send', message: { type: 'refusal', to: fromId, requestId, code, message } });
+  };
+  const tooNew = whyTooNew(replica, context.peers, command);
+  if (tooNew !== null) {
+    answer('HF_CONFLICT', tooNew);
+    return;
+  }
   if (propose(replica, [{ command, origin: { nodeId: fromId, requestId } }], context, effects)) return;
-  const code: ErrorCode = leads(replica) ? 'HF_BUSY' : 'HF_NO_QUORUM';
   const why = leads(replica) ? 'too many changes are under way' : 'the leader is not ready';
-  effects.push({
-    type: 'send',
-    message: { type: 'refusal', to: fromId, requestId, code, message: `nothing was changed: ${why}, try again` },
-  });
+  answer(leads(replica) ? 'HF_BUSY' : 'HF_NO_QUORUM', `nothing was changed: ${why}, try again`);
 }
 
 /** The leader has refused a request of this node. */
@@ -132,15 +137,21 @@ export function refuse(requestId: string, code: ErrorCode, message: string, effe
   effects.push({ type: 'refused', requestId, code, message });
 }
 
-/** Orders commands. Returns false and does nothing if this node does not lead or has too many commands under way. */
+/**
+ * Orders commands. Returns false and does nothing if this node does not lead or has too many commands under way.
+ *
+ * A command that is too new for the cluster is dropped, and does not hold up the others, which may be a failover.
+ */
 export function propose(
   replica: Replica,
-  commands: readonly { readonly command: Command; readonly origin: Entry['origin'] }[],
+  proposals: readonly { readonly command: Command; readonly origin: Entry['origin'] }[],
   context: ViewContext,
   effects: Effect[],
 ): boolean {
   const { leadership } = replica;
   if (leadership === null || leadership.phase !== 'active' || !context.quorate) return false;
+  const commands = proposals.filter(({ command }) => whyTooNew(replica, context.peers, command) === null);
+  if (commands.length === 0) return false;
   const outstanding = leadership.nextIndex - 1 - replica.log.record.commitIndex;
   if (outstanding + commands.length > outstandingLimit) return false;
   for (const { command, origin } of commands) {

@@ -264,7 +264,7 @@ function onLateAnswer(replica: Replica, leadership: Leadership, nowMs: number): 
 
 /** Starts the view if the answers allow it. Until then it waits, and `waitingFor` says for what. */
 function finishViewChange(replica: Replica, leadership: Leadership, context: ViewContext, effects: Effect[]): void {
-  const answered = leadership.asked.every((nodeId) => leadership.answers.has(nodeId));
+  const answered = leadership.asked.every((nodeId) => leadership.answers.has(nodeId) || !context.peers.has(nodeId));
   const someoneIsSlow = replica.lateAnswerMs !== 0 && context.nowMs - replica.lateAnswerMs <= askAgainMs;
   const waitMs = someoneIsSlow ? slowAnswerWaitMs : answerWaitMs;
   if (!answered && context.nowMs - leadership.phaseSinceMs < waitMs) return;

@@ -26,6 +26,8 @@ import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 export interface ManagerInput {
   readonly state: ClusterState;
   readonly electorate: Electorate;
+  /** The newest protocol version whose features the manager may use (§7). */
+  readonly usableVersion: number;
   readonly rules: CompiledRules;
   /** The ids of all services, in the order in which the manager decides about them. */
   readonly order: readonly string[];

@@ -3,7 +3,6 @@
  * anything of it. A healthy node is heard by its pulses, even while corosync forms its ring anew or is stopped there.
  */
 
-import { isOlder } from '../log/membership.js';
 import { type NodeRecord, provedDead } from '../state/cluster-state.js';
 import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './round.js';
@@ -45,8 +44,8 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
  * itself, and the shot would hit its next boot.
  */
 export function shotLimitMs(node: NodeRecord, input: ManagerInput): number | null {
-  const { state, members, silences, leaseMs } = input;
-  const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0 && ![...members.values()].some(isOlder);
+  const { state, silences, leaseMs } = input;
+  const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;
   // Nothing resets an unprotected node.
   if (node.unprotected) return switchLimitMs;

@@ -5,13 +5,13 @@
  * agree; if they do not for a moment, the node only waits longer.
  */
 
-import { isOlder } from '../log/membership.js';
 import type { Heartbeat, LoadReport } from '../log/messages.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
+import { resourceSettings } from '../state/settings.js';
 import { lacksStorage } from './supplies.js';
 
 export interface Unstoppable {
@@ -26,6 +26,7 @@ export interface Presence {
   readonly members: ReadonlyMap<number, Heartbeat>;
   readonly unheard: ReadonlySet<number>;
   readonly loads: ReadonlyMap<number, LoadReport>;
+  readonly usableVersion: number;
 }
 
 /** After this many resets within a day, the service is at fault, and not the nodes. */
@@ -68,7 +69,7 @@ export function asksForReset({
  * If several nodes have such a service, perhaps because their storage hangs, they are reset one after the other.
  */
 export function nodeToReset(
-  { members, state, electorate, unheard, loads }: Presence,
+  { members, state, electorate, unheard, loads, usableVersion }: Presence,
   services: readonly ServiceRecord[],
   placement: PlacementContext,
 ): Unstoppable | null {
@@ -83,7 +84,7 @@ export function nodeToReset(
   };
   if (electorate.nodes.some(isMissing)) return null;
   // An older agent that leads moves nothing away before the reset, and does not start the service after it.
-  if ([...members.values()].some(isOlder)) return null;
+  if (usableVersion < resourceSettings.onStopFailure.since) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);
   for (const nodeId of nodeIds) {
     if (!isQuorateWithout({ members, electorate }, nodeId)) continue;

@@ -7,7 +7,6 @@
 import { selectNode } from '../placement/placement.js';
 import type { Rescue, ServiceRecord } from '../state/cluster-state.js';
 import { isPausing, matesBeside, moveTo } from './moves.js';
-import { mayWriteNews } from './older-agents.js';
 import { whyNoOtherNode } from './other-nodes.js';
 import {
   ageMs,
@@ -21,6 +20,9 @@ import {
   type Round,
 } from './round.js';
 import { lastingS, type SupplyTrouble, supplyTroubles, troublesToTell } from './supplies.js';
+
+/** The protocol version that introduced the memo `rescue`. */
+const evacuationSince = 2;
 
 /**
  * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
@@ -53,7 +55,7 @@ export function leaveUselessNodes(round: Round): void {
   const { uselessNodes, maxWorkers } = state.options;
   const lacks = lacksIn(round);
   if (uselessNodes === 'tell' || state.disarm !== null || unheard.size > 0) return;
-  if (lacks.length === 0 || !mayWriteNews(round.input)) return;
+  if (lacks.length === 0 || round.input.usableVersion < evacuationSince) return;
   let moving = round.services.filter(({ state }) => state === 'migrate' || state === 'relocate').length;
   const triedBefore = memory.triedRescues;
   memory.triedRescues = 0;
@@ -216,7 +218,7 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   }
   const cause = whyNoOtherNode(service, round);
   if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
-  if (!mayWriteNews(round.input))
-    return `${what}, and ${service.sid} stays there while a node may have an agent of an older version`;
+  if (round.input.usableVersion < evacuationSince)
+    return `${what}, and ${service.sid} stays there until all nodes are upgraded`;
   return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;
 }

@@ -5,6 +5,7 @@
 import { grant, isHeld, noteDelivery, noteEcho, silenceMs, stamp } from '../fencing/lease.js';
 import { neededSilenceMs } from '../fencing/takeover.js';
 import { isExposed, isUsable } from '../fencing/watchdog-control.js';
+import { protocolOf } from '../log/compatibility.js';
 import type { Effect } from '../log/effects.js';
 import { heard } from '../log/membership.js';
 import type { Heartbeat, LoadReport, LrmReport } from '../log/messages.js';
@@ -150,6 +151,8 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | nul
     type: 'heartbeat',
     incarnation: node.options.incarnation,
     bootId: node.options.bootId,
+    protocol: replica.protocol,
+    logVersion: node.log.version,
     fenceBoundMs: cluster.boundMs,
     protection: protectionOf(node, cluster),
     // The lease counts from here, before the heartbeat is sent.
@@ -249,6 +252,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
   return (
     a.incarnation === b.incarnation &&
     a.bootId === b.bootId &&
+    a.logVersion === b.logVersion &&
     a.fenceBoundMs === b.fenceBoundMs &&
     a.protection === b.protection &&
     a.epoch === b.epoch &&
@@ -294,6 +298,7 @@ export function onHeartbeat(
   const { replica, grants, lease, selfId } = cluster;
   onRepeated(replica, fromId, heartbeat, context, effects);
   cluster.heardMs.set(fromId, context.nowMs);
+  replica.protocols.set(fromId, protocolOf(heartbeat));
   noteLoads(node, cluster, heartbeat);
   if (heard(cluster.peers, fromId, heartbeat, context.nowMs)) cluster.heartbeatDue = true;
   if (mayGrant(node, cluster, fromId, heartbeat, context.nowMs)) {

@@ -40,6 +40,8 @@ export interface NodeOptions {
   readonly incarnation: string;
   /** The kernel's random id of this boot. */
   readonly bootId: string;
+  /** The newest protocol version that this agent speaks. Only the simulator gives another one than `protocolVersion`. */
+  readonly protocol: number;
   readonly startedMs: number;
   /** The configured bound. The one in force may be longer, see times.ts. */
   readonly fenceBoundMs: number;
@@ -114,6 +116,8 @@ export interface ClusterPart {
   electorate: Electorate;
   /** The change of the electorate that is committed but not yet complete, and since when this agent knows of it. */
   change: { readonly version: string; readonly sinceMs: number } | null;
+  /** Null unless all voters run a newer version than the log has recorded. */
+  upgrade: PendingUpgrade | null;
   budgetInput: BudgetInput;
   budget: Budget;
   /** The fence bound that this node tells the others. It follows the budget, see times.ts. */
@@ -170,6 +174,13 @@ export interface ClusterPart {
   runningOut: boolean;
   /** The log has said that the lease is about to end. */
   nearEnd: boolean;
+}
+
+/** Every voter has announced at least this version, which the log has not recorded yet. */
+export interface PendingUpgrade {
+  readonly version: number;
+  /** By this agent's clock. All nodes keep it, so that a change of leader does not restart the wait. */
+  readonly sinceMs: number;
 }
 
 export interface SentHeartbeat {

@@ -1,6 +1,7 @@
 /** This file calls the manager at the right times, with all that it may know. The decisions are in `core/manager`. */
 
 import type { SilenceReport } from '../fencing/takeover.js';
+import { usableVersion } from '../log/compatibility.js';
 import type { Effect } from '../log/effects.js';
 import { loadsOf } from '../log/membership.js';
 import type { Heartbeat } from '../log/messages.js';
@@ -104,6 +105,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
+    usableVersion: usableVersion(cluster.replica, cluster.peers),
     ...compiled(node, cluster),
     members,
     newcomers,

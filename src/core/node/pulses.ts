@@ -26,6 +26,7 @@ import {
 } from '../links/links.js';
 import { oddNodes } from '../links/odd-nodes.js';
 import { lostHere } from '../links/paths.js';
+import { isTooOld } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
 import { declaresFenced } from '../log/log.js';
 import { list } from '../names.js';
@@ -184,7 +185,8 @@ export function mayGrant(
 }
 
 /** True if this boot must not be granted anything, whatever else speaks for it. */
-export function isBarred({ log }: LocalNode, nodeId: number, bootId: string): boolean {
+export function isBarred({ log, cluster }: LocalNode, nodeId: number, bootId: string): boolean {
+  if (cluster !== null && isTooOld(cluster.replica, cluster.peers, nodeId)) return true;
   // The silence towards a node id has to count for the machine that had it before.
   return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
 }

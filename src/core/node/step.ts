@@ -1,18 +1,10 @@
 import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
+import { participants } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
 import { lastIndex } from '../log/log.js';
-import {
-  isInquorate,
-  isOlder,
-  isQuorate,
-  joined,
-  newMembership,
-  type Peers,
-  sameRing,
-  settleReach,
-} from '../log/membership.js';
+import { isInquorate, isQuorate, joined, newMembership, sameRing, settleReach } from '../log/membership.js';
 import type { Message } from '../log/messages.js';
 import { breakHold, expireHold, startRing } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
@@ -30,10 +22,10 @@ import {
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
 import { onChanged, onOutcome, onProgress } from '../lrm/outcome.js';
-import { needsNewerAgents } from '../state/cluster-state.js';
 import { isAbout } from '../state/electorate.js';
 import { act, resetIfFenced, watchLease } from './acting.js';
 import { onEnd } from './agent-end.js';
+import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
@@ -171,28 +163,17 @@ function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
 }
 
 function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): ViewContext {
+  const peers = participants(cluster.replica, cluster.peers);
+  const { reach } = node.membership;
   return {
     configured: cluster.configured,
-    agentsInReach: node.membership.reach,
+    agentsInReach: peers === cluster.peers ? reach : reach.filter((nodeId) => peers.has(nodeId)),
     rideThroughMs: cluster.budget.rideThroughMs,
-    peers: readers(node, cluster),
+    peers,
     quorate: isQuorate(node.membership),
     nowMs: now.bootMs,
     wallMs: now.wallMs,
   };
-}
-
-/**
- * Returns the agents that can read the log. One of commit 380e5c8 refuses what is newer than it, and the others would start one view
- * after the other to take it in. So it is left out, as if its agent were not there.
- */
-function readers({ log }: LocalNode, { peers }: ClusterPart): Peers {
-  if (!needsNewerAgents(log.committed)) return peers;
-  const older = [...peers].filter(([, { heartbeat }]) => heartbeat !== null && isOlder(heartbeat));
-  if (older.length === 0) return peers;
-  const left = new Map(peers);
-  for (const [nodeId] of older) left.delete(nodeId);
-  return left;
 }
 
 function onEvent(
@@ -360,6 +341,7 @@ function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));
   echoOnlyTo(cluster.grants, grantees, sparedMs, context.nowMs);
   reconfigure(node, cluster, context, effects);
+  raiseClusterVersion(node, cluster, context, effects);
   manage(node, cluster, context, effects);
   continuePowerCycles(node, cluster, context, effects);
   checkDevices(node, cluster, context, effects);

@@ -86,6 +86,9 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return finishDisarm(state, command.expectIndex);
     case 'arm':
       return arm(state, index);
+    case 'cluster-version':
+      state.clusterVersion = Math.max(state.clusterVersion ?? 0, command.version);
+      return done;
     case 'electorate':
       state.electorate = command.electorate;
       return done;

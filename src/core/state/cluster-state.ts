@@ -8,7 +8,7 @@ import type { ErrorCode } from '../errors.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
-import { type ClusterOptions, defaultOptions, newOptions, type ResourceSettings } from './settings.js';
+import { type ClusterOptions, defaultOptions, type ResourceSettings } from './settings.js';
 
 /** Plain data that survives JSON. Commands replace the records in it and never change one in place. */
 export interface ClusterState {
@@ -18,6 +18,8 @@ export interface ClusterState {
   readonly services: Record<string, ServiceRecord>;
   /** Absent until the cluster's first leader has committed one. */
   electorate?: Electorate;
+  /** The protocol version that every agent must speak (§7). Absent below `firstRecordedVersion`. */
+  clusterVersion?: number;
   readonly groups: Record<string, Group>;
   readonly rules: Record<string, Rule>;
   /** By id. Absent if there are none. */
@@ -217,6 +219,8 @@ export type Command =
   | { readonly type: 'node-maintenance'; readonly nodeId: number; readonly enabled: boolean }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
+  /** Ends an upgrade: features of this version may be used, and older agents are left out. */
+  | { readonly type: 'cluster-version'; readonly version: number }
   /** Corosync's configuration has changed, or a change of the electorate is complete. */
   | { readonly type: 'electorate'; readonly electorate: Electorate }
   /** No node manages a service any more, so the cluster is disarmed. `expectIndex` is that of the `disarm` command. */
@@ -307,12 +311,6 @@ export const done: ApplyResult = { ok: true };
 
 export function refuse(code: ErrorCode, message: string): ApplyResult {
   return { ok: false, code, message };
-}
-
-/** True if agents of commit 380e5c8 cannot read this state. Settings of single services are not looked at. */
-export function needsNewerAgents({ fenceDevices, options }: ClusterState): boolean {
-  if (fenceDevices !== undefined) return true;
-  return newOptions.some((name) => options[name] !== defaultOptions[name]);
 }
 
 // ---- proofs that a boot of a node runs nothing ----

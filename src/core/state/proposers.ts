@@ -9,7 +9,7 @@ import type { Command, FencingProof } from './cluster-state.js';
  */
 export type Proposer = 'user' | 'leader';
 
-const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-power'>, Proposer>> = {
+const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-power'>, Proposer | 'both'>> = {
   'resource-add': 'user',
   'resource-set': 'user',
   'resource-remove': 'user',
@@ -25,6 +25,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'fence-device-remove': 'user',
   disarm: 'user',
   arm: 'user',
+  'cluster-version': 'both',
   electorate: 'leader',
   disarmed: 'leader',
   'node-up': 'leader',
@@ -51,10 +52,11 @@ const proofGivers: Readonly<Record<FencingProof, Proposer>> = {
 };
 
 export function mayPropose(proposer: Proposer, command: Command): boolean {
-  return proposer === proposerOf(command);
+  const allowed = proposerOf(command);
+  return allowed === proposer || allowed === 'both';
 }
 
-function proposerOf(command: Command): Proposer {
+function proposerOf(command: Command): Proposer | 'both' {
   if (command.type === 'node-fenced') return proofGivers[command.proof];
   // A user may only begin the validation of fence devices.
   if (command.type === 'node-power') return command.phase === 'off' && command.testedLevel !== null ? 'user' : 'leader';

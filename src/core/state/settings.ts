@@ -23,7 +23,12 @@ interface Values {
   resources: readonly string[];
 }
 
-export type Setting =
+export type Setting = Kind & {
+  /** The protocol version that introduced it (§7). Older agents refuse it, so it is not sent while it has its default. */
+  readonly since: number;
+};
+
+type Kind =
   | { readonly type: 'integer' | 'number'; readonly min: number; readonly max: number; readonly default: number }
   | { readonly type: 'boolean'; readonly default: boolean }
   | { readonly type: 'choice'; readonly words: readonly string[]; readonly default: string }
@@ -38,15 +43,11 @@ export type ResourceSetting = Setting & {
   readonly help: string;
   /** Name in Proxmox VE's resources.cfg; absent if Proxmox VE has no such setting. */
   readonly pveName?: string;
-  /** Agents of commit 380e5c8 do not know it. They refuse a resource that has it, so it is not sent while it has its default. */
-  readonly isNew?: true;
 };
 
 export type ClusterOption = Setting & {
   /** Name on the command line and in Proxmox VE's datacenter.cfg. */
   readonly pveName: string;
-  /** As with `ResourceSetting`. */
-  readonly isNew?: true;
 };
 
 /** The settings that every resource has, whatever its type. */
@@ -59,6 +60,7 @@ export const resourceSettings = {
     flag: 'max-restart',
     help: 'how often a node tries again after it failed to start the resource',
     pveName: 'max_restart',
+    since: 1,
   },
   maxRelocate: {
     type: 'integer',
@@ -68,6 +70,7 @@ export const resourceSettings = {
     flag: 'max-relocate',
     help: 'how many other nodes try to start it after one has failed',
     pveName: 'max_relocate',
+    since: 1,
   },
   failback: {
     type: 'boolean',
@@ -75,6 +78,7 @@ export const resourceSettings = {
     flag: 'failback',
     help: 'move it back as soon as a node that its rules prefer is available again',
     pveName: 'failback',
+    since: 1,
   },
   autoRebalance: {
     type: 'boolean',
@@ -82,6 +86,7 @@ export const resourceSettings = {
     flag: 'auto-rebalance',
     help: 'let automatic balancing move it',
     pveName: 'auto-rebalance',
+    since: 1,
   },
   group: {
     type: 'group',
@@ -89,6 +94,7 @@ export const resourceSettings = {
     flag: 'group',
     help: 'the group of nodes to run it on',
     pveName: 'group',
+    since: 1,
   },
   priority: {
     type: 'integer',
@@ -97,18 +103,21 @@ export const resourceSettings = {
     default: 0,
     flag: 'priority',
     help: 'resources with a higher priority are recovered and started first',
+    since: 1,
   },
   requires: {
     type: 'resources',
     default: [],
     flag: 'requires',
     help: 'run it only while all of these resources run',
+    since: 1,
   },
   after: {
     type: 'resources',
     default: [],
     flag: 'after',
     help: 'start it after these resources if they are being started too',
+    since: 1,
   },
   cpus: {
     type: 'number',
@@ -117,6 +126,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'cpus',
     help: 'CPU cores that it may use at most, 0 if unknown',
+    since: 1,
   },
   memoryMiB: {
     type: 'integer',
@@ -125,12 +135,14 @@ export const resourceSettings = {
     default: 0,
     flag: 'memory',
     help: 'memory in MiB that it may use at most, 0 if unknown',
+    since: 1,
   },
   probe: {
     type: 'probe',
     default: '',
     flag: 'probe',
     help: 'also check its health: with an address that must answer, or a command that must succeed',
+    since: 1,
   },
   probeIntervalS: {
     type: 'integer',
@@ -139,6 +151,7 @@ export const resourceSettings = {
     default: 10,
     flag: 'probe-interval',
     help: 'seconds between two probes',
+    since: 1,
   },
   probeTimeoutS: {
     type: 'integer',
@@ -147,6 +160,7 @@ export const resourceSettings = {
     default: 5,
     flag: 'probe-timeout',
     help: 'seconds after which a probe has failed',
+    since: 1,
   },
   probeFailures: {
     type: 'integer',
@@ -155,6 +169,7 @@ export const resourceSettings = {
     default: 3,
     flag: 'probe-failures',
     help: 'restart it after this many failed probes in a row',
+    since: 1,
   },
   probeStartS: {
     type: 'integer',
@@ -163,6 +178,7 @@ export const resourceSettings = {
     default: 300,
     flag: 'probe-start',
     help: 'seconds that it may take after a start until its first probe succeeds',
+    since: 1,
   },
   onStopFailure: {
     type: 'choice',
@@ -170,7 +186,7 @@ export const resourceSettings = {
     default: 'reset',
     flag: 'on-stop-failure',
     help: 'if its node cannot stop it and another one could run it: reset that node once all else has left it, or leave it in error',
-    isNew: true,
+    since: 2,
   },
   comment: {
     type: 'text',
@@ -178,24 +194,33 @@ export const resourceSettings = {
     flag: 'comment',
     help: 'a note for people',
     pveName: 'comment',
+    since: 1,
   },
 } as const satisfies Readonly<Record<string, ResourceSetting>>;
 
 /** Options of the whole cluster. Defaults are those of Proxmox VE, which lacks the last five. */
 export const clusterOptions = {
   /** Says how to compare nodes when a service needs one: see `Scheduling` in placement/usage.ts. */
-  scheduler: { type: 'choice', words: ['basic', 'static', 'dynamic'], default: 'basic', pveName: 'ha' },
+  scheduler: { type: 'choice', words: ['basic', 'static', 'dynamic'], default: 'basic', pveName: 'ha', since: 1 },
   /** A service that is being started may be placed on a better node than the one it was on. */
-  rebalanceOnStart: { type: 'boolean', default: false, pveName: 'ha-rebalance-on-start' },
+  rebalanceOnStart: { type: 'boolean', default: false, pveName: 'ha-rebalance-on-start', since: 1 },
   /** Running services are moved to even out the load of the nodes. */
-  autoRebalance: { type: 'boolean', default: false, pveName: 'ha-auto-rebalance' },
+  autoRebalance: { type: 'boolean', default: false, pveName: 'ha-auto-rebalance', since: 1 },
   /** Imbalance (see `imbalance` in placement/balancing.ts) above which balancing begins. */
-  autoRebalanceThreshold: { type: 'number', min: 0, max: 1, default: 0.3, pveName: 'ha-auto-rebalance-threshold' },
+  autoRebalanceThreshold: {
+    type: 'number',
+    min: 0,
+    max: 1,
+    default: 0.3,
+    pveName: 'ha-auto-rebalance-threshold',
+    since: 1,
+  },
   autoRebalanceMethod: {
     type: 'choice',
     words: ['bruteforce', 'topsis'],
     default: 'bruteforce',
     pveName: 'ha-auto-rebalance-method',
+    since: 1,
   },
   /** Seconds that the imbalance must last before balancing begins. */
   autoRebalanceHoldS: {
@@ -204,35 +229,37 @@ export const clusterOptions = {
     max: 86_400,
     default: 30,
     pveName: 'ha-auto-rebalance-hold-duration',
+    since: 1,
   },
   /** A move must reduce the imbalance by at least this fraction of it. */
-  autoRebalanceMargin: { type: 'number', min: 0, max: 1, default: 0.1, pveName: 'ha-auto-rebalance-margin' },
+  autoRebalanceMargin: { type: 'number', min: 0, max: 1, default: 0.1, pveName: 'ha-auto-rebalance-margin', since: 1 },
   /** Says what happens to the services of a node that shuts down. */
   shutdownPolicy: {
     type: 'choice',
     words: ['conditional', 'freeze', 'failover', 'migrate'],
     default: 'conditional',
     pveName: 'shutdown_policy',
+    since: 1,
   },
   /** Seconds that a frozen service waits for its node before it is started elsewhere; 0: for ever. */
-  freezeLimitS: { type: 'integer', min: 0, max: 7 * 86_400, default: 600, pveName: 'freeze-limit' },
+  freezeLimitS: { type: 'integer', min: 0, max: 7 * 86_400, default: 600, pveName: 'freeze-limit', since: 1 },
   /** Operations that a node runs at a time, of each type of resource. */
-  maxWorkers: { type: 'integer', min: 1, max: 64, default: 4, pveName: 'max_workers' },
+  maxWorkers: { type: 'integer', min: 1, max: 64, default: 4, pveName: 'max_workers', since: 1 },
   /**
    * A service that could not start or stop runs again when the cause has ended. If false, it stays in `error` until the
    * operator disables it, as in Proxmox VE.
    */
-  retryErrors: { type: 'boolean', default: true, pveName: 'retry-errors', isNew: true },
+  retryErrors: { type: 'boolean', default: true, pveName: 'retry-errors', since: 2 },
   /**
    * A node that is cut off from the network but still has the pulse disk stops its services, so that the others can start
    * them, or keeps them running.
    */
-  isolated: { type: 'choice', words: ['stop', 'keep'], default: 'stop', pveName: 'isolated', isNew: true },
+  isolated: { type: 'choice', words: ['stop', 'keep'], default: 'stop', pveName: 'isolated', since: 2 },
   /**
    * Seconds without any sign of a lost node, after which its fence devices switch it off. A healthy node sends pulses every
    * second, so this has to outlast the interruptions of the network after which nodes are to go on.
    */
-  fenceSilenceS: { type: 'number', min: 4.5, max: 60, default: 4.5, pveName: 'fence-silence', isNew: true },
+  fenceSilenceS: { type: 'number', min: 4.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
   /**
    * For virtual machines whose node lives, but has lost their storage or their network. `tell`: only warns. `move`: moves them live
    * where that works. `all`: also cuts the power of those whose storage hangs, and starts them elsewhere.
@@ -242,7 +269,7 @@ export const clusterOptions = {
     words: ['tell', 'move', 'all'],
     default: 'move',
     pveName: 'useless-nodes',
-    isNew: true,
+    since: 2,
   },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
 
@@ -277,10 +304,10 @@ export interface ResourceSettings extends CommonSettings {
 
 export const settingDefaults: CommonSettings = defaultsOf(resourceSettings);
 export const defaultOptions: ClusterOptions = defaultsOf(clusterOptions);
-/** The options that agents of commit 380e5c8 do not know. */
-export const newOptions = (Object.keys(clusterOptions) as (keyof ClusterOptions)[]).filter(
-  (name) => 'isNew' in clusterOptions[name],
-);
+
+export function isDefault(row: Setting, value: unknown): boolean {
+  return row.type === 'resources' ? Array.isArray(value) && value.length === 0 : value === row.default;
+}
 
 function defaultsOf<Table extends Readonly<Record<string, Setting>>>(table: Table): ValuesOf<Table> {
   return Object.fromEntries(Object.entries(table).map(([name, row]) => [name, row.default])) as ValuesOf<Table>;

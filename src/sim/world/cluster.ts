@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Message } from '../../core/log/messages.js';
+import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
 import type { Cluster, ClusterConfiguration, ClusterEvent, SendResult } from '../../ports/cluster.js';
 import { type Decoded, Decoder, encode, type MessageCodec, type MessageDecoder } from '../../wire/codec.js';
 import type { CorosyncClient, SimCorosync } from './corosync.js';
@@ -199,6 +200,22 @@ export class SimCodec implements MessageCodec {
     return new CarriedDecoder();
   }
 
+  /** Returns the codec of an agent of that protocol version. Like a real one, it refuses a log with anything newer. */
+  forVersion(protocol: number): MessageCodec {
+    const newDecoder = (): MessageDecoder => {
+      const decoder = this.newDecoder();
+      return {
+        forget: (sender) => decoder.forget(sender),
+        decode: (sender, data) => {
+          const decoded = decoder.decode(sender, data);
+          const isTooNew = decoded.type === 'message' && versionOfMessage(decoded.message) > protocol;
+          return isTooNew ? { type: 'refused', detail: `it is newer than protocol version ${protocol}` } : decoded;
+        },
+      };
+    };
+    return { encode: (...args) => this.encode(...args), newDecoder };
+  }
+
   #check(message: Message, parts: readonly Uint8Array[]): void {
     const decoder = new Decoder();
     const decoded = parts.reduce<Decoded>((_, part) => decoder.decode('check', part), { type: 'incomplete' });
@@ -206,6 +223,13 @@ export class SimCodec implements MessageCodec {
     const what = decoded.type === 'refused' ? `cannot be decoded (${decoded.detail})` : 'is decoded as another one';
     this.#options.onDifference(`a message of type ${message.type} ${what}: ${JSON.stringify(message).slice(0, 600)}`);
   }
+}
+
+function versionOfMessage(message: Message): number {
+  if (message.type === 'request') return versionNeededBy(message.command);
+  if (!('entries' in message)) return 1;
+  const state = 'snapshot' in message ? message.snapshot?.state : undefined;
+  return Math.max(state ? versionOfState(state) : 1, ...message.entries.map(({ command }) => versionNeededBy(command)));
 }
 
 class CarriedDecoder implements MessageDecoder {

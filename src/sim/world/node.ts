@@ -6,6 +6,7 @@ import type { LastView } from '../../core/log/replica.js';
 import { recentResets, resetsToRemember } from '../../core/node/earlier-resets.js';
 import { isIsolated } from '../../core/node/isolation.js';
 import type { AsideMemory, NodeOptions, SelfReset } from '../../core/node/local-node.js';
+import { protocolVersion } from '../../core/versions.js';
 import type { Invariants, Witness } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
 import { SimCluster, type SimCodec } from './cluster.js';
@@ -89,6 +90,8 @@ export class SimNode implements Witness {
   boots = 0;
   /** The bound that the next agent is configured with. */
   fenceBoundMs: number;
+  /** The protocol version of the next agent that starts here. Changing it is an upgrade or a downgrade. */
+  protocol: number;
   /** The longest bound of any agent in this boot. The machine must be reset within it when it loses quorum. */
   longestBoundMs: number;
   /** Time since which the machine can reach no quorum, whether anybody has noticed or not; null: it can, or is off. */
@@ -125,6 +128,7 @@ export class SimNode implements Witness {
     this.name = options.name;
     this.fenceBoundMs = options.fenceBoundMs ?? defaults.fenceBoundMs;
     this.longestBoundMs = this.fenceBoundMs;
+    this.protocol = options.protocol ?? protocolVersion;
     this.clock = this.#newClock();
     this.disk = new SimDisk(defaults.record);
     this.loads = new SimLoadMeter(world.loads, this.#running, options.load ?? defaultCapacity);
@@ -443,6 +447,7 @@ export class SimNode implements Witness {
     return {
       incarnation: `${this.bootId}.${this.#agentStarts}`,
       bootId: this.bootId,
+      protocol: this.protocol,
       startedMs: this.clock.bootMs(),
       fenceBoundMs: this.fenceBoundMs,
       watchdog: this.watchdog === null ? null : { kappa: kappaTold, minTimeoutS, maxTimeoutS, active },
@@ -525,7 +530,7 @@ export class SimNode implements Witness {
       ...(this.options.incidents === undefined ? {} : { incidents: this.options.incidents(inLoop) }),
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       lastWords: async () => undefined,
-      codec,
+      codec: codec.forVersion(this.protocol),
     };
   }
 

@@ -57,6 +57,8 @@ export interface WorldOptions {
 export interface SimNodeOptions {
   readonly nodeId: number;
   readonly name: string;
+  /** The protocol version of its agent. Default: the present one. */
+  readonly protocol?: number;
   /** Default 1. */
   readonly votes?: number;
   /** The watchdog resets the machine after this many timeouts without a pet. Default 1. */

@@ -13,6 +13,7 @@ import { newNode } from '../../../src/core/node/local-node.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { step } from '../../../src/core/node/step.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/add-resource.js';
 import { heartbeat } from '../../fixtures/heartbeat.js';
 
@@ -278,7 +279,16 @@ function joinedNode(record = upToDate, active = false) {
     protectionLabel: 'protected',
   };
   const node = newNode(
-    { ...options, watchdog, refusal: null, migratesLive: [], aside: null, pulseDisk: null, selfResets: [] },
+    {
+      ...options,
+      watchdog,
+      refusal: null,
+      migratesLive: [],
+      aside: null,
+      pulseDisk: null,
+      protocol: protocolVersion,
+      selfResets: [],
+    },
     record,
   );
   const ring = { nodeId: 1, seq: 1 };

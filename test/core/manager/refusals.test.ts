@@ -7,6 +7,7 @@ import { inOrder, type ManagerInput, newManagerMemory } from '../../../src/core/
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import { apply } from '../../../src/core/state/apply.js';
 import type { ClusterState, Command } from '../../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/add-resource.js';
 import { heartbeat } from '../../fixtures/heartbeat.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';
@@ -91,6 +92,7 @@ class ArbitraryCluster {
       members,
       order: inOrder(state),
       newcomers: new Map(),
+      usableVersion: protocolVersion,
       withdrawn: new Map(),
       unheard: new Set([...this.machines].filter(([, { presence }]) => presence === 'unheard').map(([id]) => id)),
       silences: new Map(

@@ -223,17 +223,14 @@ t.test('a bridge on which no other node was ever heard may be a network of its o
   t.same(cluster.next(), []);
 });
 
-t.test('what an older agent cannot read is written only when none can be left', async (t) => {
+t.test('what an older agent cannot read is written only when the cluster may use it', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   cluster.bridge(1, { downS: 60, deafS: 60 });
+  cluster.reports.set(3, { migratesLive: ['vm'] });
+  t.same(cluster.next(), [], 'node3 speaks version 1');
   cluster.absent.add(3);
-  t.same(
-    cluster.next().filter((command) => command.startsWith('vm:')),
-    [],
-    'node3 may have one',
-  );
-  cluster.run({ type: 'options-set', changes: { uselessNodes: 'all' } });
-  t.same(cluster.next(), ['vm:1 migrate move 2'], 'it could not read the options either');
+  cluster.run({ type: 'node-state', nodeId: 3, state: 'unknown' });
+  t.same(cluster.next(), ['vm:1 migrate move 2']);
 });
 
 t.test('people are told what a machine lacks, and what follows from that', async (t) => {

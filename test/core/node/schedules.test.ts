@@ -6,6 +6,7 @@ import { blankRecord } from '../../../src/core/log/log.js';
 import { type Configuration, newNode } from '../../../src/core/node/local-node.js';
 import { step } from '../../../src/core/node/step.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/add-resource.js';
 import { clusterWithService, idsOf, newWorld } from '../../fixtures/simulated-cluster.js';
@@ -176,7 +177,16 @@ t.test('an agent does not go on under another node id', async (t) => {
   });
   const options = { incarnation: 'i', bootId: 'b', startedMs: 0, fenceBoundMs: 15_000, protectionLabel: 'protected' };
   const node = newNode(
-    { ...options, watchdog: null, refusal: null, migratesLive: [], aside: null, pulseDisk: null, selfResets: [] },
+    {
+      ...options,
+      watchdog: null,
+      refusal: null,
+      migratesLive: [],
+      aside: null,
+      pulseDisk: null,
+      protocol: protocolVersion,
+      selfResets: [],
+    },
     blankRecord(false),
   );
   const now = { bootMs: 1_000, wallMs: 0 };

@@ -1,0 +1,90 @@
+/**
+ * Agents of different protocol versions in one cluster (§7): who takes part, and what may be put into the log.
+ *
+ * Invariant: every participant can read the log. `whyTooNew` keeps a command out that a participant could not read, and
+ * `isTooOld` keeps an agent out that cannot read what is there.
+ */
+
+import { list } from '../names.js';
+import { type Command, provedDead } from '../state/cluster-state.js';
+import { nodeName } from '../state/electorate.js';
+import { needOf } from '../state/needed-version.js';
+import { firstRecordedVersion, releaseOf } from '../versions.js';
+import type { Peers } from './membership.js';
+import type { Heartbeat } from './messages.js';
+import type { Replica } from './replica.js';
+
+/** Agents of versions 1 and 2 do not announce theirs. Only the second sends `lookedThrough`. */
+export function protocolOf({ protocol, lrm }: Heartbeat): number {
+  return lrm.lookedThrough === undefined ? 1 : (protocol ?? 2);
+}
+
+/** Returns the version that the newest log among this node and its peers needs. This node may have been away. */
+export function requiredVersion({ log }: Replica, peers: Peers): number {
+  let version = log.version;
+  for (const { heartbeat } of peers.values()) version = Math.max(version, heartbeat?.logVersion ?? 1);
+  return version;
+}
+
+/** An agent never excludes one of its own version, so no claim of a peer can dissolve a cluster of equal agents. */
+export function isTooOld(replica: Replica, peers: Peers, nodeId: number): boolean {
+  const heartbeat = peers.get(nodeId)?.heartbeat;
+  if (heartbeat == null || protocolOf(heartbeat) >= replica.protocol) return false;
+  return protocolOf(heartbeat) < requiredVersion(replica, peers);
+}
+
+/** Returns the peers that can read the log. For views and leases, the others are treated as if they were off. */
+export function participants(replica: Replica, peers: Peers): Peers {
+  let readers = peers;
+  for (const nodeId of peers.keys()) {
+    if (!isTooOld(replica, peers, nodeId)) continue;
+    if (readers === peers) readers = new Map(peers);
+    readers.delete(nodeId);
+  }
+  return readers;
+}
+
+/**
+ * Returns the voters and reachable nodes whose agent is known to be older than this version. An unreachable one may still run
+ * resources, and would self-fence if it were left out on its return. So it counts until it is proved dead.
+ */
+function olderNodes({ log, protocols }: Replica, peers: Peers, version: number): number[] {
+  const counts = (nodeId: number): boolean =>
+    peers.has(nodeId) ||
+    (log.electorate?.nodes.some((voter) => voter.nodeId === nodeId) === true &&
+      !provedDead(log.committed, nodeId, log.committed.nodes[nodeId]?.bootId ?? null));
+  return [...protocols].flatMap(([nodeId, protocol]) => (protocol < version && counts(nodeId) ? nodeId : []));
+}
+
+/** Returns the newest version whose features may be put into the log now. */
+export function usableVersion(replica: Replica, peers: Peers): number {
+  const { clusterVersion } = replica.log.committed;
+  if (clusterVersion !== undefined) return clusterVersion;
+  // No command can record this version, so its first use raises the log to it.
+  const unrecorded = Math.min(replica.protocol, firstRecordedVersion - 1);
+  const isFree = replica.log.version >= unrecorded || olderNodes(replica, peers, unrecorded).length === 0;
+  return isFree ? unrecorded : unrecorded - 1;
+}
+
+/**
+ * The one guard of all proposals: those of users, their dry runs, and those of the leader. Returns why the command may not be
+ * put into the log yet, as a sentence with the remedy; null if it may.
+ */
+export function whyTooNew(replica: Replica, peers: Peers, command: Command): string | null {
+  const { version, feature } = needOf(command);
+  if (version <= replica.log.version && version < firstRecordedVersion) return null;
+  if (version <= usableVersion(replica, peers)) return null;
+  const isRaise = command.type === 'cluster-version';
+  if (isRaise && version > replica.protocol) return `this agent does not know ${feature}: upgrade it first`;
+  // Whoever raises the version has decided about unreachable nodes already.
+  const older = olderNodes(replica, peers, version).filter((nodeId) => !isRaise || peers.has(nodeId));
+  if (older.length > 0) {
+    const electorate = replica.log.electorate ?? { nodes: [], expectedVotes: 0 };
+    const names = list(older.map((nodeId) => nodeName(electorate, nodeId)));
+    const [runs, it] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
+    return `${names} ${runs} an older version of Holdfast, which does not know ${feature}: upgrade ${it} to ${releaseOf(version)} or later first`;
+  }
+  return isRaise
+    ? null
+    : `${feature} needs cluster version ${version}, and the upgrade is not finished: run 'holdfast upgrade finish' first`;
+}

@@ -1,0 +1,38 @@
+/** Raises the cluster version once every voter runs a newer agent (§7). From then on, no node can be downgraded. */
+
+import type { Effect } from '../log/effects.js';
+import { isSettledLeader, type ViewContext } from '../log/replica.js';
+import { propose } from '../log/replication.js';
+import { firstRecordedVersion } from '../versions.js';
+import type { ClusterPart, LocalNode } from './local-node.js';
+
+/** The time that an operator has to notice a bad release and to downgrade. */
+export const downgradeWindowMs = 3_600_000;
+
+/** Returns the voters that are unreachable, or whose agent has not announced its version yet. */
+export function unheardVoters({ electorate, peers }: ClusterPart): number[] {
+  return electorate.nodes.flatMap(({ nodeId }) => (peers.get(nodeId)?.heartbeat == null ? nodeId : []));
+}
+
+/** It is called after every event, before the manager, so that a new cluster has its version before anything else. */
+export function raiseClusterVersion(
+  { log }: LocalNode,
+  cluster: ClusterPart,
+  context: ViewContext,
+  effects: Effect[],
+): void {
+  const { replica, electorate } = cluster;
+  const { clusterVersion = firstRecordedVersion - 1, configurationIndex, fenceDevices } = log.committed;
+  let version = replica.protocol;
+  if (version > clusterVersion)
+    for (const { nodeId } of electorate.nodes) version = Math.min(version, replica.protocols.get(nodeId) ?? 0);
+  if (version <= clusterVersion) {
+    cluster.upgrade = null;
+    return;
+  }
+  if (cluster.upgrade?.version !== version) cluster.upgrade = { version, sinceMs: context.nowMs };
+  const isNewCluster = configurationIndex === 0 && fenceDevices === undefined;
+  const isDue = isNewCluster || context.nowMs - cluster.upgrade.sinceMs >= downgradeWindowMs;
+  if (!isDue || !isSettledLeader(replica) || unheardVoters(cluster).length > 0) return;
+  propose(replica, [{ command: { type: 'cluster-version', version }, origin: null }], context, effects);
+}

@@ -1,0 +1,116 @@
+/**
+ * Which protocol version an agent needs to read a command or a state (§7). An agent refuses a whole log for one word that it
+ * does not know, so everything that is added to the log must be listed here, or have `since` in its row in settings.ts.
+ */
+
+import type { ClusterState, Command } from './cluster-state.js';
+import { clusterOptions, isDefault, resourceSettings, type Setting } from './settings.js';
+
+/** The version that introduced each command. */
+const commandsSince: Readonly<Record<Command['type'], number>> = {
+  'resource-add': 1,
+  'resource-set': 1,
+  'resource-remove': 1,
+  'resource-stop': 1,
+  'resource-move': 1,
+  'group-set': 1,
+  'group-remove': 1,
+  'rule-set': 1,
+  'rule-remove': 1,
+  'options-set': 1,
+  disarm: 1,
+  disarmed: 1,
+  arm: 1,
+  electorate: 1,
+  'node-maintenance': 1,
+  'node-up': 1,
+  'node-state': 1,
+  'node-fenced': 1,
+  'node-released': 1,
+  'node-protected': 1,
+  'node-unprotected': 1,
+  'node-forget': 1,
+  'service-state': 1,
+  'service-order-dropped': 1,
+  'service-found': 1,
+  'service-running': 1,
+  'service-forget': 1,
+  'service-rescue-expired': 2,
+  'node-power': 2,
+  'fence-device-set': 2,
+  'fence-device-remove': 2,
+  'fence-device-judged': 2,
+  'cluster-version': 3,
+};
+
+/** The newest thing in a command. */
+export interface Need {
+  readonly version: number;
+  /** Its name for people. */
+  readonly feature: string;
+}
+
+export function needOf(command: Command): Need {
+  const own = { version: commandsSince[command.type], feature: `the command ${command.type}` };
+  return needsOfFields(command).reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
+}
+
+export function versionNeededBy(command: Command): number {
+  return needOf(command).version;
+}
+
+function needsOfFields(command: Command): Need[] {
+  switch (command.type) {
+    case 'resource-add':
+      // Settings at their defaults are not sent, see wire/older-agents.ts.
+      return newerRows(resourceSettings)
+        .filter(([name, row]) => !isDefault(row, Reflect.get(command, name)))
+        .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
+    case 'resource-set':
+      return newerRows(resourceSettings)
+        .filter(([name]) => Object.hasOwn(command.changes, name))
+        .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
+    case 'options-set':
+      return newerRows(clusterOptions)
+        .filter(([name]) => Object.hasOwn(command.changes, name))
+        .map(([, { since, pveName }]) => ({ version: since, feature: `the option ${pveName}` }));
+    case 'node-power':
+    case 'fence-device-set':
+    case 'fence-device-remove':
+      return [{ version: commandsSince[command.type], feature: 'fence devices' }];
+    case 'node-fenced':
+      return command.proof === 'device' ? [{ version: 2, feature: 'fence devices' }] : [];
+    case 'node-unprotected':
+      return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];
+    case 'service-state':
+      return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
+    case 'cluster-version':
+      return [{ version: command.version, feature: `cluster version ${command.version}` }];
+    default:
+      return [];
+  }
+}
+
+/** Returns the rows of a table that the first version lacks. */
+export function newerRows<Row extends Setting>(table: Readonly<Record<string, Row>>): [string, Row][] {
+  const rows: [string, Row][] = [];
+  for (const name in table) {
+    const row = table[name];
+    if (row !== undefined && row.since > 1) rows.push([name, row]);
+  }
+  return rows;
+}
+
+/** A state without a recorded version has at most the features of version 2, so this list is complete for good. */
+export function versionOfState({ clusterVersion, fenceDevices, options, nodes, services }: ClusterState): number {
+  if (clusterVersion !== undefined) return clusterVersion;
+  const differs = (values: object, rows: readonly [string, Setting][]): boolean =>
+    rows.some(([name, row]) => !isDefault(row, Reflect.get(values, name)));
+  const settings = newerRows<Setting>(resourceSettings);
+  const isSecond =
+    fenceDevices !== undefined ||
+    differs(options, newerRows<Setting>(clusterOptions)) ||
+    Object.values(nodes).some(({ power, isEnded }) => power !== undefined || isEnded !== undefined) ||
+    Object.values(services).some((service) => service.rescue !== undefined || differs(service, settings));
+  return isSecond ? 2 : 1;
+}
