@@ -77,7 +77,7 @@ const usage = `usage: holdfastd [--config FILE] [--check] [--trust-store]
 
 Runs the Holdfast agent of this node. The default of FILE is ${defaultConfigFile}.
 
---check        Does not run the agent. Exits with 0 if it could use the configuration.
+--check        Does not run the agent. Exits with 0 if it could use the configuration and the store.
 --trust-store  Does not run the agent. Declares that the copy of the log that was restored on this node is the newest one
                that the node has written. If that is wrong, commands are lost.`;
 
@@ -88,7 +88,8 @@ const version: string = (
 async function main(argv: readonly string[]): Promise<void> {
   const { config: configFile, check, 'trust-store': trustsStore } = parseArguments(argv);
   if (check) {
-    const { pulseDisk } = loadConfig(configFile);
+    const { pulseDisk, stateDir } = loadConfig(configFile);
+    await new FileStore(stateDir).checkFormat();
     // An agent starts all the same, because it can do without the disk.
     const hidden = pulseDisk && sandboxProblem(pulseDisk);
     if (hidden) throw new HoldfastError('HF_CONFIG', `the pulseDisk ${pulseDisk} ${hidden}`);

@@ -84,6 +84,13 @@ export class FileStore implements Store {
     }
   }
 
+  /** Changes nothing, so an agent may be running. @throws HoldfastError HF_STORE if a later release has written the store */
+  async checkFormat(): Promise<void> {
+    await read(this.#directory, false).catch((error: unknown) => {
+      if (error instanceof NewerFormat) throw error;
+    });
+  }
+
   async save(record: DurableRecord): Promise<void> {
     try {
       if (this.#isDamaged) await this.#setAside();

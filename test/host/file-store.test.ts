@@ -204,5 +204,7 @@ t.test('a store of a later release is refused as newer, not set aside as damaged
   const names = await readdir(path);
   const message = new RegExp(`format ${protocolVersion + 1}`);
   await t.rejects(new FileStore(path).load(), { code: 'HF_STORE', message });
+  await t.rejects(new FileStore(path).checkFormat(), { code: 'HF_STORE', message });
+  await t.resolves(new FileStore(fresh()).checkFormat());
   t.strictSame(await readdir(path), names);
 });
