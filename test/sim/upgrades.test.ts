@@ -103,6 +103,7 @@ t.test('version 1 is left out of a log that has a newer setting, even one that w
   t.equal(epochOf(world, 2), settled);
   t.equal(await change(world, 3, anyChange), 'done');
   t.strictSame(statusOf(world.node(2)).versions?.leftOut, ['node1']);
+  t.match(statusOf(world.node(2)).nodes[2], { name: 'node3', quorumLeft: 'none' }, 'the vote of node1 is of no use');
 });
 
 t.test('a node with an outdated log does not follow an agent that the others leave out', async (t) => {

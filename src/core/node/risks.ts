@@ -3,6 +3,7 @@
  * runs services is reset, and no other node takes them over.
  */
 
+import { isTooOld } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
 import { isQuorate } from '../log/membership.js';
 import { list } from '../names.js';
@@ -20,6 +21,11 @@ import {
 import { mayRun } from '../state/service-states.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 
+/** Corosync also counts the vote of a node whose agent is too old to take part (§7). */
+function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart): number[] {
+  return (membership.quorum?.members ?? []).filter((nodeId) => !isTooOld(replica, peers, nodeId));
+}
+
 /** Returns what is at risk and what to do about it, as sentences. Empty if any node may be lost. */
 export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
   const { membership } = node;
@@ -27,7 +33,7 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
   if (!isQuorate(membership)) return [];
   const stays = whyItStays(node, cluster);
   if (stays !== null) return [stays];
-  const inReach = membership.quorum?.members ?? [];
+  const inReach = votingNodes(node, cluster);
   if (electorate.former) return changeRisks(electorate.former, inReach);
   const voters = electorate.nodes.filter(({ votes }) => votes > 0);
   const present = voters.filter(({ nodeId }) => inReach.includes(nodeId));
@@ -102,10 +108,10 @@ function hasQuorum(electorate: Electorate, nodeIds: readonly number[], deviceIsV
 export type QuorumLeft = 'spare' | 'bare' | 'none';
 
 /** Returns null as long as this node has no quorum itself, and cannot tell. */
-export function quorumWithout({ membership }: LocalNode, cluster: ClusterPart, nodeId: number): QuorumLeft | null {
-  if (!isQuorate(membership)) return null;
+export function quorumWithout(node: LocalNode, cluster: ClusterPart, nodeId: number): QuorumLeft | null {
+  if (!isQuorate(node.membership)) return null;
   const { electorate, configuration } = cluster;
-  const left = (membership.quorum?.members ?? []).filter((each) => each !== nodeId);
+  const left = votingNodes(node, cluster).filter((each) => each !== nodeId);
   const suffice = (nodeIds: readonly number[]): boolean => hasQuorum(electorate, nodeIds, configuration.deviceIsVoting);
   if (!suffice(left)) return 'none';
   return left.every((lost) => suffice(left.filter((each) => each !== lost))) ? 'spare' : 'bare';

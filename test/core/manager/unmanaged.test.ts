@@ -52,11 +52,15 @@ async function ignoredService(seed: number) {
 /** vm:2 is placed on `host`, which is isolated before it has armed its watchdog, and then declared fenced. */
 async function hostDeclaredFenced(t: Test, seed: number) {
   const { world, host, other } = await ignoredService(seed);
-  const isPlaced = (): boolean => world.state.services['vm:2']?.state === 'started';
+  // The placement is in the log but not committed yet, so the host cannot have heard of the commit.
+  const isPlaced = (): boolean =>
+    other.agent?.node.log.record.entries.some(
+      ({ command }) => command.type === 'service-state' && command.sid === 'vm:2' && command.state === 'started',
+    ) === true;
   const added = world.request(other.name, { ...add('vm:2'), nodeId: host.nodeId });
   t.ok(await world.runUntil(isPlaced, world.nowMs + 6_000));
-  t.equal(world.state.services['vm:2']?.nodeId, host.nodeId);
   await isolate(world, host);
+  t.equal(world.state.services['vm:2']?.nodeId, host.nodeId);
   await added;
   await world.runFor(40_000);
   t.match(world.declarations, [{ nodeId: host.nodeId }]);
