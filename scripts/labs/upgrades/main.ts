@@ -1,0 +1,157 @@
+/** `npm run upgrades`: rolling upgrades from the releases to this checkout, on real corosync. */
+
+import { availableParallelism } from 'node:os';
+import { loadNative } from '../../../src/host/native.js';
+import { Lab, machines } from '../cluster/lab.js';
+import { chosenNames, columns, endOnSignals, messageOf, readOptions, root, wholeNumber } from '../command.js';
+import { addBmc, expectFeaturesKept, hasFeatures } from './features.js';
+import { buildOf, type ReleaseName, releases } from './releases.js';
+import { Rollout } from './rollout.js';
+import { type Scenario, type ScenarioName, scenarios } from './scenarios.js';
+import { type Evidence, faultsIn, longestGapMs, type Side } from './verdict.js';
+
+const releaseNames = Object.keys(releases) as ReleaseName[];
+const scenarioNames = Object.keys(scenarios) as ScenarioName[];
+const defaultJobs = Math.min(8, 2 * availableParallelism());
+
+const usage = `usage: npm run upgrades -- [--only NAME,...] [--from RELEASE,...] [--jobs NUMBER]
+
+Upgrades clusters of three nodes from a release to this checkout, while resources run and changes are committed. Needs root.
+
+  --from RELEASE  ${releaseNames.join(' or ')}; default: both. Each is built from its commit the first time.
+  --jobs NUMBER   clusters that run side by side; default: ${defaultJobs}
+  --only NAME     default: all of these
+
+${columns(
+  scenarioNames.map((name) => [`  ${name}`, scenarios[name].note]),
+  2,
+)}`;
+
+const { only, from, jobs } = readOptions(
+  'upgrades',
+  usage,
+  { only: { type: 'string', multiple: true }, from: { type: 'string', multiple: true }, jobs: { type: 'string' } },
+  (values) => ({
+    only: chosenNames('--only', values.only ?? [], scenarioNames),
+    from: chosenNames('--from', values.from ?? [], releaseNames),
+    jobs: wholeNumber('--jobs', values.jobs ?? String(defaultJobs), 1, 16),
+  }),
+);
+
+/** Short times that still hold on a busy computer: a lease of 10 s, and 9 s for a restarted agent to take over the watchdog. */
+const times = { TOKEN: '2000', BOUND: '24000' };
+
+interface Job {
+  readonly release: ReleaseName;
+  readonly name: ScenarioName;
+  readonly build: string;
+}
+
+interface Result extends Job {
+  readonly faults: readonly string[];
+  /** Null if the cluster has not come up. */
+  readonly evidence: Evidence | null;
+  readonly failoverMs: number | null;
+  readonly tookMs: number;
+}
+
+const say = (text: string): void => void process.stderr.write(`upgrades: ${text}\n`);
+const labs = new Set<Lab>();
+endOnSignals(() => {
+  for (const lab of labs) lab.down();
+});
+
+async function perform(job: Job, nowMs: () => number): Promise<Result> {
+  const release = releases[job.release];
+  const { subject, busy, course }: Scenario = scenarios[job.name];
+  const isEquipped = hasFeatures(release);
+  const settings = { ...times, BUILD: job.build, ...(isEquipped ? { PULSE_DISK: '1', BMC: '1' } : {}) };
+  // `holdfastd --check` refuses a heartbeat disk below /tmp and /var/tmp.
+  const lab = new Lab('holdfast-upgrades', settings, machines.length, '/var/lib');
+  labs.add(lab);
+  const startMs = nowMs();
+  const faults: string[] = [];
+  let rollout: Rollout | null = null;
+  try {
+    await lab.up();
+    if (isEquipped) await addBmc(lab, subject);
+    rollout = new Rollout(lab, release, { old: job.build, new: root }, nowMs);
+    await rollout.begin(busy);
+    await course(rollout);
+    if (isEquipped) await expectFeaturesKept(rollout);
+  } catch (error) {
+    faults.push(messageOf(error));
+  }
+  const evidence = (await rollout?.end()) ?? null;
+  if (evidence !== null) faults.push(...faultsIn(evidence));
+  const outcome = faults.length === 0 ? 'passed' : `FAILED, with logs in ${lab.saveLogs()}`;
+  say([`${job.name} from ${job.release} ${outcome}`, ...faults].join('\n  '));
+  // `down` blocks this process, which would show as a gap in the commits of the other clusters.
+  await lab.try('down');
+  lab.down();
+  labs.delete(lab);
+  return { ...job, faults, evidence, failoverMs: rollout?.failoverMs ?? null, tookMs: nowMs() - startMs };
+}
+
+function table(results: readonly Result[]): string {
+  const seconds = (ms: number | null): string => (ms === null ? '-' : `${(ms / 1_000).toFixed(1)} s`);
+  const rows = results.map(({ release, name, faults, evidence, failoverMs, tookMs }) => {
+    const head = [release, name, faults.length === 0 ? 'passed' : 'FAILED'];
+    if (evidence === null) return head;
+    const { nodes, resources, commits, views } = evidence;
+    const through = (side: Side): number => commits.filter((commit) => commit.side === side).length;
+    const sum = (counts: readonly number[]): string => String(counts.reduce((a, b) => a + b, 0));
+    return [
+      ...head,
+      sum(nodes.map(({ resets }) => resets)),
+      sum(resources.map(({ instances, failovers }) => Math.max(0, instances.length - 1 - failovers))),
+      sum(resources.map(({ doubleRuns }) => doubleRuns.length)),
+      `${through('old')} + ${through('new')}`,
+      seconds(longestGapMs(evidence)),
+      String(views),
+      seconds(failoverMs),
+      `${Math.round(tookMs / 1_000)} s`,
+    ];
+  });
+  const heads = [
+    'from',
+    'scenario',
+    'result',
+    'resets',
+    'restarts',
+    'ran twice',
+    'commits old + new',
+    'longest gap',
+    'views',
+    'failover',
+    'took',
+  ];
+  return columns([heads, ...rows], 3);
+}
+
+async function main(): Promise<boolean> {
+  if (process.getuid?.() !== 0) throw new Error('this needs root, for namespaces');
+  const { boottimeMs } = loadNative();
+  const all: Job[] = [];
+  for (const release of from) {
+    const build = await buildOf(release, say);
+    all.push(...only.map((name) => ({ release, name, build })));
+  }
+  const results: Result[] = [];
+  // All workers take from the same iterator.
+  const queue = all.entries();
+  const work = async (): Promise<void> => {
+    for (const [i, job] of queue) results[i] = await perform(job, boottimeMs);
+  };
+  await Promise.all(Array.from({ length: jobs }, work));
+  process.stdout.write(`${table(results)}\n`);
+  return results.every(({ faults }) => faults.length === 0);
+}
+
+try {
+  process.exitCode = (await main()) ? 0 : 1;
+} catch (error) {
+  say(messageOf(error));
+  for (const lab of labs) lab.down();
+  process.exit(1);
+}
