@@ -12,6 +12,7 @@ import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown.js';
 import { longestLeaseMs } from '../core/node/times.js';
 import { isCalledBack, isToBeKilled, type ServiceRecord } from '../core/state/cluster-state.js';
+import { mayRun } from '../core/state/service-states.js';
 import type { MoveWatch, OperationResult, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
 
@@ -37,6 +38,7 @@ export async function operate(
   const service = {
     ...effect.service,
     isHere: isHere(effect.service, bootId),
+    isElsewhere: isElsewhere(effect.service, bootId),
     isCalledBack: isCalledBack(effect.service),
     isStoppedForStorage: isToBeKilled(effect.service),
     isToResume: effect.isToResume,
@@ -47,16 +49,23 @@ export async function operate(
     const detail = `this node has no driver for resources of type '${type}'`;
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
-  const [{ durationMs: _, ...result }, monitorIntervalMs] = await Promise.all([
+  const [{ durationMs: _, definition, ...result }, monitorIntervalMs] = await Promise.all([
     drive(driver, { ...effect, service }, targetName, watch),
     driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
   ]);
-  return { operationId, ...result, isHalted: result.paused === 'storage', monitorIntervalMs };
+  // Only the node that the log names may change the definition: the one of a second copy may be years old.
+  const changed = definition === undefined || service.isElsewhere ? {} : { definition };
+  return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
 
 /** True if the service has been running in this boot of this node since its last start, by the record of the cluster. */
 export function isHere({ state, running, bootId }: ServiceRecord, ownBootId: string): boolean {
   return state === 'started' && running && bootId === ownBootId;
+}
+
+/** True if the log assigns the service to another node or boot, and it is not migrating here. */
+function isElsewhere({ state, bootId, targetBootId }: ServiceRecord, ownBootId: string): boolean {
+  return mayRun(state) && bootId !== ownBootId && targetBootId !== ownBootId;
 }
 
 function drive(

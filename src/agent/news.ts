@@ -15,6 +15,7 @@ import type { ChannelReport, Notification, NotificationEvent, Notifier } from '.
 import type { Agent, AgentLog } from './agent.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { Decisions } from './decisions.js';
+import { duplicateAlert } from './duplicates.js';
 import type { AgentEvent } from './status-report.js';
 
 export interface NewsOptions extends Pick<Knowledge, 'status'> {
@@ -58,6 +59,7 @@ const unlogged: readonly NotificationEvent[] = [
   'pulse-disk-failed',
   'fence-device-failed',
   'supply-lost',
+  'resource-duplicate',
 ];
 
 export class News {
@@ -114,10 +116,15 @@ export class News {
     this.#followView();
     // Entries from views without this node were told by those who were there. Other events have no epoch.
     const teller = this.#leaders.get(Number(detail.epoch));
-    if (teller === undefined) return;
+    if (teller === undefined && detail.duplicate === undefined) return;
     const isKnown = ({ isTold, alert }: Followed): boolean =>
       (isTold ? alert.repeats?.(detail) : alert.covers?.(detail)) === true;
     if (this.#followed.some(isKnown)) return;
+    if (teller === undefined) {
+      const own = duplicateAlert(this.#name, detail);
+      if (own !== null) this.#follow(`${this.#name}-${this.#options.clock.wallMs()}-${detail.sid}`, own, this.#self);
+      return;
+    }
     const alert = alertFor(this.#known, detail);
     if (alert !== null) this.#follow(`${this.#cluster}-${detail.index}`, alert, teller);
   }

@@ -13,6 +13,7 @@ import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
 import { cutOffOf, cutOffWarning, othersCutOff } from './cut-off.js';
 import { pulseDiskStatus } from './disk-status.js';
+import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-status.js';
 import { type Losses, lossWarnings } from './losses.js';
@@ -97,6 +98,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ['quorum', 'problem', cluster.runningOut && cutOff === null && runsOut(cluster, nowMs)],
     ...each('disk', 'warning', pulseDiskWarnings(pulseDiskStatus(cluster))),
     ...each('fence-devices', 'warning', fenceWarnings(fenceDeviceStatus(node, cluster))),
+    ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
     ...each('services', 'problem', haltWarnings(cluster, nowMs)),

@@ -39,6 +39,8 @@ export type NotificationEvent =
   /** The network loses packets of the size that corosync sends. */
   | 'mtu-mismatch'
   | 'resource-error'
+  /** A resource runs on a node to which it is not assigned, so it may run twice. */
+  | 'resource-duplicate'
   /** A node cannot write to the disk with the log. */
   | 'store-failed'
   /** Nodes do not reach the disk over which they exchange pulses when the network fails. */

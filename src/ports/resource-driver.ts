@@ -158,7 +158,7 @@ export interface ResourceDriver {
    */
   migrate?(definition: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult>;
   /**
-   * Calls the listener when a resource that was seen running here may have changed. That saves most of the monitoring, but
+   * Calls the listener when a resource that was monitored here may have changed. That saves most of the monitoring, but
    * not all: a change may be missed. Absent if the type tells of no changes.
    */
   onChange?(listener: (sid: string) => void): void;

@@ -36,6 +36,14 @@ const headerBytes = 16;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+const foreignCopy = z.object({
+  sid,
+  sighting: z.exactOptional(count),
+  uid: z.exactOptional(count),
+  isDuplicate: z.exactOptional(z.literal(true)),
+  failure: z.exactOptional(z.string().max(16_384)),
+});
+
 const lrmReport = z.object({
   results: z
     .array(
@@ -52,6 +60,8 @@ const lrmReport = z.object({
   strays: z.array(sid).max(limits.services),
   remains: z.exactOptional(z.array(sid).max(limits.services)),
   unseen: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
+  copies: z.exactOptional(z.array(foreignCopy).max(limits.services)),
+  confirmed: z.exactOptional(z.array(z.object({ sid, nodeId: count, sighting: count })).max(limits.services)),
   probedThrough: z.int(),
   lookedThrough: z.exactOptional(z.int()),
   looking: z.exactOptional(

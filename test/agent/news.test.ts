@@ -347,3 +347,35 @@ t.test('a node tells when it loses storage or a network, and when they are back'
   ]);
   t.ok(Math.abs((beginnings.get(id) ?? 0) - fromMs) < 15_000, 'it is an incident, dated by reports every 10 s');
 });
+
+t.test('a second copy is an incident, even if it is stopped within a second', async (t) => {
+  const { world, sent } = await cluster(1);
+  const fromMs = world.nowMs;
+  world.node(3).setRunning('vm:1', true);
+  await world.runFor(1_500);
+  const title = 'vm:1 ran on both node1 and node3; the copy on node3 was stopped: check its data';
+  t.match(sent[0], { event: 'resource-duplicate', status: 'problem', node: 'node3', resources: ['vm:1'], title });
+  await world.runFor(60_000);
+  const id = sent[0]?.id ?? '';
+  t.equal(sent.length, 2);
+  t.match(sent[1], { status: 'solved', id });
+  t.ok(Math.abs((beginnings.get(id) ?? 0) - fromMs) < 500, 'it is an incident');
+});
+
+t.test('second copies that are found together share one alert, which lasts until the last is stopped', async (t) => {
+  const { world, sent } = await cluster(6);
+  const sids = [...world.node(1).running];
+  const [stuck = ''] = sids;
+  world.setBehaviour(stuck, { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
+  for (const sid of sids) world.node(3).setRunning(sid, true);
+  await world.runFor(60_000);
+  t.equal(sent.length, 1);
+  t.ok(sids.length > 1);
+  t.same(sent[0]?.resources.toSorted(), sids.toSorted());
+  world.setBehaviour(stuck, null);
+  await world.runFor(15_000);
+  t.same(
+    sent.map(({ status }) => status),
+    ['problem', 'solved'],
+  );
+});

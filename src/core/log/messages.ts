@@ -62,6 +62,18 @@ export interface Looking {
   readonly startIndex: number;
 }
 
+/** A resource that runs on the reporting node while the log assigns it to another (lrm/duplicates.ts). */
+export interface ForeignCopy {
+  readonly sid: string;
+  /** The probe that the owner is asked to answer, and the service's `uid` at that time. Absent if there is none. */
+  readonly sighting?: number;
+  readonly uid?: number;
+  /** It has been proved to be a second copy. */
+  readonly isDuplicate?: true;
+  /** Why the last attempt to stop it failed. */
+  readonly failure?: string;
+}
+
 /** The report of a node's LRM to the manager. */
 export interface LrmReport {
   readonly results: readonly LrmResult[];
@@ -74,6 +86,10 @@ export interface LrmReport {
   readonly remains?: readonly string[];
   /** Services of this node that nobody can look at or stop now, with the reason. Absent if there are none. */
   readonly unseen?: readonly { readonly sid: string; readonly detail: string }[];
+  /** Absent if there are none. */
+  readonly copies?: readonly ForeignCopy[];
+  /** Sightings by other nodes after which this node has seen its own copy run. Absent if there are none. */
+  readonly confirmed?: readonly { readonly sid: string; readonly nodeId: number; readonly sighting: number }[];
   /** This node has looked for every resource that was added up to this log index. */
   readonly probedThrough: number;
   /**

@@ -10,6 +10,7 @@ import {
   type ServiceRecord,
 } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
+import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js';
 
 /**
  * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a service
@@ -51,6 +52,7 @@ export interface Lrm {
   readonly off: Set<string>;
   /** The last time that this node looked at one of them. */
   lookedAtOffMs: number;
+  readonly duplicates: DuplicateMemory;
   /** The report to the leader as one string, or null if it may have changed since. See `revisionOf`. */
   answers: string | null;
   /** Grows whenever there is something new to report to the leader. Read it with `revisionOf`. */
@@ -171,6 +173,7 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     present: new Set(),
     off: new Set(),
     lookedAtOffMs: 0,
+    duplicates: newDuplicateMemory(),
     answers: null,
     revision: 1,
     reported: { answers: '', probedThrough: 0, lookedThrough: 0 },
@@ -543,7 +546,7 @@ function nextOperation(
       // This node was back before it was fenced. The manager waits until it says whether the service runs here.
       return local.condition === 'broken' && local.failure === null ? 'stop' : null;
     case 'started':
-      return keepStarted(local, permission, nowMs);
+      return keepStarted(lrm, local, permission, nowMs);
     default:
       return null;
   }
@@ -578,15 +581,21 @@ function nextOfMove(
   return null;
 }
 
-function keepStarted(local: LocalService, permission: Permission, nowMs: number): Operation | null {
+function keepStarted(lrm: Lrm, local: LocalService, permission: Permission, nowMs: number): Operation | null {
   if (local.condition === 'running') return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   if (local.failure !== null) return null;
   if (local.condition === 'broken') return 'stop';
-  return permission.mayStart ? 'start' : null;
+  if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
+    return permission.mayStart ? 'start' : null;
+  }
+  // A start would make a second copy. After this failure, the manager assigns the service to the node that runs it.
+  local.failure = 'it was not started, because it already runs on another node';
+  noteChange(lrm);
+  return null;
 }
 
 /** @param limitMs a stop is forced after this time; null: after the usual one */
-function begin(
+export function begin(
   lrm: Lrm,
   local: LocalService,
   service: ServiceRecord,

@@ -8,6 +8,8 @@
 
 import { type Effect, notice, type Operation } from '../log/effects.js';
 import { isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';
+import type { OperationOutcome, Outcome } from './evidence.js';
 import {
   isHere,
   isIncoming,
@@ -21,46 +23,7 @@ import {
   noteRoutine,
 } from './lrm.js';
 
-/**
- * The proof that the result of an operation gives.
- *
- * Another node may start a resource only when it is proved that this one no longer runs it. So `stopped` needs evidence:
- * somebody who knows has said that nothing of the resource runs here. A missing program, an unknown name on D-Bus or an
- * answer that does not come are no evidence, because a resource goes on running without them.
- */
-export type Outcome =
-  /** It was seen to run. */
-  | { readonly outcome: 'running' }
-  /** It was seen that nothing of it runs here. */
-  | { readonly outcome: 'stopped' }
-  /**
-   * It no longer runs, but it was killed while its disks did not answer. Writes that it had begun may still reach them,
-   * over the data of its successor. Nothing is proved until `waitMs` have passed.
-   */
-  | { readonly outcome: 'killed'; readonly waitMs: number }
-  /** It is broken, or runs in part. It has to be stopped. */
-  | { readonly outcome: 'failed' }
-  /** The operation was carried out and did not work. It may have left the resource in any state. */
-  | { readonly outcome: 'error' }
-  /**
-   * The operation has not begun, or nobody could answer, for instance because systemd is busy. That may soon be over. It
-   * says nothing about the resource, so what runs is left alone.
-   */
-  | { readonly outcome: 'unclear' }
-  /**
-   * The operation has not begun, because this node lacks something that it needs, such as a program or a disk. It says
-   * nothing about the resource either. Another attempt fails as well until somebody has changed that.
-   */
-  | { readonly outcome: 'unable' };
-
-export type OperationOutcome = Outcome & {
-  readonly operationId: number;
-  readonly detail: string;
-  /** An error of its storage has paused the service, or had paused it when it left. */
-  readonly isHalted?: boolean;
-  /** Milliseconds until the next monitor operation. */
-  readonly monitorIntervalMs: number;
-};
+export type { OperationOutcome, Outcome };
 
 /** Pause before the second attempt to start. It doubles with each further attempt. */
 const retryMs = 1_000;
@@ -100,7 +63,13 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const wasSettled = service !== undefined && isSettled(local, service);
   const since = local.service;
   const wasHeldUp = local.heldUpSinceMs !== null;
-  if (saysNothing(lrm, local, running.operation, outcome)) {
+  const probedUid = lrm.duplicates.operations.get(outcome.operationId);
+  lrm.duplicates.operations.delete(outcome.operationId);
+  if (running.operation === 'monitor') answerRivals(lrm, local.sid, outcome);
+  if (probedUid !== undefined) {
+    if (running.operation === 'stop') afterDuplicateStop(lrm, local, outcome, nowMs, effects);
+    else afterProbe(lrm, local, probedUid, outcome, nowMs, effects);
+  } else if (saysNothing(lrm, local, running.operation, outcome)) {
     holdUp(lrm, local, service, running.operation, nowMs, isNews, effects);
   } else {
     local.heldUpSinceMs = null;
@@ -130,6 +99,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   const local = lrm.services.get(sid);
   if (local === undefined) return;
+  lrm.duplicates.changed.add(sid);
   local.isChanged = local.operationId !== null;
   local.nextMonitorMs = Math.min(local.nextMonitorMs, Math.max(nowMs, local.lookedMs + changeGapMs));
   noteChange(lrm, false);

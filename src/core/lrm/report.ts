@@ -1,6 +1,6 @@
 /** The report of the LRM to the leader, which goes out with each heartbeat, and what this node itself asks of it. */
 
-import type { Looking, LrmResult } from '../log/messages.js';
+import type { Looking, LrmReport, LrmResult } from '../log/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
 import { isIncoming, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 
@@ -82,7 +82,25 @@ export function answersOf(lrm: Lrm): string {
   });
   const left = remains(lrm).map((sid) => `remains ${sid}`);
   const hidden = unseen(lrm).map(({ sid, detail }) => `unseen ${sid} ${detail}`);
-  return [...strays(lrm), ...left, ...hidden, ...all].join('\n');
+  return [...strays(lrm), ...left, ...hidden, ...all, JSON.stringify(duplicatesOf(lrm))].join('\n');
+}
+
+/** Returns this node's part in the search for second copies (duplicates.ts). */
+export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'confirmed'> {
+  if (duplicates.strays.size === 0 && duplicates.rivals.size === 0) return {};
+  const copies = [...duplicates.strays]
+    .filter(([, { isReported }]) => isReported)
+    .map(([sid, { sighting, isDuplicate, failure }]) => ({
+      sid,
+      ...(sighting === null ? {} : { uid: sighting.uid, sighting: sighting.id }),
+      ...(isDuplicate ? { isDuplicate } : {}),
+      ...(failure === null ? {} : { failure }),
+    }));
+  const confirmed = [...duplicates.rivals.values()]
+    .filter(({ runsHere }) => runsHere)
+    .slice(0, limits.services)
+    .map(({ sid, nodeId, sighting }) => ({ sid, nodeId, sighting }));
+  return { ...(copies.length > 0 ? { copies } : {}), ...(confirmed.length > 0 ? { confirmed } : {}) };
 }
 
 /**

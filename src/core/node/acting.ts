@@ -8,6 +8,7 @@ import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fe
 import { type Effect, notice } from '../log/effects.js';
 import { committedAfter, declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
+import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
 import { follow, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
@@ -105,7 +106,9 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
     isInView: (nodeId) => replica.view?.members.some((member) => member.nodeId === nodeId) ?? false,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
+  hearOfDuplicates(lrm, duplicateReports(cluster), permission);
   reconcile(lrm, permission, context.nowMs, effects);
+  handleDuplicates(lrm, permission, context.nowMs, effects);
   prepareShutdown(node, cluster, context, effects);
   prepareEnd(node, cluster, context, effects);
 }
@@ -144,6 +147,17 @@ export function mayStart(node: LocalNode, cluster: ClusterPart, nowMs: number): 
     node.shutdown === null &&
     node.end === null
   );
+}
+
+/** Returns the reports from this view that mention a second copy. */
+function duplicateReports({ peers, replica, selfId }: ClusterPart): PeerReport[] {
+  const reports: PeerReport[] = [];
+  for (const { nodeId, heartbeat } of peers.values()) {
+    if (nodeId === selfId || heartbeat === null || heartbeat.epoch !== replica.view?.epoch) continue;
+    const { incarnation, lrm: report } = heartbeat;
+    if (report.copies !== undefined || report.confirmed !== undefined) reports.push({ nodeId, incarnation, report });
+  }
+  return reports;
 }
 
 /** Has an error of its storage paused the service on the node that it leaves? Nobody can ask that node later. */

@@ -13,6 +13,7 @@ import { proveHold } from '../log/quorum-hold.js';
 import type { ViewContext } from '../log/replica.js';
 import { onRepeated } from '../log/replication.js';
 import {
+  duplicatesOf,
   lookedThroughOf,
   lookingOf,
   probedThroughOf,
@@ -194,6 +195,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     strays: strays(lrm),
     ...(left.length > 0 ? { remains: left } : {}),
     ...(hidden.length > 0 ? { unseen: hidden } : {}),
+    ...duplicatesOf(lrm),
     probedThrough: probedThroughOf(lrm),
     lookedThrough: lookedThroughOf(lrm),
     ...(looking === null ? {} : { looking }),
@@ -262,7 +264,10 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.configured === b.configured &&
     a.deviceIsVoting === b.deviceIsVoting &&
     a.resetFor?.length === b.resetFor?.length &&
-    a.lrm.leaving === b.lrm.leaving
+    a.lrm.leaving === b.lrm.leaving &&
+    // Followers act on these too. They are equal only if both are absent, as they nearly always are.
+    a.lrm.copies === b.lrm.copies &&
+    a.lrm.confirmed === b.lrm.confirmed
   );
 }
 

@@ -36,7 +36,7 @@ export type Rule =
   | 'state-differs'
   /** An agent relies on something that it has derived from its state, and that is out of date. */
   | 'derived-stale'
-  /** A node starts, stops or moves a service that the log, as far as the node knows it, does not assign to it. */
+  /** A node starts, stops or moves a service that the log, as far as the node knows it, does not assign to it. It may stop a second copy. */
   | 'unjustified'
   /** A service is started on a node, or arrives there, without an armed watchdog and a lease. */
   | 'unprotected'
@@ -112,6 +112,8 @@ export class Invariants {
   readonly #input: InvariantsInput;
   /** For each service, its past records, each with the index from which on it was valid. */
   readonly #history = new Map<string, { readonly index: number; readonly service: ServiceRecord | undefined }[]>();
+  /** For the newest copy of each resource on each node, by `copyKey`: the boots on which it has run at the same time. */
+  readonly #overlaps = new Map<string, Set<string>>();
   #observed = 0;
   /** The entries committed in the last `armingMs`. */
   #newest: { readonly index: number; readonly atMs: number }[] = [];
@@ -152,7 +154,10 @@ export class Invariants {
   // ---- resources and watchdogs ----
 
   begins(sid: string, on: Witness): void {
-    const other = this.#input.witnesses().find((node) => node !== on && node.running.has(sid));
+    const others = this.#input.witnesses().filter((node) => node !== on && node.running.has(sid));
+    this.#overlaps.set(copyKey(sid, on), new Set(others.map(({ bootId }) => bootId)));
+    for (const node of others) this.#overlaps.get(copyKey(sid, node))?.add(on.bootId);
+    const [other] = others;
     if (other !== undefined) this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`);
     if (!on.up) this.violate('acts-after-death', `${sid} begins to run on ${on.name}, which is off`);
   }
@@ -321,7 +326,8 @@ export class Invariants {
   /** An agent that knows the log up to `commitIndex` begins an operation. */
   operates(node: Witness, operation: 'start' | 'stop' | 'migrate', sid: string, commitIndex: number): void {
     const service = this.#serviceAt(sid, commitIndex);
-    const isCleanUp = operation === 'stop' && node.stopsAll && service !== undefined;
+    const isCleanUp =
+      operation === 'stop' && service !== undefined && (node.stopsAll || this.#isSecondCopy(service, node));
     if (!isCleanUp && (service === undefined || !belongsTo(service, node))) {
       const place = service === undefined ? 'unknown' : `${service.state} on node ${service.nodeId}`;
       const text = `${node.name} begins to ${operation} ${sid}, which is ${place} at entry ${commitIndex}`;
@@ -330,6 +336,11 @@ export class Invariants {
     if (operation === 'start' && this.#isFenced(node)) {
       this.violate('unjustified', `${node.name} begins to start ${sid} in a boot that was declared fenced`);
     }
+  }
+
+  /** True if the node's copy has truly run at the same time as the one on the boot that the log names. */
+  #isSecondCopy({ sid, state, bootId }: ServiceRecord, node: Witness): boolean {
+    return state === 'started' && bootId !== null && this.#overlaps.get(copyKey(sid, node))?.has(bootId) === true;
   }
 
   #isFenced(node: Witness): boolean {
@@ -349,6 +360,10 @@ export class Invariants {
 /** True if the service is assigned to this boot of the node. */
 function belongsTo({ state, nodeId, bootId }: ServiceRecord, node: Witness): boolean {
   return heldStates.has(state) && nodeId === node.nodeId && bootId === node.bootId;
+}
+
+function copyKey(sid: string, { bootId }: Witness): string {
+  return `${sid} ${bootId}`;
 }
 
 function entryAt(record: DurableRecord, index: number): Entry | undefined {

@@ -629,9 +629,9 @@ export class SimNode implements Witness {
     else this.#byHand.delete(sid);
     if (runs) invariants.begins(sid, this);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });
-    // Containers are units of systemd, which reports their changes.
+    // Containers are units of systemd, which reports their changes. Of a VM, the driver reports only a start.
     const process = this.#process;
-    if (why === 'set' && sid.startsWith('ct:')) {
+    if (why === 'set' && (sid.startsWith('ct:') || (runs && sid.startsWith('vm:')))) {
       process?.state.deliver(() => process.agent.dispatch({ type: 'changed', sid }));
     }
   }

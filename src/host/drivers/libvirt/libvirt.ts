@@ -63,6 +63,8 @@ const stateOnly = 1;
 const acpiPowerButton = 1;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
+/** VIR_DOMAIN_EVENT_STARTED and VIR_DOMAIN_EVENT_RESUMED, which ends an incoming migration. */
+const startEvents: readonly unknown[] = [2, 4];
 
 export class Libvirt {
   readonly #bus: Bus;
@@ -75,11 +77,24 @@ export class Libvirt {
     this.#answerMs = answerMs ?? 20_000;
   }
 
+  /** Calls the listener with the path of each VM that starts or resumes. Events are lost while libvirtd restarts. */
+  onStart(listener: (path: string) => void): void {
+    this.#bus.watch({
+      sender: service,
+      interface: `${service}.Connect`,
+      member: 'DomainEvent',
+      onSignal: (_, [path, event]) => {
+        if (startEvents.includes(event)) listener(String(path));
+      },
+      onRenewed: () => undefined,
+    });
+  }
+
   /** Returns the path of a machine, or null if libvirt does not know it here. */
   async findByUuid(uuid: string): Promise<string | null> {
     return this.#find('DomainLookupByUUID', uuid, async () => {
       const [paths] = await this.#ask(this.#connectMethod('ListDomains', 'u', 0));
-      return (paths as string[]).some((path) => path.endsWith(`/_${uuid.replaceAll('-', '_')}`));
+      return (paths as string[]).some((path) => isPathOf(path, uuid));
     });
   }
 
@@ -216,6 +231,10 @@ export class Libvirt {
   #connectMethod(member: string, signature = '', ...body: readonly unknown[]): Method {
     return { destination: service, path: this.#connection, interface: `${service}.Connect`, member, signature, body };
   }
+}
+
+export function isPathOf(path: string, uuid: string): boolean {
+  return path.endsWith(`/_${uuid.replaceAll('-', '_')}`);
 }
 
 function domainMethod(path: string, member: string, signature = '', ...body: readonly unknown[]): Method {

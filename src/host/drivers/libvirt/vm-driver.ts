@@ -36,6 +36,7 @@ import { disksWithoutPolicy, withPolicy } from './error-policy.js';
 import { LastWrites } from './last-writes.js';
 import {
   type DomainStatus,
+  isPathOf,
   isRefusal,
   isSilence,
   type Libvirt,
@@ -115,6 +116,10 @@ export class VmDriver implements ResourceDriver {
   readonly #readMs = new Map<string, number>();
   /** The UEFI variables that machines had when they were stopped here. */
   readonly #left = new Map<string, string | null>();
+  /** The VMs that the last operation found running here. */
+  readonly #running = new Set<string>();
+  #listener: ((sid: string) => void) | null = null;
+  #isListening = false;
   readonly #requirements: Requirements;
   readonly #capabilities: Capabilities;
   readonly #reads: DiskReads;
@@ -225,6 +230,11 @@ export class VmDriver implements ResourceDriver {
     return { text, mend: () => this.#redefine(resource, withPolicy) };
   }
 
+  /** Reports only the start of a VM that was not running here. Those that run are polled. */
+  onChange(listener: (sid: string) => void): void {
+    this.#listener = listener;
+  }
+
   async monitorIntervalMs(): Promise<number> {
     return monitorIntervalMs;
   }
@@ -236,6 +246,7 @@ export class VmDriver implements ResourceDriver {
       const machine = this.#parse(resource);
       const path = await this.#libvirt.findByUuid(machine.domain.uuid);
       hasAnswered = true;
+      this.#listen();
       if (operation === 'start') return this.#start(machine, path);
       if (path === null && operation === 'monitor' && resource.isHere) return movedAway;
       if (path === null) return this.#judgeEnd(machine, 'libvirt on this node does not know it', false);
@@ -267,7 +278,7 @@ export class VmDriver implements ResourceDriver {
     // Once libvirt has answered, a start may have begun. That libvirt-dbus has gone since then does not undo it.
     const judgeError = (error: unknown): Judgement =>
       hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-    return carryOut(operation, resource.sid, looking, judgeError);
+    return this.#noteResult(resource, await carryOut(operation, resource.sid, looking, judgeError));
   }
 
   async migrate(resource: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
@@ -303,7 +314,7 @@ export class VmDriver implements ResourceDriver {
       const why = end.kind === 'exit' ? end.stderr.trim() : `virsh ended with ${end.kind}`;
       return { ...result, detail: why || result.detail };
     };
-    return carryOut('migrate', resource.sid, work, failure);
+    return this.#noteResult(resource, await carryOut('migrate', resource.sid, work, failure));
   }
 
   async findUsage({ definition }: ResourceDefinition): Promise<UsageReader | null> {
@@ -316,6 +327,25 @@ export class VmDriver implements ResourceDriver {
 
   async countGuests(): Promise<number> {
     return countMachines(this.#root);
+  }
+
+  // ---- events ----
+
+  /** Called once libvirt has answered, so that a node without VMs does not connect to D-Bus for this. */
+  #listen(): void {
+    if (this.#isListening || this.#listener === null) return;
+    this.#isListening = true;
+    this.#libvirt.onStart((path) => {
+      for (const [sid, { domain }] of this.#parsed) {
+        if (isPathOf(path, domain.uuid) && !this.#running.has(sid)) this.#listener?.(sid);
+      }
+    });
+  }
+
+  #noteResult({ sid }: ResourceDefinition, result: OperationResult): OperationResult {
+    if (result.outcome === 'running') this.#running.add(sid);
+    else this.#running.delete(sid);
+    return result;
   }
 
   // ---- the operations ----
@@ -365,7 +395,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   async #monitor(machine: Machine, path: string): Promise<Judgement> {
-    const { sid, isHere, isCalledBack, isToResume } = machine.resource;
+    const { sid, isHere, isElsewhere, isCalledBack, isToResume } = machine.resource;
     // This question comes first: memory that was saved before the machine ran is older than its disks.
     const isStale = !this.#readMs.has(sid) && (await this.#libvirt.hasSavedState(path));
     const { status, result } = await this.#look(path);
@@ -375,7 +405,8 @@ export class VmDriver implements ResourceDriver {
     if (result.outcome === 'stopped') {
       return this.#judgeEnd(machine, result.detail, isHere === true && !orderlyEnds.has(status.reason));
     }
-    if (result.outcome !== 'running') return result;
+    // What may be a second copy is only observed: resumed, it would write to the shared disk.
+    if (result.outcome !== 'running' || isElsewhere) return result;
     if (isStale && status.state === 'running') await this.#libvirt.removeSavedState(path).catch(unlessRefused);
     const isArrival = isToResume === true && status.state === 'paused' && status.reason === pausedBy.user;
     if (status.state === 'paused') {

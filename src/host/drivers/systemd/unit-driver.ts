@@ -85,6 +85,8 @@ export class UnitDriver implements ResourceDriver {
   readonly #times: UnitTimes;
   /** The resources that run or are being started, by the path of their unit. */
   readonly #running = new Map<string, string>();
+  /** All resources that were ever monitored here, by the path of their unit: somebody may start one by hand. */
+  readonly #monitored = new Map<string, string>();
   #listener: ((sid: string) => void) | null = null;
   #isListening = false;
 
@@ -181,10 +183,8 @@ export class UnitDriver implements ResourceDriver {
     if (state.sub === 'auto-restart') {
       state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', performance.now() + restartMs);
     }
-    if (runs(state)) {
-      this.#follow(sid, state.path);
-      return running;
-    }
+    this.#follow(sid, state.path);
+    if (runs(state)) return running;
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
     if (state.active === 'inactive') return stopped('it does not run');
@@ -192,13 +192,14 @@ export class UnitDriver implements ResourceDriver {
     return (await this.#isOver(unit, state)) ? stopped(detail) : { outcome: 'failed', detail };
   }
 
-  /** Has the listener told when a unit changes that runs or is being started. */
+  /** Has the listener told when a unit changes. After signals were missed, it hears only of those that run. */
   #follow(sid: string, path: string): void {
     this.#running.set(path, sid);
+    this.#monitored.set(path, sid);
     if (this.#isListening || this.#listener === null) return;
     this.#isListening = true;
     this.systemd.onChange((path) => {
-      const sids = path === null ? [...this.#running.values()] : [this.#running.get(path)];
+      const sids = path === null ? [...this.#running.values()] : [this.#monitored.get(path)];
       for (const each of sids) if (each !== undefined) this.#listener?.(each);
     });
   }

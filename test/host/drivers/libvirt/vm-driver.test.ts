@@ -607,3 +607,36 @@ t.test('what hinders moves is known before a maintenance', async (t) => {
   ]);
   t.same(await findMoveProblems({ ...settings, sids: [] }, new Libvirt(bus)), [], 'there is nothing to move');
 });
+
+t.test('the start of a VM that did not run here is reported', async (t) => {
+  const { libvirt, service, driver } = await start(t);
+  const changed: string[] = [];
+  driver.onChange((sid) => changed.push(sid));
+  const emit = async (uuid: string, event: number): Promise<void> => {
+    const path = `/org/libvirt/QEMU/domain/_${uuid.replaceAll('-', '_')}`;
+    service.emit('/org/libvirt/QEMU', 'org.libvirt.Connect', 'DomainEvent', ['oii', path, event, 0]);
+    // The answers come after the signal.
+    await driver.check(vm);
+  };
+  const [started, stopped] = [2, 5];
+  await driver.run('monitor', vm);
+  const { uuid } = libvirt.define(definition);
+  await driver.check(vm);
+  await emit(uuid, stopped);
+  await emit(uuid.replace('1', '9'), started);
+  t.same(changed, []);
+  await emit(uuid, started);
+  t.same(changed, ['vm:100']);
+  await driver.run('start', vm);
+  await emit(uuid, started);
+  t.same(changed, ['vm:100'], 'one that runs is polled');
+});
+
+t.test('a second copy is not resumed, and its definition is not stored', async (t) => {
+  const { libvirt, driver } = await start(t);
+  libvirt.define(definition.replace('<vcpu>4', '<vcpu>1')).state = domainStates.diskFull;
+  const result = await driver.run('monitor', { ...vm, isElsewhere: true });
+  t.equal(result.outcome, 'running');
+  t.equal(result.definition, undefined);
+  t.same(libvirt.calls, []);
+});

@@ -81,7 +81,7 @@ t.test('a change of a unit that runs is told once', async (t) => {
   fake.change('nginx.service', 'active');
   fake.end('other.service', 'active');
   await units.run('monitor', nginx);
-  t.equal(changed.length, 2, 'a unit that does not run is not followed');
+  t.same(changed.slice(2), ['unit:nginx.service'], 'a start by hand is reported too');
 });
 
 t.test('systemd gets time to start a unit again that has ended', async (t) => {

@@ -1,0 +1,116 @@
+/** The alert and the status warnings about a resource that runs on a node to which it is not assigned. */
+
+import type { DuplicateNews } from '../core/lrm/duplicates.js';
+import { list } from '../core/names.js';
+import type { ClusterPart } from '../core/node/local-node.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
+import { nodeName } from '../core/state/electorate.js';
+import type { Account, Alert } from './alerts.js';
+import type { AgentEvent } from './status-report.js';
+
+/** The alert waits this long for the stop, so that one message and the incident can say what has happened. */
+const verdictMs = 2_000;
+const maxLines = 10;
+
+interface Copy {
+  readonly owner: string;
+  news: DuplicateNews;
+  isProved: boolean;
+}
+
+/**
+ * Returns the alert that begins with this event of the node `name`; null if none does. Copies that are found together share
+ * an alert. It follows events rather than state, so it is sent even if the copy is gone before anybody looks.
+ */
+export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert | null {
+  if (first.duplicate !== 'found') return null;
+  const copies = new Map<string, Copy>();
+  let isTold = false;
+  const note = ({ sid, duplicate, owner }: AgentEvent['detail']): boolean => {
+    if (duplicate === undefined) return false;
+    const isNew = duplicate === 'found' && !isTold && !copies.has(String(sid));
+    if (isNew) copies.set(String(sid), { owner: String(owner), news: 'found', isProved: false });
+    const copy = copies.get(String(sid));
+    if (copy === undefined || hasEnded(copy)) return false;
+    copy.news = duplicate as DuplicateNews;
+    copy.isProved ||= duplicate === 'proved';
+    return true;
+  };
+  note(first);
+  const haveAllEnded = (): boolean => [...copies.values()].every(hasEnded);
+  return {
+    event: 'resource-duplicate',
+    node: name,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < verdictMs && !haveAllEnded()) return null;
+      isTold = true;
+      return account(name, copies);
+    },
+    isOver: () => isTold && haveAllEnded(),
+    end: () => {
+      const sids = [...copies.keys()];
+      const title = `No unassigned copy of ${list(sids)} is left on ${name}`;
+      return { title, more: lines(name, copies), resources: sids };
+    },
+    covers: note,
+    repeats: note,
+  };
+}
+
+function hasEnded({ news }: Copy): boolean {
+  return news !== 'found' && news !== 'proved';
+}
+
+function account(name: string, copies: ReadonlyMap<string, Copy>): Account {
+  const resources = [...copies.keys()];
+  const [first] = copies;
+  if (first !== undefined && copies.size === 1) {
+    const [sid, copy] = first;
+    const more = copy.isProved ? 'Both copies may have written to the same storage.' : ifUnproved(name, copy.owner);
+    return { title: sentence(sid, name, copy), more: copy.isProved || !hasEnded(copy) ? more : '', resources };
+  }
+  const title = `${list(resources)} were found running on ${name}, but are assigned to other nodes: check their data`;
+  return { title, more: lines(name, copies), resources };
+}
+
+function lines(name: string, copies: ReadonlyMap<string, Copy>): string {
+  const shown = [...copies].slice(0, maxLines).map(([sid, copy]) => `${sentence(sid, name, copy)}.`);
+  return [...shown, ...(copies.size > maxLines ? [`And ${copies.size - maxLines} more.`] : [])].join('\n');
+}
+
+function sentence(sid: string, name: string, { owner, news, isProved }: Copy): string {
+  const fates: Readonly<Record<DuplicateNews, string>> = {
+    found: '',
+    proved: `; the copy on ${name} is being stopped`,
+    stopped: `; the copy on ${name} was stopped`,
+    gone: `; the copy on ${name} has ended, or is no longer managed`,
+    assigned: `; it is now assigned to ${name}`,
+  };
+  return isProved
+    ? `${sid} ran on both ${owner} and ${name}${fates[news]}: check its data`
+    : `${sid} was found running on ${name} while it was assigned to ${owner}${fates[news]}`;
+}
+
+function ifUnproved(name: string, owner: string): string {
+  return `It is left running until ${owner} confirms that it runs there too. If it does run there, stop it on ${name} and check its data.`;
+}
+
+/** Returns a warning for each such copy that a node reports. */
+export function duplicateWarnings({ services }: ClusterState, { peers, electorate }: ClusterPart): string[] {
+  const all = [...peers.values()].flatMap(({ nodeId, heartbeat }) =>
+    (heartbeat?.lrm.copies ?? []).map(({ sid, isDuplicate, failure }) => {
+      const name = nodeName(electorate, nodeId);
+      const ownerId = services[sid]?.nodeId ?? null;
+      const owner = ownerId === null ? 'another node' : nodeName(electorate, ownerId);
+      if (failure !== undefined) {
+        return `the second copy of ${sid} on ${name} has not stopped (${failure}): stop it there, and check its data`;
+      }
+      if (isDuplicate)
+        return `${sid} ran on both ${owner} and ${name}, and is being stopped on ${name}: check its data`;
+      return `${sid} runs on ${name}, but is assigned to ${owner}, which has not confirmed that it runs there too: if it does, stop it on ${name} and check its data`;
+    }),
+  );
+  const rest = all.length - maxLines;
+  return [...all.slice(0, maxLines), ...(rest > 0 ? [`${rest} more resources run where they are not assigned`] : [])];
+}

@@ -1,0 +1,64 @@
+/** What a node remembers about second copies of resources. duplicates.ts has the protocol. */
+export interface DuplicateMemory {
+  /** The resources that run here although they are not assigned to this node, by id. */
+  readonly strays: Map<string, Stray>;
+  /** The sightings that other nodes report of this node's resources. */
+  readonly rivals: Map<string, Rival>;
+  /** The probes and stops that are under way, by operation id, each with the `uid` of the service when it began. */
+  readonly operations: Map<number, number>;
+  /** Resources for which the driver has reported a change since their last probe. */
+  readonly changed: Set<string>;
+  /** What is left of the current round of background probes. The last one is next. */
+  round: string[];
+  /** Null until this node has first caught up. */
+  nextRoundMs: number | null;
+  nextProbeMs: number;
+  /** The revision of the LRM's report from which `strays` was last filled. */
+  revision: number;
+}
+
+export interface Stray {
+  nextProbeMs: number;
+  /** The operator has been alerted, and heartbeats list it. */
+  isReported: boolean;
+  /** It has been proved to be a second copy. */
+  isDuplicate: boolean;
+  /** The probe that the owner is asked to answer; null if there is none. */
+  sighting: Sighting | null;
+  /** Why the last stop failed; null if none has. */
+  failure: string | null;
+}
+
+export interface Sighting {
+  /** The id of the probe's operation. */
+  readonly id: number;
+  readonly uid: number;
+  readonly atMs: number;
+  /** `confirmed`: the owner's copy ran after this probe. `proved`: this copy still ran after that. */
+  phase: 'seen' | 'confirmed' | 'proved';
+  /** Operations from this id on began after the confirmation. */
+  firstProofId: number;
+}
+
+export interface Rival {
+  readonly sid: string;
+  readonly nodeId: number;
+  readonly sighting: number;
+  /** Operations from this id on began after this node heard of the sighting. */
+  readonly firstOperationId: number;
+  /** Null until such an operation has monitored the local copy. */
+  runsHere: boolean | null;
+}
+
+export function newDuplicateMemory(): DuplicateMemory {
+  return {
+    strays: new Map(),
+    rivals: new Map(),
+    operations: new Map(),
+    changed: new Set(),
+    round: [],
+    nextRoundMs: null,
+    nextProbeMs: 0,
+    revision: 0,
+  };
+}

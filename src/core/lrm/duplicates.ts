@@ -1,0 +1,272 @@
+/**
+ * Finds a second copy of a started resource, and stops the copy that the log does not name.
+ *
+ * Each node probes the resources of the other nodes: when a driver reports a change, and slowly in the background. A copy
+ * that it finds may be the only one, for instance after `virsh migrate`. So it is stopped only after three results in a row,
+ * all under the same `uid` of the service:
+ *
+ * 1. A probe finds it running here. Heartbeats report this sighting.
+ * 2. The owner hears of the sighting, monitors its own copy, and confirms in its heartbeats that it runs.
+ * 3. Another probe still finds it running here.
+ *
+ * Every migration or relocation by Holdfast changes the `uid`, so none of them can look like this.
+ */
+
+import { type Effect, notice } from '../log/effects.js';
+import type { LrmReport } from '../log/messages.js';
+import { typeOf } from '../names.js';
+import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
+import type { Sighting, Stray } from './duplicate-memory.js';
+import type { OperationOutcome } from './evidence.js';
+import { begin, isIncoming, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
+import { strays } from './report.js';
+
+/** The value of `duplicate` in the detail of a notice. Alerts follow these. */
+export type DuplicateNews = 'found' | 'proved' | 'stopped' | 'gone' | 'assigned';
+
+/** The newest report of another member of this node's view, sent in that view. */
+export interface PeerReport {
+  readonly nodeId: number;
+  readonly incarnation: string;
+  readonly report: LrmReport;
+}
+
+/** A round of background probes begins at most this often. */
+const roundMs = 60_000;
+const backgroundGapMs = 5_000;
+/** The shortest time between two probes of a resource that changes all the time. */
+const changeGapMs = 1_000;
+/** A stray is probed this often, and a failed stop is retried after this time. */
+const strayIntervalMs = 5_000;
+/** A sighting justifies a stop only for this long, which bounds the age of the owner's confirmation. */
+const sightingMs = 30_000;
+
+/** Takes in the sightings and confirmations of the other nodes. Call it before `reconcile`. */
+export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { stopAll }: Permission): void {
+  const { rivals, strays } = lrm.duplicates;
+  if (peers.length === 0 && rivals.size === 0) return;
+  const ended = new Set(rivals.keys());
+  for (const { nodeId, incarnation, report } of peers) {
+    for (const { sid, uid, sighting } of report.copies ?? []) {
+      const service = lrm.state?.services[sid];
+      if (sighting === undefined || service?.state !== 'started' || service.uid !== uid) continue;
+      const key = `${sid} ${incarnation} ${sighting}`;
+      // A node that stops everything cannot vouch for its copy.
+      if (stopAll || !isMine(lrm, service) || ended.delete(key)) continue;
+      rivals.set(key, { sid, nodeId, sighting, firstOperationId: lrm.nextOperationId, runsHere: null });
+      noteChange(lrm);
+    }
+    for (const confirmed of report.confirmed ?? []) {
+      const stray = strays.get(confirmed.sid);
+      const isForThis = confirmed.nodeId === lrm.selfId && confirmed.sighting === stray?.sighting?.id;
+      if (!isForThis || stray.sighting?.phase !== 'seen') continue;
+      stray.sighting.phase = 'confirmed';
+      stray.sighting.firstProofId = lrm.nextOperationId;
+    }
+  }
+  for (const key of ended) rivals.delete(key);
+  if (ended.size > 0) noteChange(lrm);
+}
+
+/** Begins the probes and stops that are due. Call it after `reconcile`, whose operations come first. */
+export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
+  const { state, duplicates } = lrm;
+  // A node whose log may be outdated cannot tell whose resource it sees.
+  if (state === null || !permission.caughtUp || permission.stopAll) return;
+  for (const { sid, runsHere } of duplicates.rivals.values()) {
+    const local = lrm.services.get(sid);
+    if (runsHere !== null || local?.condition !== 'running' || local.operationId !== null) continue;
+    begin(lrm, local, state.services[sid] ?? local.service, 'monitor', effects);
+  }
+  if (duplicates.revision !== lrm.revision) {
+    duplicates.revision = lrm.revision;
+    for (const sid of strays(lrm)) strayOf(lrm, sid);
+  }
+  for (const [sid, stray] of duplicates.strays) followStray(lrm, state, sid, stray, nowMs, effects);
+  for (const sid of duplicates.changed) {
+    const local = lrm.services.get(sid);
+    if (local === undefined || !isElsewhere(lrm, state.services[sid])) duplicates.changed.delete(sid);
+    else if (nowMs >= local.lookedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
+  }
+  probeInBackground(lrm, state, nowMs, effects);
+}
+
+/** True if the log assigns the service to another node, which runs it or is lost with it. */
+function isElsewhere(lrm: Lrm, service: ServiceRecord | undefined): boolean {
+  if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
+  const isHeld = service.state === 'started' || service.state === 'fence';
+  return isHeld && service.nodeId !== lrm.selfId && service.targetId !== lrm.selfId;
+}
+
+function strayOf({ duplicates }: Lrm, sid: string): Stray {
+  const known = duplicates.strays.get(sid);
+  if (known !== undefined) return known;
+  const stray = { nextProbeMs: 0, isReported: false, isDuplicate: false, sighting: null, failure: null };
+  duplicates.strays.set(sid, stray);
+  return stray;
+}
+
+function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, nowMs: number, effects: Effect[]): void {
+  const local = lrm.services.get(sid);
+  const service = state.services[sid];
+  if (local === undefined || service === undefined || service.state === 'ignored' || local.condition === 'stopped') {
+    forget(lrm, sid, 'gone', effects);
+    return;
+  }
+  if (isMine(lrm, service)) forget(lrm, sid, 'assigned', effects);
+  if (isMine(lrm, service) || isIncoming(lrm, service) || local.operationId !== null) return;
+  const isForeign = isElsewhere(lrm, service);
+  if (stray.sighting !== null && !(isForeign && isCurrent(stray.sighting, service, nowMs))) {
+    stray.sighting = null;
+    stray.nextProbeMs = 0;
+    noteChange(lrm);
+  }
+  if (stray.sighting?.phase === 'proved') {
+    // Another attempt needs another confirmation.
+    stray.sighting = null;
+    lrm.duplicates.operations.set(lrm.nextOperationId, service.uid);
+    // By force: a guest that shuts down cleanly writes more to the shared disk.
+    begin(lrm, local, service, 'stop', effects, 0);
+    noteChange(lrm);
+    return;
+  }
+  const isDue = nowMs >= stray.nextProbeMs || stray.sighting?.phase === 'confirmed';
+  if (isDue && (isForeign || stray.isReported)) probe(lrm, state, sid, effects);
+}
+
+function isCurrent({ uid, atMs }: Sighting, service: ServiceRecord, nowMs: number): boolean {
+  return uid === service.uid && nowMs - atMs < sightingMs;
+}
+
+function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects: Effect[]): void {
+  const { duplicates } = lrm;
+  // The agent has just probed everything.
+  duplicates.nextRoundMs ??= nowMs + roundMs;
+  if (nowMs < duplicates.nextProbeMs) return;
+  duplicates.nextProbeMs = nowMs + backgroundGapMs;
+  if (duplicates.round.length === 0 && nowMs >= duplicates.nextRoundMs) {
+    duplicates.nextRoundMs = nowMs + roundMs;
+    duplicates.round = [...lrm.services.keys()].reverse();
+  }
+  for (let sid = duplicates.round.pop(); sid !== undefined; sid = duplicates.round.pop()) {
+    if (!isElsewhere(lrm, state.services[sid])) continue;
+    // Probes that hang must not use up the workers.
+    const isWaiting = [...duplicates.operations.keys()].some((id) => isOfType(lrm.operations.get(id)?.sid, sid));
+    if (!isWaiting && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
+    return;
+  }
+}
+
+function isOfType(other: string | undefined, sid: string): boolean {
+  return other !== undefined && typeOf(other) === typeOf(sid);
+}
+
+function hasWorker({ operations }: Lrm, { options }: ClusterState, sid: string): boolean {
+  return [...operations.values()].filter((other) => isOfType(other.sid, sid)).length < options.maxWorkers;
+}
+
+/** `reconcile` monitors a service whose condition is unknown. */
+function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effect[]): void {
+  const local = lrm.services.get(sid);
+  const service = services[sid];
+  if (local === undefined || service === undefined) return;
+  if (local.operationId !== null || local.condition === 'unknown') return;
+  lrm.duplicates.changed.delete(sid);
+  lrm.duplicates.operations.set(lrm.nextOperationId, service.uid);
+  begin(lrm, local, service, 'monitor', effects);
+}
+
+// ---- results ----
+
+/** Takes in the result of any monitor operation, which may answer the sightings of other nodes. */
+export function answerRivals(lrm: Lrm, sid: string, { operationId, outcome }: OperationOutcome): void {
+  for (const rival of lrm.duplicates.rivals.values()) {
+    if (rival.sid !== sid || operationId < rival.firstOperationId) continue;
+    rival.runsHere = outcome === 'running';
+    noteChange(lrm);
+  }
+}
+
+/**
+ * Takes in the result of a probe that began under `uid`. Only `running` makes a stray: a resource agent may be missing
+ * here, or call a stopped resource broken.
+ */
+export function afterProbe(
+  lrm: Lrm,
+  local: LocalService,
+  uid: number,
+  { operationId, outcome }: OperationOutcome,
+  nowMs: number,
+  effects: Effect[],
+): void {
+  const { sid } = local;
+  if (outcome === 'running' && local.condition !== 'running') local.runningSinceMs = nowMs;
+  if (outcome === 'running' || outcome === 'stopped') local.condition = outcome;
+  else if (outcome === 'failed' && local.condition === 'running') local.condition = 'broken';
+  const stray = outcome === 'running' ? strayOf(lrm, sid) : lrm.duplicates.strays.get(sid);
+  if (stray === undefined) return;
+  noteChange(lrm);
+  stray.nextProbeMs = nowMs + strayIntervalMs;
+  // What a failed stop has left of a second copy has to be stopped too.
+  const isSeen = outcome === 'running' || (outcome === 'failed' && stray.isDuplicate);
+  const service = lrm.state?.services[sid];
+  if (!isSeen || service?.uid !== uid || !isElsewhere(lrm, service)) {
+    stray.sighting = null;
+    if (isSeen) return;
+    if (outcome === 'stopped' || outcome === 'failed')
+      forget(lrm, sid, stray.failure === null ? 'gone' : 'stopped', effects);
+    return;
+  }
+  stray.sighting ??= { id: operationId, uid, atMs: nowMs, phase: 'seen', firstProofId: 0 };
+  if (!stray.isReported) tell(lrm, sid, 'found', effects);
+  stray.isReported = true;
+  if (stray.sighting.phase !== 'confirmed' || operationId < stray.sighting.firstProofId) return;
+  stray.sighting.phase = 'proved';
+  if (!stray.isDuplicate) tell(lrm, sid, 'proved', effects);
+  stray.isDuplicate = true;
+}
+
+/** Takes in the result of the stop of a second copy. It answers no request of the manager. */
+export function afterDuplicateStop(
+  lrm: Lrm,
+  local: LocalService,
+  result: OperationOutcome,
+  nowMs: number,
+  effects: Effect[],
+): void {
+  const { sid } = local;
+  const stray = strayOf(lrm, sid);
+  noteChange(lrm);
+  if (result.outcome === 'stopped') {
+    local.condition = 'stopped';
+    forget(lrm, sid, 'stopped', effects);
+    return;
+  }
+  if (result.outcome === 'killed') local.condition = 'broken';
+  stray.nextProbeMs = nowMs + (result.outcome === 'killed' ? result.waitMs : strayIntervalMs);
+  if (stray.failure === result.detail) return;
+  stray.failure = result.detail;
+  const text = `the second copy of ${sid} on this node has not stopped (${result.detail}): retrying`;
+  notice(effects, 'service', 'error', text, { sid });
+}
+
+function forget(lrm: Lrm, sid: string, news: DuplicateNews, effects: Effect[]): void {
+  const stray = lrm.duplicates.strays.get(sid);
+  lrm.duplicates.strays.delete(sid);
+  if (stray?.isReported !== true) return;
+  noteChange(lrm);
+  tell(lrm, sid, news, effects);
+}
+
+function tell({ state }: Lrm, sid: string, duplicate: DuplicateNews, effects: Effect[]): void {
+  const owner = state?.nodes[state.services[sid]?.nodeId ?? 0]?.name ?? 'another node';
+  const texts: Readonly<Record<DuplicateNews, string>> = {
+    found: `${sid} runs on this node, but is assigned to ${owner}: it is stopped here if ${owner} confirms that it runs there too`,
+    proved: `${sid} runs both on ${owner} and on this node: stopping the copy on this node`,
+    stopped: `the second copy of ${sid} on this node was stopped: check its data`,
+    gone: `the unassigned copy of ${sid} on this node has ended, or is no longer managed`,
+    assigned: `${sid}, which was found running here, is now assigned to this node`,
+  };
+  const level = duplicate === 'gone' || duplicate === 'assigned' ? 'info' : 'error';
+  notice(effects, 'service', level, texts[duplicate], { sid, duplicate, owner });
+}

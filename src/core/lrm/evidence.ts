@@ -1,0 +1,40 @@
+/**
+ * The proof that the result of an operation gives.
+ *
+ * Another node may start a resource only when it is proved that this one no longer runs it. So `stopped` needs evidence:
+ * somebody who knows has said that nothing of the resource runs here. A missing program, an unknown name on D-Bus or an
+ * answer that does not come are no evidence, because a resource goes on running without them.
+ */
+export type Outcome =
+  /** It was seen to run. */
+  | { readonly outcome: 'running' }
+  /** It was seen that nothing of it runs here. */
+  | { readonly outcome: 'stopped' }
+  /**
+   * It no longer runs, but it was killed while its disks did not answer. Writes that it had begun may still reach them,
+   * over the data of its successor. Nothing is proved until `waitMs` have passed.
+   */
+  | { readonly outcome: 'killed'; readonly waitMs: number }
+  /** It is broken, or runs in part. It has to be stopped. */
+  | { readonly outcome: 'failed' }
+  /** The operation was carried out and did not work. It may have left the resource in any state. */
+  | { readonly outcome: 'error' }
+  /**
+   * The operation has not begun, or nobody could answer, for instance because systemd is busy. That may soon be over. It
+   * says nothing about the resource, so what runs is left alone.
+   */
+  | { readonly outcome: 'unclear' }
+  /**
+   * The operation has not begun, because this node lacks something that it needs, such as a program or a disk. It says
+   * nothing about the resource either. Another attempt fails as well until somebody has changed that.
+   */
+  | { readonly outcome: 'unable' };
+
+export type OperationOutcome = Outcome & {
+  readonly operationId: number;
+  readonly detail: string;
+  /** An error of its storage has paused the service, or had paused it when it left. */
+  readonly isHalted?: boolean;
+  /** Milliseconds until the next monitor operation. */
+  readonly monitorIntervalMs: number;
+};

@@ -1,0 +1,28 @@
+import t from 'tap';
+import { operate } from '../../src/agent/effects.js';
+import { apply } from '../../src/core/state/apply.js';
+import { emptyState } from '../../src/core/state/cluster-state.js';
+import type { ResourceDriver } from '../../src/ports/resource-driver.js';
+import { add } from '../fixtures/add-resource.js';
+import { nodeUp, serviceState } from '../fixtures/service-commands.js';
+
+t.test('only the node that the log names may change the definition of a resource', async (t) => {
+  const state = emptyState();
+  apply(state, nodeUp(1), 1);
+  apply(state, add('vm:1'), 2);
+  apply(state, serviceState(state, 'vm:1', 'started', 1), 3);
+  const service = state.services['vm:1'];
+  if (service === undefined) throw new Error('vm:1 was not added');
+  const driver: ResourceDriver = {
+    type: 'vm',
+    validate: async () => undefined,
+    monitorIntervalMs: async () => 10_000,
+    run: async () => ({ outcome: 'stopped', detail: '', durationMs: 0, definition: 'local' }),
+  };
+  const stop = { type: 'operate', operationId: 1, operation: 'stop', service } as const;
+  const effect = { ...stop, timeoutMs: 0, targetId: null, isToResume: false };
+  const definitionOn = async (bootId: string) =>
+    (await operate(new Map([['vm', driver]]), effect, bootId, '', undefined)).definition;
+  t.equal(await definitionOn('b1'), 'local');
+  t.equal(await definitionOn('b2'), undefined);
+});
