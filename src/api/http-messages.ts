@@ -3,6 +3,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { serverLimits } from './agent-access.js';
+import { packageVersion, versionHeader } from './version.js';
 
 /** The longest body of a change, in bytes. A rule for `limits.members` resources fits. */
 const maxBodyBytes = 131_072;
@@ -124,6 +125,7 @@ export function rawAnswer(status: number, code: ErrorCode, message: string): str
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'Error'}`,
     'content-type: application/json',
     `content-length: ${Buffer.byteLength(body)}`,
+    `${versionHeader}: ${packageVersion}`,
     'connection: close',
     '',
     body,

@@ -21,6 +21,7 @@ import {
   SlicedConnection,
 } from './socket.js';
 import { Turns } from './turns.js';
+import { packageVersion, versionHeader } from './version.js';
 
 /** The part of a pino logger that the server needs. */
 export interface StatusLog {
@@ -150,6 +151,7 @@ class HttpStatusServer implements StatusServer {
   #handle(request: IncomingMessage, response: ServerResponse): void {
     // An error without a listener would end the agent. A client that goes away causes none here, only a bug does.
     response.on('error', (error) => this.#reportBug(error));
+    response.setHeader(versionHeader, packageVersion);
     const client = this.#clients.get(request.socket);
     if (client === undefined) return;
     if (client.response !== null) {

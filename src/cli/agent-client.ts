@@ -5,8 +5,19 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AgentEvent } from '../agent/status-report.js';
 import type { Acts, ChangeAnswer, Reads } from '../api/answers.js';
+import { matchPath } from '../api/paths.js';
+import { versionHeader } from '../api/version.js';
 import { type ErrorCode, errorCodes, HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/manager/preview.js';
+import {
+  actCompletions,
+  completePreview,
+  isOlderVersion,
+  olderAgentContact,
+  readCompletions,
+  rejectedByAgent,
+  unsupportedByAgent,
+} from './older-agent.js';
 
 /** Far longer than a read takes, because the agent answers it from memory. */
 const readMs = 10_000;
@@ -30,6 +41,13 @@ interface Call {
   readonly path: string;
   readonly body?: unknown;
   readonly timeoutMs: number;
+}
+
+interface Reply {
+  /** A HoldfastError if the agent has refused the request. */
+  readonly answer: unknown;
+  /** The agent is older than this command. */
+  readonly isOlder: boolean;
 }
 
 const causes: Readonly<Record<string, string>> = {
@@ -86,13 +104,12 @@ async function textOf(response: IncomingMessage): Promise<string> {
   return Buffer.concat(chunks).toString();
 }
 
-/** @throws the HoldfastError that the answer contains; SyntaxError if the answer does not come from holdfastd */
-async function answerOf(response: IncomingMessage): Promise<unknown> {
+/** @throws SyntaxError if the answer does not come from holdfastd */
+async function replyOf(response: IncomingMessage): Promise<Reply> {
   const value: unknown = JSON.parse(await textOf(response));
   const error = errorIn(value);
-  if (error !== null) throw error;
-  if (response.statusCode !== 200) throw new SyntaxError(`status ${response.statusCode}`);
-  return value;
+  if (error === null && response.statusCode !== 200) throw new SyntaxError(`status ${response.statusCode}`);
+  return { answer: error ?? value, isOlder: isOlderVersion(response.headers[versionHeader]) };
 }
 
 /** Completes a path of the route table. */
@@ -126,25 +143,31 @@ export class AgentClient {
   }
 
   get<Path extends keyof Reads>(path: Path, place?: Place, timeoutMs = readMs): Promise<Reads[Path]> {
-    return this.#call({ method: 'GET', path: pathTo(path, place), timeoutMs }, (cause) => this.#silent(cause));
+    const call = { method: 'GET', path: pathTo(path, place), timeoutMs } as const;
+    return this.#call<Reads[Path]>(call, (cause) => this.#silent(cause), readCompletions[path]);
   }
 
   /** Sends a request that changes nothing, or that can safely be repeated. */
   act<Path extends keyof Acts>(path: Path, body: unknown, timeoutMs: number): Promise<Acts[Path]> {
-    return this.#call({ method: 'POST', path, body, timeoutMs }, (cause) => this.#silent(cause));
+    const call = { method: 'POST', path, body, timeoutMs } as const;
+    return this.#call<Acts[Path]>(call, (cause) => this.#silent(cause), actCompletions[path]);
   }
 
   /** Asks what a change would lead to. */
   preview(path: string, body: unknown, timeoutMs: number): Promise<Preview> {
     const call = { method: 'POST', path: `${path}?dry-run=1`, body, timeoutMs } as const;
-    return this.#call(call, (cause) => this.#silent(cause));
+    return this.#call(call, (cause) => this.#silent(cause), completePreview);
   }
 
   /** Asks for a change and waits for its commit. An error after the request was sent is HF_OUTCOME_UNKNOWN. */
   change(path: string, body: unknown, timeoutMs: number): Promise<ChangeAnswer> {
-    return this.#call({ method: 'POST', path, body, timeoutMs }, (cause) => {
+    const lost = (cause: string) => {
       const message = `the change may or may not have been made, because ${cause}: check before you repeat it`;
       return new HoldfastError('HF_OUTCOME_UNKNOWN', message);
+    };
+    return this.#call({ method: 'POST', path, body, timeoutMs }, lost, (answer: ChangeAnswer) => {
+      olderAgentContact.hasCommitted = true;
+      return answer;
     });
   }
 
@@ -158,19 +181,49 @@ export class AgentClient {
 
   /**
    * @param lost makes the error for a failure after the connection was established
+   * @param fromOlder receives the answer of an older agent, and completes it
    * @returns the answer, which has the type that the path has in `api/answers.ts`, since the agent's own code makes it
    */
-  async #call<Answer>(call: Call, lost: (cause: string) => HoldfastError): Promise<Answer> {
+  async #call<Answer>(
+    call: Call,
+    lost: (cause: string) => HoldfastError,
+    fromOlder: (answer: Answer) => Answer = (answer) => answer,
+  ): Promise<Answer> {
+    const { answer, isOlder } = await this.#reply(call, lost);
+    if (answer instanceof HoldfastError) throw isOlder ? await this.#olderRefusal(call, answer) : answer;
+    if (!isOlder) return answer as Answer;
+    olderAgentContact.hasAnswered = true;
+    try {
+      return fromOlder(answer as Answer);
+    } catch {
+      // It lacks what every version has.
+      throw lost(stranger);
+    }
+  }
+
+  /** A missing route has the same code as a missing resource. Only the agent's list of routes tells them apart. */
+  async #olderRefusal({ method, path }: Call, error: HoldfastError): Promise<HoldfastError> {
+    if (error.code !== 'HF_NOT_FOUND' && error.code !== 'HF_ARGUMENT') return error;
+    const [bare = ''] = path.split('?');
+    const isMissing = await this.#reply({ method: 'GET', path: '/v1', timeoutMs: readMs }, () => error)
+      .then(({ answer }) => (answer as Reads['/v1']).routes)
+      .then((routes) => !routes.some((route) => route.method === method && matchPath(route.path, bare) !== null))
+      .catch(() => false);
+    if (isMissing) return unsupportedByAgent();
+    return error.code === 'HF_ARGUMENT' ? rejectedByAgent(error) : error;
+  }
+
+  async #reply(call: Call, lost: (cause: string) => HoldfastError): Promise<Reply> {
     for (const startMs = performance.now(); ; await sleep(retryMs)) {
       try {
-        return (await this.#callOnce(call, lost)) as Answer;
+        return await this.#callOnce(call, lost);
       } catch (error) {
         if (!isFull(error) || performance.now() - startMs > patienceMs) throw error;
       }
     }
   }
 
-  #callOnce(call: Call, lost: (cause: string) => HoldfastError): Promise<unknown> {
+  #callOnce(call: Call, lost: (cause: string) => HoldfastError): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const request = this.#open(call, reject, lost);
       const timer = setTimeout(() => {
@@ -181,7 +234,7 @@ export class AgentClient {
       request.once('response', (response) => {
         const stale = response.headers[staleHeader];
         if (typeof stale === 'string') this.#remarkOnce(stale);
-        answerOf(response).then(resolve, (error) => reject(this.#refusal(error, lost)));
+        replyOf(response).then(resolve, (error) => reject(this.#refusal(error, lost)));
       });
     });
   }
@@ -259,8 +312,8 @@ export class AgentClient {
         clearTimeout(timer);
         if (response.headers['content-type'] === 'text/event-stream') resolve(response);
         else
-          answerOf(response).then(
-            () => reject(lost(stranger)),
+          replyOf(response).then(
+            ({ answer }) => reject(answer instanceof HoldfastError ? answer : lost(stranger)),
             (error) => reject(this.#refusal(error, lost)),
           );
       });

@@ -1,13 +1,14 @@
 /** The program as a whole: it reads the command line, runs the command, and reports errors. */
 
-import { readFileSync } from 'node:fs';
 import { Command, CommanderError, Option } from 'commander';
+import { packageVersion } from '../api/version.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { parseBoolean } from '../core/state/settings.js';
 import { addClusterCommands, addInformationCommands } from './cluster-commands.js';
 import type { Finish } from './command-line.js';
 import { addLocalCommands } from './local-commands.js';
+import { crashFromOlderAgent, olderAgentContact } from './older-agent.js';
 import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './output.js';
 import { addGroupCommands, addOptionsCommand, addRuleCommands } from './policy-commands.js';
 import { addResourceCommands } from './resource-commands.js';
@@ -37,6 +38,7 @@ Exit codes:
 export async function runProgram(name: string, typed: readonly string[]): Promise<number> {
   let exitCode: number = exitCodes.done;
   let help = '';
+  Object.assign(olderAgentContact, { hasAnswered: false, hasCommitted: false });
   const program = createProgram(
     name,
     (code) => {
@@ -64,7 +66,7 @@ export async function runProgram(name: string, typed: readonly string[]): Promis
 function createProgram(name: string, finish: Finish, writeHelp: (text: string) => void): Command {
   const program = new Command(name)
     .description('High availability for VMs, containers and services on a corosync cluster')
-    .version(version(), '--version', 'show the version')
+    .version(packageVersion, '--version', 'show the version')
     .helpOption('-h, --help', 'show this help')
     .option('--json', 'print one JSON value (watch: one per line), also for errors: {"error":{"code","message"}}')
     .addOption(
@@ -97,11 +99,6 @@ function createProgram(name: string, finish: Finish, writeHelp: (text: string) =
   return program;
 }
 
-function version(): string {
-  const manifest: unknown = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
-  return String(typeof manifest === 'object' && manifest !== null && Reflect.get(manifest, 'version'));
-}
-
 interface Failure {
   readonly code: ErrorCode;
   readonly message: string;
@@ -113,9 +110,8 @@ function failureOf(error: unknown, called: string): Failure {
   if (error instanceof CommanderError) {
     return { code: 'HF_ARGUMENT', message: usageMessage(error, called), exitCode: exitCodes.usage };
   }
-  if (error instanceof HoldfastError) {
-    return { code: error.code, message: error.message, exitCode: exitCodeOf(error.code) };
-  }
+  const known = error instanceof HoldfastError ? error : crashFromOlderAgent();
+  if (known !== null) return { code: known.code, message: known.message, exitCode: exitCodeOf(known.code) };
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return { code: 'HF_INTERNAL', message: `"${called}" has a bug: ${text}`, exitCode: exitCodes.failed };
 }

@@ -411,6 +411,8 @@ function placeOf(at: Place | undefined): string {
 /** Leaves out settings that have their default value. */
 export function renderResource(resource: ShownResource): readonly string[] {
   const settings = Object.entries<ResourceSetting>(resourceSettings).map(([name, row]) => {
+    // An older agent lacks the newer settings.
+    if (!(name in resource)) return [];
     const text = showValue(Reflect.get(resource, name));
     return text === showValue(row.default) ? [] : [`${row.flag} ${word(text)}`];
   });

@@ -5,6 +5,7 @@ import type { NodeStatus, ServiceStatus, StatusReport } from '../agent/status-re
 import { type StayingService, sentenceOn } from '../core/manager/staying.js';
 import { list } from '../core/names.js';
 import { mayRun, serviceStates } from '../core/state/service-states.js';
+import { isReported, olderAgentSentence } from './older-agent.js';
 
 /** The command prints this with --json. */
 export interface SwitchOffAnswer {
@@ -76,6 +77,7 @@ function judge(
       `nothing is known of ${name}, which is no longer in corosync's list of nodes: look at the machine itself`,
     );
   }
+  if (!isReported(node.staying)) return refuses(olderAgentSentence(`cannot tell whether ${name} may be powered off`));
   switch (node.state) {
     case 'released':
       return judgeQuorum(report, node, `${name} has shut down and runs nothing`);

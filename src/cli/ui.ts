@@ -11,6 +11,7 @@ import { HoldfastError } from '../core/errors.js';
 import { storeError, writeDurably } from '../host/files.js';
 import { longestRecording, parseRecording } from '../sim/recording.js';
 import { AgentClient, type Place, resourcePath, segment } from './agent-client.js';
+import { isReported, unsupportedByAgent } from './older-agent.js';
 import { type ExitCode, exitCodes, output, paintFor, print, printJson } from './output.js';
 import { readRecording } from './simulate.js';
 
@@ -62,8 +63,8 @@ const mostAnswers = 64;
 
 export async function serveLive({ socket, allowChanges, ...options }: LiveOptions): Promise<ExitCode> {
   const agent = new AgentClient(socket);
-  // Without an agent, the command should end at once.
-  await agent.get('/v1/status');
+  // Without an agent, or with one that reports less than the page needs, the command should end at once.
+  if (!isReported((await agent.get('/v1/status')).incidents)) throw unsupportedByAgent();
   const known = new Map<string, { readonly atMs: number; readonly answer: Promise<object> }>();
   const get = (path: Exclude<keyof Reads, '/metrics'>, place: Place = {}): Promise<object> => {
     const nowMs = performance.now();

@@ -241,5 +241,7 @@ function parseFraction(name: string, pveName: string, text: string, place: 'file
 /** Returns the options under their names in datacenter.cfg, each as it is written there. */
 export function shownOptions(values: ClusterOptions): Readonly<Record<string, string>> {
   const shown: ClusterOptions = { ...values, autoRebalanceHoldS: values.autoRebalanceHoldS / roundS };
-  return Object.fromEntries(options.map(([name, { pveName }]) => [pveName, showValue(Reflect.get(shown, name))]));
+  // An older agent lacks the newer options, and their defaults do not describe it.
+  const present = options.filter(([name]) => name in values);
+  return Object.fromEntries(present.map(([name, { pveName }]) => [pveName, showValue(Reflect.get(shown, name))]));
 }
