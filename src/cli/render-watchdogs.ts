@@ -83,7 +83,8 @@ function holderOf({ holder, active }: KnownWatchdog): string {
   return `open by pid ${holder.pid} (${printable(holder.program)}${printable(setting)})`;
 }
 
-function recordOf({ validation, foreign, damagedRecord }: KnownWatchdog, paint: Paint): string {
+function recordOf({ validation, foreign, damagedRecord, hasNewerRecord }: KnownWatchdog, paint: Paint): string {
+  if (hasNewerRecord) return paint('bad', 'its record was written by a newer version of Holdfast');
   if (damagedRecord !== null)
     return `${paint('bad', 'its record is damaged')} (${printable(damagedRecord)}): validate it again`;
   if (validation !== null) return verdictLine(validation, paint);

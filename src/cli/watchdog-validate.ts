@@ -282,6 +282,8 @@ async function showLast(device: string | undefined, stateDir: string, options: V
   const named = known?.device ?? device;
   const isAsked = (each: string) => named === undefined || each === named;
   const records = await new ValidationFiles(stateDir).records();
+  const [, newer] = [...records.newer].find(([each]) => isAsked(each)) ?? [];
+  if (newer !== undefined) throw newer;
   const damaged = [...records.damaged].find(([each]) => isAsked(each));
   // The damaged record may be the newest, and its verdict may be that the watchdog does not work.
   if (damaged !== undefined) throw new HoldfastError('HF_STORE', damagedProblem(...damaged));

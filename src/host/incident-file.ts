@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { HoldfastError } from '../core/errors.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import { makeDirectory, storeError, writeDurably } from './files.js';
+import { refuseNewerFormat } from './stored-format.js';
 
 /** The first line. Later formats have another one, and are read by their own code. */
 const format = 'holdfast-incidents-1';
@@ -15,6 +16,8 @@ export class IncidentFile implements IncidentStore {
   /** A write that was cut off has left a part of a line. */
   #isCutOff = false;
   #exists = false;
+  /** The format number of the file that was found; NaN if there was none. */
+  #foundFormat = Number.NaN;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -31,6 +34,8 @@ export class IncidentFile implements IncidentStore {
       throw storeError('read', this.#path, error);
     }
     const [first, ...lines] = text.split('\n');
+    this.#foundFormat = Number(/^holdfast-incidents-(\d+)$/.exec(first ?? '')?.[1]);
+    refuseNewerFormat(this.#path, this.#foundFormat);
     if (first !== format) {
       const aside = `${this.#path}.old`;
       await rename(this.#path, aside).catch(() => undefined);
@@ -59,6 +64,7 @@ export class IncidentFile implements IncidentStore {
   }
 
   async replace(lines: readonly string[]): Promise<void> {
+    refuseNewerFormat(this.#path, this.#foundFormat);
     try {
       await writeDurably(this.#path, () => [format, ...lines, ''].join('\n'));
     } catch (error) {

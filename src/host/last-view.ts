@@ -1,4 +1,4 @@
-/** The last view of this node, in a file of its own: older agents would take a store with more in it for damaged. */
+/** The last view of this node, in a file of its own: older agents would take a store with more in it for damaged. @throws NewerFormat */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { LastView } from '../core/log/replica.js';
 import { count, shortText } from '../wire/schema.js';
 import { makeDirectory, storeError, writeDurably } from './files.js';
+import { nullUnlessNewer, parseStored, withFormat } from './stored-format.js';
 
 const maxNodes = 384;
 
@@ -18,10 +19,11 @@ const fileIn = (stateDir: string): string => join(stateDir, 'last-view.json');
 
 /** Returns null if the file is missing or damaged. */
 export async function loadLastView(stateDir: string): Promise<LastView | null> {
+  const file = fileIn(stateDir);
   try {
-    return schema.parse(JSON.parse(await readFile(fileIn(stateDir), 'utf8')));
-  } catch {
-    return null;
+    return schema.parse(parseStored(file, await readFile(file, 'utf8')));
+  } catch (error) {
+    return nullUnlessNewer(error);
   }
 }
 
@@ -30,7 +32,7 @@ export async function saveLastView(stateDir: string, view: LastView): Promise<vo
   const file = fileIn(stateDir);
   try {
     await makeDirectory(stateDir);
-    await writeDurably(file, () => JSON.stringify(view));
+    await writeDurably(file, () => JSON.stringify(withFormat(view)));
   } catch (error) {
     throw storeError('write', file, error);
   }

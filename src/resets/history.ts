@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { makeDirectory, storeError, writeDurably } from '../host/files.js';
+import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../host/stored-format.js';
 import { type Validation, ValidationFiles } from '../host/watchdog/validation-record.js';
 import { causeOf, sentencesOf } from './cause.js';
 import { findPanic, type Machine, peersEvidence, readLog, shotIn, type WatchdogWord } from './evidence.js';
@@ -25,24 +26,24 @@ export class ResetFiles {
     this.#validations = new ValidationFiles(stateDir);
   }
 
-  /** Returns null if there are no notes that can be read. */
+  /** Returns null if there are no notes that can be read. @throws NewerFormat */
   loadNotes(): Promise<BootNotes | null> {
-    return this.#load('boot.json', notesSchema).catch(() => null);
+    return this.#load('boot.json', notesSchema).catch(nullUnlessNewer);
   }
 
   /** @throws HF_STORE */
   saveNotes(notes: BootNotes): Promise<void> {
-    return this.#save('boot.json', notes);
+    return this.#save('boot.json', withFormat(notes));
   }
 
-  /** Returns the known resets, newest first. @throws HF_STORE if the file is damaged or cannot be read */
+  /** Returns the known resets, newest first. @throws HF_STORE if the file is damaged, has a newer format or cannot be read */
   async loadHistory(): Promise<readonly ResetReport[]> {
     return (await this.#load('history.json', z.array(resetSchema))) ?? [];
   }
 
   /** @throws HF_STORE */
   saveHistory(resets: readonly ResetReport[]): Promise<void> {
-    return this.#save('history.json', resets);
+    return this.#save('history.json', resets.map(withFormat));
   }
 
   /** Renames a damaged history, so that people can still look at it. */
@@ -63,8 +64,9 @@ export class ResetFiles {
   async #load<T>(name: string, schema: z.ZodType<T>): Promise<T | null> {
     const path = join(this.#directory, name);
     try {
-      return schema.parse(JSON.parse(await readFile(path, 'utf8')));
+      return schema.parse(parseStored(path, await readFile(path, 'utf8')));
     } catch (error) {
+      if (error instanceof NewerFormat) throw error;
       if (error instanceof SyntaxError || error instanceof z.ZodError)
         throw new Damage('HF_STORE', `${path} is damaged`, { cause: error });
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;

@@ -87,6 +87,11 @@ export function parseRecording(text: string): Recording {
   } catch {
     throw refuse(/[\0\uFFFD]/.test(text) ? 'it is not UTF-8 text: save it as UTF-8' : 'it is not JSON');
   }
+  const newer = z.object({ holdfastRecording: z.int().min(2) }).safeParse(value).data;
+  if (newer !== undefined) {
+    const cause = `this recording has format ${newer.holdfastRecording}, which is newer than this version of Holdfast can read (1)`;
+    throw new HoldfastError('HF_ARGUMENT', `${cause}: upgrade Holdfast`);
+  }
   const checked = recordingSchema.safeParse(value);
   if (!checked.success) {
     const issue = checked.error.issues[0];

@@ -21,7 +21,7 @@ t.test('lines are kept in order, and a write that was cut off harms only itself'
 });
 
 t.test('a file in another format is kept', async (t) => {
-  const directory = t.testdir({ incidents: 'holdfast-incidents-9\nx\n' });
+  const directory = t.testdir({ incidents: 'something else\nx\n' });
   await t.rejects(new IncidentFile(directory).load(), { code: 'HF_STORE', message: /not in the format/ });
   t.ok(existsSync(join(directory, 'incidents.old')));
 });

@@ -130,7 +130,8 @@ t.test('a file that is no recording is refused with the first thing that is wron
   const wide = Buffer.from(JSON.stringify(good), 'utf16le').toString('utf8');
   t.throws(() => parseRecording(wide), { code: 'HF_ARGUMENT', message: /it is not UTF-8 text: save it as UTF-8$/ });
   t.throws(() => parseRecording('{'), { code: 'HF_ARGUMENT', message: /it is not JSON/ });
-  refused({ holdfastRecording: 2 }, /holdfastRecording is wrong/);
+  refused({ holdfastRecording: 0 }, /holdfastRecording is wrong/);
+  refused({ holdfastRecording: 2 }, /has format 2, which is newer/);
   refused({ nodes: ['a', 'a'] }, /two nodes have the same name/);
   refused({ actions: [{ atMs: 5, fault: { kind: 'explode', node: 1 } }] }, /actions\.0\.fault\.kind is wrong/);
   refused({ actions: [{ atMs: 5, fault: { kind: 'power-off', nodes: [4] } }] }, /about node 4, and there is none/);

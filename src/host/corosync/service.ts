@@ -13,6 +13,7 @@ import { count, shortText } from '../../wire/schema.js';
 import type { CorosyncCommands } from '../config.js';
 import { makeDirectory, storeError, writeDurably } from '../files.js';
 import { runProcess } from '../process.js';
+import { nullUnlessNewer, parseStored } from '../stored-format.js';
 
 const timeoutMs = 15_000;
 /** Enough for all that `corosync-cmapctl` prints on the largest cluster. */
@@ -47,19 +48,19 @@ export class HostCorosyncService implements CorosyncService {
     return join(this.#stateDir, 'aside.json');
   }
 
-  /** Returns what the last agent has stored; null if corosync was not stopped, or has run since. */
+  /** Returns what the last agent has stored; null if corosync was not stopped, or has run since. @throws NewerFormat */
   async recall(): Promise<AsideMemory | null> {
     try {
-      const parsed = memorySchema.safeParse(JSON.parse(await readFile(this.#file, 'utf8')));
+      const parsed = memorySchema.safeParse(parseStored(this.#file, await readFile(this.#file, 'utf8')));
       return parsed.success ? parsed.data : null;
-    } catch {
-      // The file is missing or damaged.
-      return null;
+    } catch (error) {
+      return nullUnlessNewer(error);
     }
   }
 
   async stop(memory: AsideMemory): Promise<void> {
     await makeDirectory(this.#stateDir);
+    // Format 1 is written without its number, because agents of version 0.1.0 reject an unknown field in this file.
     await writeDurably(this.#file, () => JSON.stringify(memory));
     await run('stop', this.#commands.stop);
   }

@@ -17,6 +17,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/names.js';
 import { storeError, writeDurably } from '../files.js';
 import { isSame } from '../pulse-socket.js';
+import { NewerFormat, parseStored } from '../stored-format.js';
 import { type ConfNode, type CorosyncConf, isDebianDefault, parseConf, withIds } from './conf.js';
 import { runTool } from './service.js';
 import { decodeConf, encodeConf } from './syntax.js';
@@ -270,6 +271,7 @@ const tokenSchema = z.strictObject({
 
 /** Returns all that another machine needs, the key among it, as one word. */
 export function encodeToken({ conf, key, with: others }: Installation): string {
+  // Format 1 is written without its number, because version 0.1.0 rejects an unknown field in a token.
   const content = { conf: conf.text, key: key && Buffer.from(key).toString('base64'), with: others };
   return prefix + deflateSync(JSON.stringify(content), { level: 9 }).toString('base64url');
 }
@@ -282,13 +284,14 @@ export function decodeToken(typed: string): Installation {
     if (!token.startsWith(prefix) || token.length > maxTokenBytes) throw new Error('no token');
     const packed = Buffer.from(token.slice(prefix.length), 'base64url');
     const text = inflateSync(packed, { maxOutputLength: maxTokenBytes }).toString('utf8');
-    const content = tokenSchema.parse(JSON.parse(text));
+    const content = tokenSchema.parse(parseStored('this token', text));
     return {
       ...content,
       conf: parseConf(content.conf),
       key: content.key === null ? null : Buffer.from(content.key, 'base64'),
     };
-  } catch {
+  } catch (error) {
+    if (error instanceof NewerFormat) throw new HoldfastError('HF_ARGUMENT', error.message);
     const message = "this is not a whole token: copy all of what 'holdfast cluster' has printed";
     throw new HoldfastError('HF_ARGUMENT', message);
   }

@@ -26,6 +26,8 @@ export interface KnownWatchdog extends FoundWatchdog {
   readonly foreign: { readonly validation: Validation; readonly why: string } | null;
   /** Path of the device's record if it is damaged or cannot be read, else null. It may have said `did-not-reset`. */
   readonly damagedRecord: string | null;
+  /** Set if the device's record has a newer format. The device is then refused with a `problem`. */
+  readonly hasNewerRecord?: true;
 }
 
 export interface KnownWatchdogs {
@@ -43,15 +45,18 @@ export async function knownWatchdogs(stateDir: string, root = '/'): Promise<Know
     return await withRecords(await new ValidationFiles(stateDir).records(), root);
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    const known = await withRecords({ results: [], damaged: new Map() }, root);
+    const known = await withRecords({ results: [], damaged: new Map(), newer: new Map() }, root);
     return { ...known, notes: [...known.notes, error.message] };
   }
 }
 
-async function withRecords({ results, damaged }: ValidationRecords, root: string): Promise<KnownWatchdogs> {
+async function withRecords({ results, damaged, newer }: ValidationRecords, root: string): Promise<KnownWatchdogs> {
   const { watchdogs: found, notes } = await findWatchdogs(root);
   const board = await readBoard(root);
-  const watchdogs = found.map((watchdog): KnownWatchdog => {
+  const watchdogs = found.map((each): KnownWatchdog => {
+    // A record that cannot be interpreted may say that the watchdog does not reset this node.
+    const problem = newer.get(each.device)?.message;
+    const watchdog = problem === undefined ? each : { ...each, problem, hasNewerRecord: true as const };
     const validation = results.find((result) => result.device === watchdog.device) ?? null;
     const why = validation && mismatch(validation, { ...watchdog, ...board });
     const damagedRecord = damaged.get(watchdog.device) ?? null;

@@ -25,6 +25,7 @@ import { promisify } from 'node:util';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { readAttribute, readPart, storeError, writeDurably } from '../files.js';
+import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../stored-format.js';
 
 export const unknownBoard = 'unknown board';
 
@@ -209,6 +210,8 @@ export interface ValidationRecords {
   readonly results: readonly Validation[];
   /** Devices whose record is damaged or cannot be read, with the path of the record. */
   readonly damaged: ReadonlyMap<string, string>;
+  /** Devices whose record has a newer format, with the error that says so. */
+  readonly newer: ReadonlyMap<string, NewerFormat>;
 }
 
 /** The files in `stateDir/watchdog`. All methods throw HF_STORE. */
@@ -226,10 +229,11 @@ export class ValidationFiles {
   async records(): Promise<ValidationRecords> {
     const names = (await namesIn(this.#directory)).filter((name) => recordName.test(name));
     const records = await Promise.all(names.map((name) => readRecord(join(this.#directory, name))));
-    const damaged = records.filter(({ result }) => result === null);
+    const damaged = records.filter(({ result, newer }) => result === null && newer === undefined);
     return {
       results: records.flatMap(({ result }) => (result === null ? [] : [result])),
       damaged: new Map(damaged.map(({ path }) => [deviceOf(path), path])),
+      newer: new Map(records.flatMap(({ path, newer }) => (newer === undefined ? [] : [[deviceOf(path), newer]]))),
     };
   }
 
@@ -240,10 +244,10 @@ export class ValidationFiles {
   async writeResult(result: Validation): Promise<void> {
     await stored(this.#directory, async () => {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-      await writeDurably(
-        join(this.#directory, `${basename(result.device)}.json`),
-        () => `${JSON.stringify(result, null, 2)}\n`,
-      );
+      const path = join(this.#directory, `${basename(result.device)}.json`);
+      const { newer } = await readRecord(path);
+      if (newer !== undefined) throw newer;
+      await writeDurably(path, () => `${JSON.stringify(withFormat(result), null, 2)}\n`);
     });
   }
 
@@ -251,8 +255,9 @@ export class ValidationFiles {
   async run(): Promise<readonly Step[] | null> {
     try {
       const { text: content, cut } = await readPart(this.runPath, 'head', maxFileBytes);
-      if (!cut) return parseSteps(content);
+      if (!cut) return parseSteps(content, this.runPath);
     } catch (error) {
+      if (error instanceof NewerFormat) throw error;
       if (isMissing(error)) return null;
       throw storeError('read', this.runPath, error);
     }
@@ -278,13 +283,13 @@ export class ValidationFiles {
   }
 }
 
-/** Parses the content of `run`. Lines that are incomplete or malformed are skipped. */
-export function parseSteps(content: string): readonly Step[] {
+/** Parses the content of `run`. Lines that are incomplete or malformed are skipped. @throws NewerFormat */
+export function parseSteps(content: string, path = 'run'): readonly Step[] {
   const lines = content
     .split('\n')
     .slice(0, -1)
     .filter((line) => line !== '');
-  return lines.map((line) => parsed(stepSchema, line)).filter((step) => step !== undefined);
+  return lines.map((line) => parsed(stepSchema, path, line)).filter((step) => step !== null);
 }
 
 /** The file `run`, open for writing. */
@@ -304,7 +309,7 @@ export class RunFile {
     try {
       const fd = openSync(temporary, constants.O_CREAT | constants.O_TRUNC | constants.O_WRONLY, 0o600);
       const file = new RunFile(path, fd);
-      const line = lineOf(first);
+      const line = lineOf(withFormat(first));
       file.#length = line.length;
       writeSync(fd, Buffer.concat([line, Buffer.alloc(runFileBytes - line.length, '\n')]));
       fsyncSync(fd);
@@ -344,7 +349,7 @@ export class RunFile {
 const writeAt = promisify(write);
 const datasync = promisify(fdatasync);
 
-function lineOf(step: Step): Buffer {
+function lineOf(step: object): Buffer {
   return Buffer.from(`${JSON.stringify(step)}\n`);
 }
 
@@ -357,18 +362,20 @@ function syncDirectory(path: string): void {
   }
 }
 
-function parsed<T>(schema: z.ZodType<T>, content: string): T | undefined {
+/** @throws NewerFormat */
+function parsed<T>(schema: z.ZodType<T>, path: string, content: string): T | null {
   try {
-    return schema.safeParse(JSON.parse(content)).data;
-  } catch {
-    return undefined;
+    return schema.safeParse(parseStored(path, content)).data ?? null;
+  } catch (error) {
+    return nullUnlessNewer(error);
   }
 }
 
 interface ResultRecord {
   readonly path: string;
-  /** Null if the record is damaged, cannot be read, or names another device than its file. */
+  /** Null if the record is damaged, has a newer format, cannot be read, or names another device than its file. */
   readonly result: Validation | null;
+  readonly newer?: NewerFormat;
 }
 
 async function readRecord(path: string): Promise<ResultRecord> {
@@ -376,8 +383,13 @@ async function readRecord(path: string): Promise<ResultRecord> {
     ({ text: whole, cut }) => (cut ? '' : whole),
     () => '',
   );
-  const result = parsed(resultSchema, content);
-  return { path, result: result?.device === deviceOf(path) ? result : null };
+  try {
+    const result = parsed(resultSchema, path, content);
+    return { path, result: result?.device === deviceOf(path) ? result : null };
+  } catch (error) {
+    if (!(error instanceof NewerFormat)) throw error;
+    return { path, result: null, newer: error };
+  }
 }
 
 function deviceOf(path: string): string {

@@ -430,6 +430,18 @@ t.test('only records with the name of their device count', async (t) => {
   ]);
 });
 
+t.test('a record of a newer format is not called damaged, refuses its watchdog, and is not replaced', async (t) => {
+  const root = fakeRoot(t);
+  root.core(0, i6300esb, 'i6300esb');
+  root.board(here);
+  const stateDir = remember(root, verdict);
+  writeFileSync(join(stateDir, 'watchdog', 'watchdog0.json'), JSON.stringify({ ...verdict, format: 2 }));
+  const message = /watchdog0\.json has format 2, which is newer/;
+  await t.rejects(new ValidationFiles(stateDir).writeResult(verdict), { code: 'HF_STORE', message });
+  const { watchdogs } = await knownWatchdogs(stateDir, root.root);
+  t.match(watchdogs, [{ validation: null, damagedRecord: null, problem: message }]);
+});
+
 t.test('impossible numbers and times count as damage', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
