@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,6 +13,7 @@ import { News } from '../agent/news.js';
 import { keeperWeaknesses, pauseWarning, protectionWarning } from '../agent/warnings.js';
 import { metricsText } from '../api/metrics.js';
 import { createStatusServer, type StatusServer } from '../api/status-server.js';
+import { packageVersion as version } from '../api/version.js';
 import { HoldfastError } from '../core/errors.js';
 import { blankRecord, type DurableRecord } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
@@ -81,15 +82,17 @@ Runs the Holdfast agent of this node. The default of FILE is ${defaultConfigFile
 --trust-store  Does not run the agent. Declares that the copy of the log that was restored on this node is the newest one
                that the node has written. If that is wrong, commands are lost.`;
 
-const version: string = (
-  JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
-).version;
-
 async function main(argv: readonly string[]): Promise<void> {
   const { config: configFile, check, 'trust-store': trustsStore } = parseArguments(argv);
   if (check) {
-    const { pulseDisk, stateDir } = loadConfig(configFile);
-    await new FileStore(stateDir).checkFormat();
+    const { pulseDisk, stateDir, corosync } = loadConfig(configFile);
+    // Each of these refuses a newer format, as it would at the start of the agent.
+    await Promise.all([
+      new FileStore(stateDir).checkFormat(),
+      loadLastView(stateDir),
+      new HostCorosyncService(corosync, stateDir).recall(),
+      new ResetFiles(stateDir).loadNotes(),
+    ]);
     // An agent starts all the same, because it can do without the disk.
     const hidden = pulseDisk && sandboxProblem(pulseDisk);
     if (hidden) throw new HoldfastError('HF_CONFIG', `the pulseDisk ${pulseDisk} ${hidden}`);

@@ -26,6 +26,7 @@ import type { LoadResult, Store } from '../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../wire/older-agents.js';
 import { entriesSchema, snapshotSchema } from '../wire/schema.js';
 import { makeDirectory, markOf, storeError, writeDurably } from './files.js';
+import { NewerFormat, nullUnlessNewer } from './stored-format.js';
 
 /** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */
 function formatOf(version: number): number {
@@ -46,17 +47,6 @@ const logSchema = z.strictObject({
 
 /** Thrown when a file exists but its content cannot be trusted. */
 class Damage extends Error {}
-
-/** The file is intact, and a later release has written it. It must be neither used nor set aside. */
-class NewerFormat extends HoldfastError {
-  constructor(format: number) {
-    const cause = `the store has format ${format}, and this agent reads formats up to ${protocolVersion}`;
-    super(
-      'HF_STORE',
-      `${cause}, because the node was downgraded after the cluster version was raised: install ${releaseOf(format)} or later`,
-    );
-  }
-}
 
 export class FileStore implements Store {
   readonly #directory: string;
@@ -86,9 +76,7 @@ export class FileStore implements Store {
 
   /** Changes nothing, so an agent may be running. @throws HoldfastError HF_STORE if a later release has written the store */
   async checkFormat(): Promise<void> {
-    await read(this.#directory, false).catch((error: unknown) => {
-      if (error instanceof NewerFormat) throw error;
-    });
+    await read(this.#directory, false).catch(nullUnlessNewer);
   }
 
   async save(record: DurableRecord): Promise<void> {
@@ -203,7 +191,8 @@ function unwrap(text: string, name: string): unknown {
   if (Number(length) !== Buffer.byteLength(body))
     throw new Damage(`${name} should have ${length} bytes but has ${Buffer.byteLength(body)}`);
   if (hash !== sha256(body)) throw new Damage(`${name} does not match its checksum`);
-  if (format > protocolVersion) throw new NewerFormat(format);
+  if (format > protocolVersion)
+    throw new NewerFormat('the store', format, protocolVersion, `install ${releaseOf(format)} or later`);
   return JSON.parse(body);
 }
 

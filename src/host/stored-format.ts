@@ -9,9 +9,9 @@ const knownFormat = 1;
 
 /** The file is intact, and a newer version needs it. So it is neither interpreted, nor replaced, nor moved aside. */
 export class NewerFormat extends HoldfastError {
-  constructor(what: string, format: number) {
-    const cause = `${what} has format ${format}, which is newer than this version of Holdfast can read (${knownFormat})`;
-    super('HF_STORE', `${cause}: upgrade Holdfast on this node`);
+  constructor(what: string, format: number, known = knownFormat, remedy = 'upgrade Holdfast on this node') {
+    const cause = `${what} has format ${format}, which is newer than this version of Holdfast can read (${known})`;
+    super('HF_STORE', `${cause}: ${remedy}`);
   }
 }
 

@@ -139,6 +139,7 @@ const loadReport = z.object({
 /** The most members that a group can have (CPG_MEMBERS_MAX of corosync). */
 const maxGroupMembers = 128;
 
+const protocol = z.exactOptional(count);
 const ack = z.object({ type: z.literal('ack'), epoch: count, index: count, valid: z.boolean() });
 
 const message: z.ZodType<Message> = z.discriminatedUnion('type', [
@@ -146,7 +147,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     type: z.literal('heartbeat'),
     incarnation: shortText,
     bootId: shortText,
-    protocol: z.exactOptional(count),
+    protocol,
     logVersion: z.exactOptional(count),
     fenceBoundMs: fenceBound,
     protection: shortText,
@@ -168,9 +169,10 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
     load: loadReport.nullable(),
   }),
-  z.object({ type: z.literal('start-view-change'), epoch: count }),
+  z.object({ type: z.literal('start-view-change'), epoch: count, protocol }),
   z.object({
     type: z.literal('do-view-change'),
+    protocol,
     epoch: count,
     to: count,
     incarnation: shortText,

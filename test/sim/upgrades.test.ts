@@ -1,6 +1,7 @@
 /** Agents of several protocol versions in one cluster (§7). */
 
 import t from 'tap';
+import type { Message } from '../../src/core/log/messages.js';
 import { downgradeWindowMs } from '../../src/core/node/cluster-version.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { World } from '../../src/sim/world/world.js';
@@ -118,6 +119,37 @@ t.test('a node with an outdated log does not follow an agent that the others lea
   t.strictSame(membersOf(world, 3), [2, 3, 4, 5]);
   t.equal(await change(world, 3, anyChange), 'done');
   t.strictSame(lostIn(world), []);
+});
+
+t.test('an old agent whose first heartbeat is late neither leads nor gets into a view', async (t) => {
+  for (const oldId of [1, 3]) {
+    const viewsWithIt: number[] = [];
+    let isWatched = false;
+    const sent = (message: Message): void => {
+      if (!isWatched || message.type !== 'start-view') return;
+      if (message.members.some(({ nodeId }) => nodeId === oldId)) viewsWithIt.push(message.epoch);
+    };
+    const protocols = [1, 2, 3].map((nodeId) => (nodeId === oldId ? 2 : latest));
+    const world = await clusterOfVersions(protocols, { observer: { sent } });
+    world.node(oldId).powerOff();
+    await world.runFor(100_000);
+    t.equal(await change(world, 2, { ...finish, force: true }), 'done');
+    isWatched = true;
+    world.node(oldId).powerOn();
+    await world.runUntil(() => world.node(oldId).agent !== null, world.nowMs + 10_000);
+    const others = world.nodes.flatMap(({ nodeId, agent }) => (nodeId === oldId || agent === null ? [] : agent));
+    const lateUntilMs = world.nowMs + 8_000;
+    for (const agent of others) {
+      const dispatch = agent.dispatch.bind(agent);
+      agent.dispatch = (event) => {
+        const isLate = event.type === 'message' && event.fromId === oldId && event.message.type === 'heartbeat';
+        if (!isLate || world.nowMs >= lateUntilMs) dispatch(event);
+      };
+    }
+    await world.runFor(20_000);
+    t.strictSame(viewsWithIt, [], `node${oldId}`);
+    t.equal(await change(world, 2, anyChange), 'done');
+  }
 });
 
 t.test('with a quorum device, an agent that is left out costs no more than one that is off', async (t) => {

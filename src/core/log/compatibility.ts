@@ -11,7 +11,7 @@ import { nodeName } from '../state/electorate.js';
 import { needOf } from '../state/needed-version.js';
 import { firstRecordedVersion, releaseOf } from '../versions.js';
 import type { Peers } from './membership.js';
-import type { Heartbeat } from './messages.js';
+import type { Heartbeat, Versioned } from './messages.js';
 import type { Replica } from './replica.js';
 
 /** Agents of versions 1 and 2 do not announce theirs. Only the second sends `lookedThrough`. */
@@ -42,6 +42,16 @@ export function participants(replica: Replica, peers: Peers): Peers {
     readers.delete(nodeId);
   }
   return readers;
+}
+
+/**
+ * May the sender of this step of a view change take part? The step can overtake the first heartbeat of an agent that has just
+ * joined, so it names the version too. Without one, the sender speaks version 2 at most.
+ */
+export function takesPart(replica: Replica, peers: Peers, fromId: number, { protocol = 2 }: Versioned): boolean {
+  const peer = peers.get(fromId);
+  if (peer === undefined) return false;
+  return peer.heartbeat !== null || protocol >= Math.min(replica.protocol, requiredVersion(replica, peers));
 }
 
 /**

@@ -121,14 +121,12 @@ export interface LrmReport {
 }
 
 /** Sent every second, and at once when the others should hear of a change. */
-export interface Heartbeat {
+export interface Heartbeat extends Versioned {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the version of the agent. */
   readonly incarnation: string;
   /** The kernel's random id of this boot. */
   readonly bootId: string;
-  /** The newest protocol version that the sender speaks (§7). Read it with `protocolOf`. */
-  readonly protocol?: number;
   /** The version that the sender's log needs. Agents of versions 1 and 2 do not send it. */
   readonly logVersion?: number;
   readonly fenceBoundMs: number;
@@ -274,14 +272,19 @@ export interface Obstacle {
   readonly prevents: boolean;
 }
 
+export interface Versioned {
+  /** The newest protocol version that the sender speaks (§7). Agents of versions 1 and 2 do not send it. */
+  readonly protocol?: number;
+}
+
 /** A candidate asks all agents to enter a new epoch with it as the leader. */
-export interface StartViewChange {
+export interface StartViewChange extends Versioned {
   readonly type: 'start-view-change';
   readonly epoch: number;
 }
 
 /** The answer to `start-view-change`. If it says `entered`, the sender has stored that before it answers. */
-export interface DoViewChange {
+export interface DoViewChange extends Versioned {
   readonly type: 'do-view-change';
   readonly epoch: number;
   /** The candidate that is answered. Two candidates may ask for the same epoch. */

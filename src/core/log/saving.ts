@@ -92,6 +92,7 @@ export function doViewChange(
     epoch,
     to,
     incarnation: replica.incarnation,
+    protocol: replica.protocol,
     entered,
     storing: replica.storing,
     enteredEpoch: record.enteredEpoch,

@@ -16,6 +16,7 @@
 
 import { assert } from '../errors.js';
 import { type Electorate, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
+import { takesPart } from './compatibility.js';
 import { deviceWait, whyNotWithDevice } from './device-views.js';
 import type { Effect } from './effects.js';
 import { isPossible, reachOf } from './epochs.js';
@@ -172,7 +173,7 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     nextIndex: 0,
     undeliveredSinceMs: 0,
   };
-  effects.push({ type: 'send', message: { type: 'start-view-change', epoch } });
+  effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol: replica.protocol } });
 }
 
 /**
@@ -196,7 +197,7 @@ export function onStartViewChange(
   context: ViewContext,
   effects: Effect[],
 ): void {
-  if (!context.peers.has(fromId)) return;
+  if (!takesPart(replica, context.peers, fromId, message)) return;
   const why = whyNotFollow(replica, fromId, message, context);
   if (why !== null) {
     refuseMessage(replica, fromId, `it wants to lead, but ${why}`, context, effects, 'info');
@@ -229,7 +230,7 @@ export function onDoViewChange(
   effects: Effect[],
 ): void {
   // An agent that cannot read the log answers as well.
-  if (!context.peers.has(fromId)) return;
+  if (!takesPart(replica, context.peers, fromId, message)) return;
   noteEpoch(replica, message.enteredEpoch);
   const { leadership } = replica;
   // Two candidates may have asked for the same epoch. Answers to the other one do not count for this node.
