@@ -6,6 +6,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
 import type { DiskPulse } from '../core/links/disk-pulse.js';
+import { diskHearing } from './disk-hearing.js';
 import { sign, signatureBytes } from './pulse.js';
 import { count, shortText } from './schema.js';
 
@@ -20,7 +21,6 @@ const lengthAt = magic.length + signatureBytes;
 const headBytes = lengthAt + 2;
 
 const ids = z.array(count).max(highestSlot);
-export const diskHearing = z.object({ heardIds: ids, missedIds: ids });
 const slotSchema = z.object({
   nodeId: count,
   incarnation: shortText,
