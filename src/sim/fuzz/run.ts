@@ -288,6 +288,8 @@ class FuzzRun {
  */
 const excusedForLiars: ReadonlySet<Violation['rule']> = new Set<Violation['rule']>([
   'runs-twice',
+  // If it claims to run on two nodes, no agent can tell that from a second copy.
+  'no-second-copy',
   'outlives-bound',
   'disarmed',
   'fenced-alive',

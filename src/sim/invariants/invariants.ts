@@ -36,8 +36,10 @@ export type Rule =
   | 'state-differs'
   /** An agent relies on something that it has derived from its state, and that is out of date. */
   | 'derived-stale'
-  /** A node starts, stops or moves a service that the log, as far as the node knows it, does not assign to it. It may stop a second copy. */
+  /** A node starts, stops or moves a service that the log, as far as the node knows it, does not assign to it. */
   | 'unjustified'
+  /** A node stops a service that is started on another node, although the two have not run it at the same time. */
+  | 'no-second-copy'
   /** A service is started on a node, or arrives there, without an armed watchdog and a lease. */
   | 'unprotected'
   /** A node disarms its watchdog while it runs a service. */
@@ -331,7 +333,7 @@ export class Invariants {
     if (!isCleanUp && (service === undefined || !belongsTo(service, node))) {
       const place = service === undefined ? 'unknown' : `${service.state} on node ${service.nodeId}`;
       const text = `${node.name} begins to ${operation} ${sid}, which is ${place} at entry ${commitIndex}`;
-      this.violate('unjustified', text);
+      this.violate(operation === 'stop' && service?.state === 'started' ? 'no-second-copy' : 'unjustified', text);
     }
     if (operation === 'start' && this.#isFenced(node)) {
       this.violate('unjustified', `${node.name} begins to start ${sid} in a boot that was declared fenced`);

@@ -182,6 +182,7 @@ for (const fault of [
     t.same(new Set(calls), new Set(['monitor']));
     t.ok(calls.length >= 4 && calls.length <= 5, `${calls.length} probes`);
     t.same(lines, []);
+    t.equal(world.node(3).agent?.node.cluster?.lrm.present.size, 0, 'it still counts as stopped there');
     t.same(rulesOf(world), []);
   });
 }
@@ -216,5 +217,5 @@ t.test('the checker allows the stop of a second copy, and of no other', async (t
   for (const node of [owner, other]) node.setRunning('ocf:a', false);
   other.setRunning('ocf:a', true);
   stop();
-  t.same(rulesOf(world), ['runs-twice', 'unjustified']);
+  t.same(rulesOf(world), ['runs-twice', 'no-second-copy']);
 });
