@@ -4,6 +4,10 @@ export interface DuplicateMemory {
   readonly strays: Map<string, Stray>;
   /** The sightings that other nodes report of this node's resources. */
   readonly rivals: Map<string, Rival>;
+  /** When this node last confirmed its own copy of each OCF resource to a rival. */
+  readonly confirmedMs: Map<string, number>;
+  /** OCF resources whose monitor seems to see the copy on another node. This node no longer confirms them. */
+  readonly notNodeLocal: Set<string>;
   /** The probes and stops that are under way, by operation id, each with the `uid` of the service when it began. */
   readonly operations: Map<number, number>;
   /** Resources for which the driver has reported a change since their last probe. */
@@ -54,6 +58,8 @@ export function newDuplicateMemory(): DuplicateMemory {
   return {
     strays: new Map(),
     rivals: new Map(),
+    confirmedMs: new Map(),
+    notNodeLocal: new Set(),
     operations: new Map(),
     changed: new Set(),
     round: [],

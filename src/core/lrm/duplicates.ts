@@ -179,12 +179,45 @@ function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effec
 // ---- results ----
 
 /** Takes in the result of any monitor operation, which may answer the sightings of other nodes. */
-export function answerRivals(lrm: Lrm, sid: string, { operationId, outcome }: OperationOutcome): void {
+export function answerRivals(
+  lrm: Lrm,
+  local: LocalService,
+  result: OperationOutcome,
+  nowMs: number,
+  effects: Effect[],
+): void {
+  const { sid } = local;
+  const { operationId, outcome } = result;
+  checkMonitorIsLocal(lrm, local, result, nowMs, effects);
   for (const rival of lrm.duplicates.rivals.values()) {
     if (rival.sid !== sid || operationId < rival.firstOperationId) continue;
     rival.runsHere = outcome === 'running';
+    if (rival.runsHere && typeOf(sid) === 'ocf') lrm.duplicates.confirmedMs.set(sid, nowMs);
     noteChange(lrm);
   }
+}
+
+/**
+ * A resource agent whose state is on shared storage or on a remote device reports the one copy on every node, and stops it from
+ * any. That shows only when this copy ends with the supposed second one. It must not happen again and again.
+ */
+function checkMonitorIsLocal(
+  lrm: Lrm,
+  { sid, service, condition }: LocalService,
+  { outcome, monitorIntervalMs }: OperationOutcome,
+  nowMs: number,
+  effects: Effect[],
+): void {
+  const { confirmedMs, notNodeLocal } = lrm.duplicates;
+  const atMs = confirmedMs.get(sid);
+  if (atMs === undefined) return;
+  const isRecent = nowMs - atMs <= sightingMs + 2 * monitorIntervalMs;
+  const hasEnded = condition === 'running' && (outcome === 'stopped' || outcome === 'failed');
+  if (!isRecent || hasEnded) confirmedMs.delete(sid);
+  if (!isRecent || !hasEnded || !isMine(lrm, service) || notNodeLocal.has(sid)) return;
+  notNodeLocal.add(sid);
+  const text = `${sid} ended here when its copy on another node was stopped, so further copies are only reported: make its resource agent monitor the local node only`;
+  notice(effects, 'service', 'error', text, { sid });
 }
 
 /**

@@ -65,7 +65,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const wasHeldUp = local.heldUpSinceMs !== null;
   const probedUid = lrm.duplicates.operations.get(outcome.operationId);
   lrm.duplicates.operations.delete(outcome.operationId);
-  if (running.operation === 'monitor') answerRivals(lrm, local.sid, outcome);
+  if (running.operation === 'monitor') answerRivals(lrm, local, outcome, nowMs, effects);
   if (probedUid !== undefined) {
     if (running.operation === 'stop') afterDuplicateStop(lrm, local, outcome, nowMs, effects);
     else afterProbe(lrm, local, probedUid, outcome, nowMs, effects);

@@ -97,7 +97,7 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
       ...(failure === null ? {} : { failure }),
     }));
   const confirmed = [...duplicates.rivals.values()]
-    .filter(({ runsHere }) => runsHere)
+    .filter(({ sid, runsHere }) => runsHere && !duplicates.notNodeLocal.has(sid))
     .slice(0, limits.services)
     .map(({ sid, nodeId, sighting }) => ({ sid, nodeId, sighting }));
   return { ...(copies.length > 0 ? { copies } : {}), ...(confirmed.length > 0 ? { confirmed } : {}) };

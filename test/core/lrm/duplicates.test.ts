@@ -1,4 +1,4 @@
-/** A second copy of a started resource is found and stopped. The only copy never is. */
+/** A second copy of a started resource is found and stopped. A copy that runs on one node only is left alone. */
 
 import t from 'tap';
 import type { SimNode } from '../../../src/sim/world/node.js';
@@ -59,6 +59,22 @@ t.test('a copy that no driver reports is found by the background probes', async 
   await world.runFor(70_000);
   t.equal(placesOf(world, 'ocf:a'), 'node2');
   t.same(rulesOf(world), ['runs-twice']);
+});
+
+t.test('a resource whose agent sees and stops it from every node is interrupted only once', async (t) => {
+  const { world, owner, errors } = await cluster('ocf:a');
+  let stops = 0;
+  inject(world, 'ocf:a', ({ nodeId, operation }) => {
+    if (nodeId !== 3) return null;
+    if (operation === 'monitor') return owner.running.has('ocf:a') ? { kind: 'lie', outcome: 'running' } : null;
+    stops++;
+    owner.setRunning('ocf:a', false);
+    return null;
+  });
+  await world.runFor(600_000);
+  t.equal(stops, 1);
+  t.equal(placesOf(world, 'ocf:a'), 'node2');
+  t.equal(errors().filter((text) => text.includes('monitor the local node only')).length, 1);
 });
 
 t.test('a copy is found when the agent starts', async (t) => {
