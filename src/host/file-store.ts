@@ -50,7 +50,7 @@ class Damage extends Error {}
 
 export class FileStore implements Store {
   readonly #directory: string;
-  /** The snapshot on disk that the present `log` refers to. */
+  /** The snapshot of the last save. One that was only loaded is written again: its writer may have used a newer format. */
   #snapshot: { readonly value: DurableRecord['snapshot']; readonly name: string } | null = null;
   #isDamaged = false;
 
@@ -64,8 +64,7 @@ export class FileStore implements Store {
       await makeDirectory(directory);
       const found = await read(directory, true);
       if (found === null) return { outcome: 'empty' };
-      this.#snapshot = { value: found.record.snapshot, name: found.snapshotName };
-      return { outcome: 'loaded', record: found.record };
+      return { outcome: 'loaded', record: found };
     } catch (error) {
       if (error instanceof NewerFormat) throw error;
       if (!(error instanceof Damage)) throw storeError('read', directory, error);
@@ -112,7 +111,7 @@ export class FileStore implements Store {
       );
     });
     if (found === null) throw new HoldfastError('HF_STORE', `there is no store in ${from}: restore a copy there`);
-    await this.save(found.record);
+    await this.save(found);
   }
 
   async #setAside(): Promise<void> {
@@ -141,10 +140,7 @@ export class FileStore implements Store {
 }
 
 /** Returns null if nothing was ever stored there. @throws Damage */
-async function read(
-  directory: string,
-  mustBeOriginal: boolean,
-): Promise<{ readonly record: DurableRecord; readonly snapshotName: string } | null> {
+async function read(directory: string, mustBeOriginal: boolean): Promise<DurableRecord | null> {
   const path = join(directory, 'log');
   const text = await readIfThere(path);
   if (text === null) {
@@ -162,7 +158,7 @@ async function read(
   const snapshot = check(snapshotSchema, unwrap(snapshotText, snapshotName), snapshotName);
   const record = { ...rest, snapshot } as DurableRecord;
   assertConsistent(record);
-  return { record, snapshotName };
+  return record;
 }
 
 async function readIfThere(path: string): Promise<string | null> {

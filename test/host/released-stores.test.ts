@@ -1,8 +1,10 @@
 /** Stores that the FileStore of each release wrote, for a simulated cluster that the same release ran. */
 
-import { cp, readdir, readFile } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { blankRecord } from '../../src/core/log/log.js';
 import { apply } from '../../src/core/state/apply.js';
 import { FileStore } from '../../src/host/file-store.js';
 
@@ -45,4 +47,19 @@ t.test('a store of 69f8d10b opens whole, with its new features in the snapshot a
     services: { 'vm:1': { onStopFailure: 'error' }, 'vm:2': { onStopFailure: 'error' } },
     fenceDevices: { 'node1/1': { parameters: { ip: '192.0.2.1' } }, 'node2/1': { parameters: { ip: '192.0.2.2' } } },
   });
+});
+
+t.test('the first save drops the defaults of version 2 from a snapshot, so that 380e5c8 can read it', async (t) => {
+  const directory = t.testdir();
+  await new FileStore(directory).save(blankRecord(false));
+  // 69f8d10b writes all options, and names the snapshot by its content.
+  const wrap = (body: string) =>
+    `holdfast-1 ${body.length} ${createHash('sha256').update(body).digest('hex')}\n${body}`;
+  const [, name = ''] = (await readdir(directory)).sort();
+  await writeFile(join(directory, name), wrap(JSON.stringify(blankRecord(false).snapshot)));
+  const store = new FileStore(directory);
+  const loaded = await store.load();
+  if (loaded.outcome !== 'loaded') throw new Error(`the store is ${loaded.outcome}`);
+  await store.save(loaded.record);
+  for (const file of await readdir(directory)) t.notMatch(await readFile(join(directory, file), 'utf8'), /retryErrors/);
 });
