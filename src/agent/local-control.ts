@@ -303,6 +303,7 @@ export class LocalControl implements AgentControl {
     this.#refuseIfClosed();
     const { command, then, warnings, ...answer } = await this.#plan(mutation, this.#state, true);
     const staying = command.type === 'node-maintenance' ? warningsAfter(this.#managerInput(), command) : [];
+    if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
     const by = user ?? null;
     const first = await this.#agent.request(command, by);
     const index = then === undefined ? first : await finishRetry(this.#agent, answer.subject, then, by);

@@ -44,6 +44,7 @@ export interface PlannedChange {
   readonly subject: string;
   readonly warnings: readonly string[];
   readonly comigrated: readonly string[];
+  /** The state is as requested already, so the command is not put into the log. */
   readonly unchanged?: true;
 }
 

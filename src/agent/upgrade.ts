@@ -49,10 +49,11 @@ export function versionWarnings(cluster: ClusterPart): Warning[] {
 export function planFinishUpgrade(cluster: ClusterPart, force: boolean): PlannedChange {
   const { replica, electorate } = cluster;
   const command = { type: 'cluster-version', version: replica.protocol } as const;
-  if (replica.log.committed.clusterVersion === replica.protocol) return planned('', command);
+  if (replica.log.committed.clusterVersion === replica.protocol) return { ...planned('', command), unchanged: true };
   const missing = unheardVoters(cluster).map((nodeId) => nodeName(electorate, nodeId));
-  if (missing.length === 0) return planned('', command);
+  const final = `at cluster version ${replica.protocol}, no node can be downgraded below ${releaseOf(replica.protocol)}`;
+  if (missing.length === 0) return planned('', command, [final]);
   const risk = `${list(missing)} ${missing.length === 1 ? 'is' : 'are'} unreachable, and a node that returns with an older agent is left out until it is upgraded`;
-  if (force) return planned('', command, [risk]);
+  if (force) return planned('', command, [final, risk]);
   throw new HoldfastError('HF_CONFLICT', `${risk}: wait for all nodes, or add --force`);
 }

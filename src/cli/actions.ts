@@ -291,7 +291,7 @@ async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
   await printLines([
-    answer.unchanged ? `${name} already exists with these settings: nothing has changed` : done(name),
+    answer.unchanged && name !== '' ? `${name} already exists with these settings: nothing has changed` : done(name),
     ...others,
   ]);
   for (const warning of answer.warnings) warn(warning);

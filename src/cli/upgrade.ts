@@ -16,7 +16,7 @@ export function addUpgradeCommands(program: Command, finish: Finish): void {
   changing(upgrade, 'finish', 'raise the cluster version now; after that, no node can be downgraded')
     .option('--force', 'do not wait for unreachable nodes')
     .action(async ({ force = false }: { readonly force?: boolean }, command: Command) => {
-      const done = (): string => 'the upgrade is finished: all features are available, and no node can be downgraded';
+      const done = (): string => 'the upgrade is finished: all features are available';
       finish(await run(command, { path: '/v1/upgrade/finish', body: { force }, done }));
     });
 }

@@ -27,6 +27,9 @@ t.test('a new cluster has the newest version at once', async (t) => {
   const world = newWorld({ seed: 1, nodes: 3 });
   await world.run(8_000);
   t.equal(world.state.clusterVersion, latest);
+  const commits = world.trueLog.length;
+  t.equal(await change(world, 2, finish), 'done');
+  t.equal(world.trueLog.length, commits, 'there is nothing to finish');
   t.match(statusOf(world.node(2)).versions, { cluster: latest, downgradeTo: null, finishesInMs: null });
 });
 
@@ -175,6 +178,15 @@ t.test('a dry run is refused like the change that an older agent cannot read', a
   await install(world, 3, 2);
   t.equal(await change(world, 2, ofVersion2), 'done');
   t.strictSame([lostIn(world), world.violations], [[], []]);
+});
+
+t.test('an agent that has restarted does not take an unreachable node for an upgraded one', async (t) => {
+  const world = await clusterOfVersions([latest, latest, latest, latest, 1]);
+  world.networkOff(5);
+  await install(world, 1, latest);
+  t.match(await change(world, 1, ofVersion2), /^HF_CONFLICT: node5 may run an older version/);
+  await untilElsewhere(world, 5);
+  t.equal(await change(world, 1, ofVersion2), 'done', 'once it is fenced, it has nothing to lose');
 });
 
 t.test('the leader refuses what is too new, whoever asks or decides', async (t) => {

@@ -6,7 +6,7 @@
  */
 
 import { list } from '../names.js';
-import { type Command, provedDead } from '../state/cluster-state.js';
+import { type Command, holdersOf, provedDead } from '../state/cluster-state.js';
 import { nodeName } from '../state/electorate.js';
 import { needOf } from '../state/needed-version.js';
 import { firstRecordedVersion, releaseOf } from '../versions.js';
@@ -55,15 +55,18 @@ export function takesPart(replica: Replica, peers: Peers, fromId: number, { prot
 }
 
 /**
- * Returns the voters and reachable nodes whose agent is known to be older than this version. An unreachable one may still run
- * resources, and would self-fence if it were left out on its return. So it counts until it is proved dead.
+ * Returns the nodes whose agent may be older than this version, and would suffer from being left out: the reachable ones, and
+ * those that may still run resources and would self-fence. An agent that this one has never heard may be of any version.
  */
 function olderNodes({ log, protocols }: Replica, peers: Peers, version: number): number[] {
-  const counts = (nodeId: number): boolean =>
-    peers.has(nodeId) ||
-    (log.electorate?.nodes.some((voter) => voter.nodeId === nodeId) === true &&
-      !provedDead(log.committed, nodeId, log.committed.nodes[nodeId]?.bootId ?? null));
-  return [...protocols].flatMap(([nodeId, protocol]) => (protocol < version && counts(nodeId) ? nodeId : []));
+  const { committed } = log;
+  const nodeIds = new Set([...peers.keys(), ...Object.values(committed.nodes).map(({ nodeId }) => nodeId)]);
+  return [...nodeIds].filter((nodeId) => {
+    const protocol = protocols.get(nodeId);
+    if (protocol !== undefined && protocol >= version) return false;
+    if (protocol !== undefined && peers.has(nodeId)) return true;
+    return !provedDead(committed, nodeId, committed.nodes[nodeId]?.bootId ?? null) && holdersOf(committed).has(nodeId);
+  });
 }
 
 /** Returns the newest version whose features may be put into the log now. */
@@ -91,7 +94,8 @@ export function whyTooNew(replica: Replica, peers: Peers, command: Command): str
   if (older.length > 0) {
     const electorate = replica.log.electorate ?? { nodes: [], expectedVotes: 0 };
     const names = list(older.map((nodeId) => nodeName(electorate, nodeId)));
-    const [runs, it] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
+    const [sure, it] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
+    const runs = older.every((nodeId) => replica.protocols.has(nodeId)) ? sure : 'may run';
     return `${names} ${runs} an older version of Holdfast, which does not know ${feature}: upgrade ${it} to ${releaseOf(version)} or later first`;
   }
   return isRaise
