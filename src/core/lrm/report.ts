@@ -39,9 +39,14 @@ function mayBeLeftOver(lrm: Lrm, { service, lastKnown, lookedMs }: LocalService)
   return lastKnown === null && lookedMs > 0 && mayBeHere(lrm, service);
 }
 
-/** True if no managed service runs here, no operation is under way, and no service may arrive by a move. */
+/**
+ * True if no managed service runs here, none is being started or stopped, and none may arrive by a move. A routine probe of a
+ * stopped service does not count, or a node that has released its services would take that back with each one.
+ */
 export function allStopped({ operations, incoming, present }: Lrm): boolean {
-  return operations.size === 0 && incoming.length === 0 && present.size === 0;
+  if (incoming.length > 0 || present.size > 0) return false;
+  for (const { operation } of operations.values()) if (operation !== 'monitor') return false;
+  return true;
 }
 
 /** True if a managed service is known to run here, whoever has started it. */

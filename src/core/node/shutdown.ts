@@ -190,7 +190,7 @@ export function prepareShutdown(node: LocalNode, cluster: ClusterPart, context: 
   else shutdown.aloneSinceMs ??= context.nowMs;
   const isKnown = node.log.committed.nodes[cluster.selfId]?.releasedBootId === node.options.bootId;
   const alone = isAlone(node, context.nowMs);
-  const stopped = cluster.lrm.operations.size === 0 && (alone ? runsNothing(node) : isReleased(node, cluster));
+  const stopped = alone ? runsNothing(node) : isReleased(node, cluster);
   shutdown.stoppedSinceMs = stopped ? (shutdown.stoppedSinceMs ?? context.nowMs) : null;
   const isUnheard = !isKnown && context.nowMs - (shutdown.stoppedSinceMs ?? context.nowMs) >= unheardMs;
   if (stopped && isKnown) shutdown.doneSinceMs ??= context.nowMs;
