@@ -53,8 +53,11 @@ t.test('a group of a directory is found as soon as that answers, and is asked fo
 });
 
 t.test('an answer that names no number gives nobody rights, least of all group 0', async (t) => {
-  const path = directory(t, "echo 'ops:*::'; echo 'ops:*:x1:'");
+  const path = directory(t, "[ -e fixed ] && echo 'ops:*:7:' && exit; echo 'ops:*::'; echo 'ops:*:x1:'");
   const group = new AdminGroup('no-such-group', { ...logged(), pauseMs: 1 });
   await until(() => readFileSync(join(path, 'asked'), { encoding: 'utf8', flag: 'a+' }).split('\n').length > 2);
   t.equal(group.gid, undefined);
+  // The search has to end before its directory is removed.
+  writeFileSync(join(path, 'fixed'), '');
+  await until(() => group.gid === 7);
 });
