@@ -27,12 +27,11 @@ export function continuePowerCycles(
   const { power, replica } = cluster;
   const { fenceDevices, nodes } = node.log.committed;
   const { nowMs } = context;
-  if (
-    fenceDevices === undefined &&
-    power.powerOns.size === 0 &&
-    Object.values(nodes).every((each) => each.power === undefined)
-  ) {
-    power.jobs.clear();
+  const { commitIndex } = node.log.record;
+  const isUnused = fenceDevices === undefined && power.powerOns.size === 0;
+  if (isUnused && (power.idleIndex === commitIndex || Object.values(nodes).every((each) => each.power === undefined))) {
+    power.idleIndex = commitIndex;
+    if (power.jobs.size > 0) power.jobs.clear();
     power.progress.atMs = nowMs;
     return;
   }
