@@ -44,8 +44,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'arrivals-forgotten': {
     flaw: 'The target of a move reports that it runs nothing while the service is on its way there.',
     file: 'src/core/lrm/report.ts',
-    code: 'operations.size === 0 && incoming.length === 0 &&',
-    replacement: 'operations.size === 0 &&',
+    code: 'incoming.length > 0 || present.size > 0',
+    replacement: 'present.size > 0',
   },
   'both-ends-step-aside': {
     flaw: 'Both ends of a broken link leave the ring, and stay away as long as it is broken.',
