@@ -3,7 +3,7 @@
  *
  * Another node may start a resource only when it is proved that this one no longer runs it. So `stopped` needs evidence:
  * somebody who knows has said that nothing of the resource runs here. A missing program, an unknown name on D-Bus or an
- * answer that does not come are no evidence, because a resource goes on running without them.
+ * answer that does not come are no evidence, because a resource keeps running without them.
  */
 export type Outcome =
   /** It was seen to run. */
