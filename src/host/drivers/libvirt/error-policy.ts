@@ -5,6 +5,7 @@
  * until it is rebooted. With the policy `stop`, the machine waits for its storage, loses no write, and can still move.
  */
 
+import { list } from '../../../core/names.js';
 import { parseXml, type XmlElement } from '../xml.js';
 import { edited } from './definition.js';
 import { childOf, devicesOf, isWritableDisk } from './domain.js';
@@ -16,6 +17,14 @@ const attribute = /\s+([\w.:-]+)\s*=\s*(?:"[^"]*"|'[^']*')/g;
 /** Returns the names, such as `vda`, of the disks that pass errors on to the system although nobody has chosen that. */
 export function disksWithoutPolicy(definition: string): string[] {
   return disksIn(definition).map((disk) => childOf(disk, 'target')?.attributes.get('dev') ?? '');
+}
+
+/** Says what a storage failure would do to the VM that `withPolicy` prevents; null if there is nothing to fix. */
+export function policyFlawOf(definition: string): string | null {
+  const disks = disksWithoutPolicy(definition);
+  if (disks.length === 0) return null;
+  const named = `${disks.length === 1 ? 'its disk' : 'its disks'} ${list(disks)}`;
+  return `if its storage fails, ${named} would pass the errors on to its system instead of pausing it`;
 }
 
 /** Returns the definition with the policy `stop` for these disks. All else stays as it is written. */

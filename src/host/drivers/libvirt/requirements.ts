@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
-import type { Supplies } from '../../../ports/resource-driver.js';
 import {
   type CommandRunner,
   type GroupMember,
@@ -69,13 +68,6 @@ export class Requirements {
     } catch {
       return null;
     }
-  }
-
-  async suppliesOf({ disks, networks }: Domain): Promise<Supplies> {
-    const files = await Promise.all(disks.map((disk) => this.fileOf(disk)));
-    const bridges = await Promise.all(networks.map((network) => this.bridgeOf(network)));
-    const known = (names: readonly (string | null)[]) => [...new Set(names.filter((name) => name !== null))];
-    return { disks: known(files), bridges: known(bridges) };
   }
 
   /** Returns the name of the bridge; null if the network is not active, or has no bridge. */

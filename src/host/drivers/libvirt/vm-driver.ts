@@ -10,7 +10,6 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
-import { list } from '../../../core/names.js';
 import {
   type Finding,
   type Flaw,
@@ -28,11 +27,10 @@ import {
 import { type CommandRunner, runProcess } from '../../process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
 import { carryOut, nameOf, running, stopped, unable, unclear } from '../judgement.js';
-import { Capabilities } from './capabilities.js';
 import { type ClusterDefinition, joinDefinition, splitDefinition } from './definition.js';
 import { DiskReads } from './disk-reads.js';
 import { type Domain, readDomain } from './domain.js';
-import { disksWithoutPolicy, withPolicy } from './error-policy.js';
+import { policyFlawOf, withPolicy } from './error-policy.js';
 import { LastWrites } from './last-writes.js';
 import {
   type DomainStatus,
@@ -44,9 +42,11 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
-import { countMachines, type FindControlGroup, hasBlockJob, machineUsage } from './qemu-process.js';
+import { Preflight } from './preflight.js';
+import { countMachines, type FindControlGroup, machineUsage } from './qemu-process.js';
 import { Requirements } from './requirements.js';
 import { isMoving, judge, movedAway, orderlyEnds } from './status-words.js';
+import { suppliesOf } from './supplies.js';
 import { UefiVariables } from './uefi-variables.js';
 
 export interface VmDriverOptions {
@@ -121,8 +121,7 @@ export class VmDriver implements ResourceDriver {
   #listener: ((sid: string) => void) | null = null;
   #isListening = false;
   readonly #requirements: Requirements;
-  readonly #capabilities: Capabilities;
-  readonly #reads: DiskReads;
+  readonly #preflight: Preflight;
   readonly #lastWrites: LastWrites;
   readonly #variables: UefiVariables;
   readonly #findControlGroup: FindControlGroup;
@@ -131,9 +130,9 @@ export class VmDriver implements ResourceDriver {
     const { migrateUri, findControlGroup, run, notesDirectory, times, root = '/' } = options;
     this.#findControlGroup = findControlGroup ?? (async () => null);
     this.#requirements = new Requirements(run, root);
-    this.#capabilities = new Capabilities(libvirt);
-    this.#reads = new DiskReads(run);
-    this.#lastWrites = new LastWrites(notesDirectory ?? null, this.#reads);
+    const reads = new DiskReads(run);
+    this.#preflight = new Preflight(libvirt, this.#requirements, reads, root);
+    this.#lastWrites = new LastWrites(notesDirectory ?? null, reads);
     this.#variables = new UefiVariables(run, root);
     this.#libvirt = libvirt;
     this.#migrateUri = migrateUri;
@@ -178,7 +177,7 @@ export class VmDriver implements ResourceDriver {
       if (text === null) throw error;
       return [{ text, prevents: true }];
     }
-    const missing: Finding[] = (await this.#missingFor(domain)).map((text) => ({ text, prevents: true }));
+    const missing: Finding[] = await this.#preflight.findings(domain);
     if (path === null) return missing;
     const { state } = await this.#libvirt.statusOf(path);
     if (isElsewhere && state !== 'off') missing.unshift(runsTwice);
@@ -197,37 +196,13 @@ export class VmDriver implements ResourceDriver {
     return [...missing, { text, prevents: false, mend: () => this.#libvirt.keepOffAtBoot(known) }];
   }
 
-  /**
-   * Says what a machine loses when it moves or starts elsewhere, as sentences with a remedy. It can run without that, so
-   * these are no findings. For whoever adds it, and for `holdfast doctor`.
-   */
-  async remarks({ definition }: ResourceDefinition): Promise<readonly string[]> {
-    const domain = readDomain(definition);
-    const { uuid, variablesFile, hasLocalTpm, immovable } = domain;
-    const path = await this.#libvirt.findByUuid(uuid);
-    const snapshots = path === null ? 0 : await this.#libvirt.countSnapshots(path);
-    const lacksVariables = variablesFile !== null && splitDefinition(definition).variables === null;
-    const remarks = [
-      snapshots > 0 &&
-        `it cannot move while it runs, because it has snapshots: delete them before a maintenance of its node`,
-      (await hasBlockJob(domain, this.#root)) &&
-        "it cannot move while it runs until the work on its disks has ended: see 'virsh domblklist' and 'virsh blockjob'",
-      immovable !== null &&
-        `it cannot move while it runs, because ${immovable}: use 'holdfast relocate', which restarts it`,
-      hasLocalTpm &&
-        'the state of its TPM stays on this node, so elsewhere its system may ask for the recovery key of its disk: keep that key at hand',
-      lacksVariables &&
-        'its UEFI variables cannot be kept in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
-    ];
-    return remarks.filter((remark) => remark !== false);
+  remarks(resource: ResourceDefinition): Promise<readonly string[]> {
+    return this.#preflight.remarks(resource);
   }
 
   flawOf(resource: ResourceDefinition): Flaw | null {
-    const disks = disksWithoutPolicy(resource.definition);
-    if (disks.length === 0) return null;
-    const named = `${disks.length === 1 ? 'its disk' : 'its disks'} ${list(disks)}`;
-    const text = `if its storage fails, ${named} would pass the errors on to its system instead of pausing it`;
-    return { text, mend: () => this.#redefine(resource, withPolicy) };
+    const text = policyFlawOf(resource.definition);
+    return text === null ? null : { text, mend: () => this.#redefine(resource, withPolicy) };
   }
 
   /** Reports only the start of a VM that was not running here. Those that run are polled. */
@@ -251,7 +226,7 @@ export class VmDriver implements ResourceDriver {
       if (path === null && operation === 'monitor' && resource.isHere) return movedAway;
       if (path === null) return this.#judgeEnd(machine, 'libvirt on this node does not know it', false);
       if (operation === 'monitor') return this.#monitor(machine, path);
-      if (resource.isStoppedForStorage && (await this.#canReadDisks(machine.domain))) {
+      if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(machine.domain))) {
         const { result } = await this.#look(path);
         if (result.outcome === 'running') return result;
       }
@@ -288,7 +263,7 @@ export class VmDriver implements ResourceDriver {
       const path = await this.#libvirt.findByUuid(uuid);
       if (path === null) return movedAway;
       // Its last writes would never end, and the machine would stand still until they do.
-      const hanging = await this.#hangingDisk(domain);
+      const hanging = await this.#preflight.hangingDisk(domain);
       const { result: before } = await this.#look(path);
       if (hanging !== null) return { ...before, detail: `a move would freeze it, because ${hanging}` };
       const uri = this.#migrateUri.replace('{node}', targetNode);
@@ -322,7 +297,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   async suppliesOf({ definition }: ResourceDefinition): Promise<Supplies> {
-    return this.#requirements.suppliesOf(readDomain(definition));
+    return suppliesOf(definition, this.#requirements);
   }
 
   async countGuests(): Promise<number> {
@@ -431,7 +406,7 @@ export class VmDriver implements ResourceDriver {
     const xml = known === null ? null : await this.#newerXml(machine, known, true);
     const path = known !== null && xml !== null ? known : await this.#define(machine, known);
     // libvirt would hang with it, and no longer answer for the other machines.
-    const hanging = await this.#hangingDisk(machine.domain);
+    const hanging = await this.#preflight.hangingDisk(machine.domain);
     if (hanging !== null) return unable(hanging);
     const variables = await this.#placeVariables(machine);
     this.#readMs.delete(machine.resource.sid);
@@ -470,7 +445,7 @@ export class VmDriver implements ResourceDriver {
         if (state !== 'off') return null;
         // Perhaps libvirtd has ended in the middle. A second refusal comes from one that answers.
         if (!isRepeated && reason !== offBy.failure) continue;
-        const why = await this.#hindranceOf(domain).catch(() => null);
+        const why = await this.#preflight.hindranceOf(domain).catch(() => null);
         return why === null ? { outcome: 'error', detail: error.message } : unable(`${why} (${error.reason})`);
       }
     }
@@ -537,35 +512,6 @@ export class VmDriver implements ResourceDriver {
 
   async #hasProcess(domain: Domain): Promise<boolean> {
     return (await machineUsage(domain, this.#findControlGroup, this.#root)) !== null;
-  }
-
-  // ---- what a node lacks ----
-
-  /** Returns the cause and the remedy for each thing that a machine needs and this node does not have. */
-  async #missingFor(domain: Domain): Promise<string[]> {
-    const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
-    return [...(await this.#requirements.missingFor(domain)), ...(unknown === null ? [] : [unknown])];
-  }
-
-  /** Returns the disk that does not answer, as a clause; null if there is none. */
-  async #hangingDisk({ disks }: Domain): Promise<string | null> {
-    const files = await Promise.all(disks.map((disk) => this.#requirements.fileOf(disk)));
-    const file = await this.#reads.hanging(files);
-    return file && `its disk ${file} does not answer: check the way to it`;
-  }
-
-  async #canReadDisks({ disks }: Domain): Promise<boolean> {
-    const files = await Promise.all(disks.map((disk) => this.#requirements.fileOf(disk)));
-    const answers = await Promise.all(files.map((file) => file === null || this.#reads.works(file)));
-    return !answers.includes(false);
-  }
-
-  /** Returns why libvirt may have refused to start a machine, or null if nothing is found. */
-  async #hindranceOf(domain: Domain): Promise<string | null> {
-    const [missing] = await this.#missingFor(domain);
-    if (missing !== undefined) return missing;
-    const disk = await this.#requirements.lockedDisk(domain);
-    return disk && `another machine has its disk open, which may be the same one on another node: ${disk}`;
   }
 
   /** Returns why libvirt cannot answer here, or null if it may answer later. */
