@@ -39,7 +39,8 @@ const fileNode = 2;
 
 /**
  * `hangs`: reads and writes are not answered, but a process that waits can be killed. `sticks`: nothing is answered, and nobody who
- * waits can be killed, as with a server of NFS that is gone. `fails`: reads and writes end with an error. `full`: writes do. `slow`: each read and each write takes two seconds.
+ * waits can be killed, as with a server of NFS that is gone. `fails`: reads, writes and fsync end with an error. `full`: writes do.
+ * `slow`: each read and each write takes two seconds.
  */
 export type StorageMode = 'works' | 'hangs' | 'sticks' | 'fails' | 'full' | 'slow';
 
@@ -47,6 +48,8 @@ export interface FileContent {
   readonly size: number;
   read(offset: number, size: number): Buffer;
   write(offset: number, data: Buffer): void;
+  /** Called for each fsync that succeeds. */
+  flush?(): void;
 }
 
 interface Question {
@@ -170,6 +173,7 @@ export class FuseStorage {
 
   /** Returns the answer or the number of an error. */
   #contentFor({ operation, node, body }: Question): Buffer | number {
+    if (this.#mode === 'fails' && transfers.includes(operation)) return errors.EIO;
     switch (operation) {
       case operations.init:
         // The version; no read-ahead and no options.
@@ -181,20 +185,20 @@ export class FuseStorage {
       case operations.setattr:
         return Buffer.concat([numbers(0, 0, 0, 0), this.#attributesOf(node)]);
       case operations.read:
-        if (this.#mode === 'fails') return errors.EIO;
         return this.#content.read(Number(body.readBigUInt64LE(8)), body.readUInt32LE(16));
       case operations.write:
-        if (this.#mode === 'fails') return errors.EIO;
         return this.#mode === 'full' ? errors.ENOSPC : this.#write(body);
       case operations.open:
       case operations.opendir:
         return numbers(0, 0, 0, 0);
       case operations.statfs:
         return Buffer.alloc(80);
+      case operations.fsync:
+        this.#content.flush?.();
+        return Buffer.alloc(0);
       case operations.readdir:
       case operations.release:
       case operations.releasedir:
-      case operations.fsync:
       case operations.flush:
         return Buffer.alloc(0);
       default:

@@ -34,6 +34,7 @@ export class GuestSupplies {
   readonly #lab: GuestLab;
   readonly #storages = new Map<number, FuseStorage>();
   readonly #disk = Buffer.alloc(diskBytes);
+  #isFlushed = true;
 
   constructor(lab: GuestLab) {
     this.#lab = lab;
@@ -53,6 +54,9 @@ export class GuestSupplies {
       size: diskBytes,
       read: (offset, size) => Buffer.from(this.#disk.subarray(offset, offset + size)),
       write: (offset, data) => this.#write(node, offset, data),
+      flush: () => {
+        this.#isFlushed = true;
+      },
     });
     this.#storages.set(node, storage);
     const pid = String(this.#lab.pid(node));
@@ -68,6 +72,11 @@ export class GuestSupplies {
 
   storage(mode: StorageMode, nodes: readonly number[]): void {
     for (const node of nodes) this.#storages.get(node)?.behave(mode, lateMs);
+  }
+
+  /** True if no write has arrived since the last fsync. */
+  isFlushed(): boolean {
+    return this.#isFlushed;
   }
 
   async uplink(state: Uplink, nodes: readonly number[]): Promise<void> {
@@ -106,6 +115,7 @@ export class GuestSupplies {
 
   #write(node: number, offset: number, data: Buffer): void {
     data.copy(this.#disk, offset);
+    this.#isFlushed = false;
     const [, boot] = /^write (\S+) \d+/.exec(data.toString('latin1', 0, 64)) ?? [];
     if (boot !== undefined) this.writes.push({ boot, node, atMs: performance.now() });
   }

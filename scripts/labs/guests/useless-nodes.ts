@@ -19,6 +19,8 @@ import { bridge, disk, GuestSupplies, guestAddress, type Uplink } from './suppli
 interface Trouble {
   readonly sentence: string;
   readonly storage?: StorageMode;
+  /** The VM has a write that is not flushed, as a busy one nearly always does. The small VM flushes each of its own at once. */
+  readonly isUnflushed?: true;
   readonly uplink?: Uplink;
   /** All nodes have it, and not only that of the machine. */
   readonly isEverywhere?: true;
@@ -36,6 +38,20 @@ const staysLong = { staysMs: 190_000 } as const;
 
 const troubles: readonly Trouble[] = [
   { sentence: 'the storage fails on one node', storage: 'fails', uselessNodes: 'move', end: 'moves' },
+  {
+    sentence: 'the same with an unflushed write, and useless-nodes=all',
+    storage: 'fails',
+    isUnflushed: true,
+    uselessNodes: 'all',
+    end: 'restarts',
+  },
+  {
+    sentence: 'the same with useless-nodes=move',
+    storage: 'fails',
+    isUnflushed: true,
+    uselessNodes: 'move',
+    end: staysLong,
+  },
   { sentence: 'the storage fails on all', storage: 'fails', isEverywhere: true, uselessNodes: 'all', end: stays },
   { sentence: 'the storage is full on one node', storage: 'full', uselessNodes: 'all', end: stays },
   { sentence: 'the storage is full on all', storage: 'full', isEverywhere: true, uselessNodes: 'all', end: stays },
@@ -57,6 +73,8 @@ const troubles: readonly Trouble[] = [
 const sid = 'vm:nas';
 const host = 1;
 const visits = 'guest-visits.log';
+/** QEMU has to flush after a write even if that has failed. */
+const unflushedWrite = 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "write 8192 4096"';
 /** It takes two minutes until a machine is killed, and two more until nothing of it can be written. */
 const leaveMs = 600_000;
 
@@ -130,8 +148,10 @@ async function suffer(lab: GuestLab, supplies: GuestSupplies, guest: Guest, trou
   const isAtHome = async () => (await lab.runsOn(sid)) === host && guest.last().node === host && guest.isWell();
   await until(`it to run on node${host}`, isAtHome, patienceMs);
   const nodes = isEverywhere ? lab.machines : [host];
+  await guest.untilFlushed();
   const before = guest.begin();
   if (storage !== undefined) supplies.storage(storage, nodes);
+  if (trouble.isUnflushed) await lab.run(host, 'virsh', 'qemu-monitor-command', '--hmp', 'nas', unflushedWrite);
   if (uplink !== undefined) await supplies.uplink(uplink, nodes);
   if (resets) await until('its node to be reset', () => supplies.hasEnded(host), leaveMs);
   if (typeof end === 'object') await sleep(end.staysMs);
@@ -184,6 +204,13 @@ class Guest {
     const last = this.#supplies.writes.at(-1);
     if (last === undefined) throw new Error('it has written nothing');
     return last;
+  }
+
+  /** Resolves between a flush and the next write, so that chance does not decide whether the VM can migrate. */
+  async untilFlushed(): Promise<void> {
+    for (const endMs = performance.now() + patienceMs; !this.#supplies.isFlushed(); await sleep(20)) {
+      if (performance.now() > endMs) throw new Error('it does not flush its writes');
+    }
   }
 
   isElsewhere(host: number): boolean {
