@@ -1,6 +1,6 @@
 import t from 'tap';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
-import { disksWithoutPolicy, withPolicy } from '../../../../src/host/drivers/libvirt/error-policy.js';
+import { disksWithoutPolicy, policyFlawOf, withPolicy } from '../../../../src/host/drivers/libvirt/error-policy.js';
 import { parseXml } from '../../../../src/host/drivers/xml.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
@@ -28,7 +28,7 @@ t.test('a disk that the system writes to needs a policy, unless somebody has cho
     t.same(disksWithoutPolicy(withPolicy(definition)), [], `${what}, mended`);
   }
   const others: readonly (readonly [what: string, definition: string])[] = [
-    ['it waits', disk("<driver error_policy='stop'/>")],
+    ['it waits', disk("<driver cache='none' error_policy='stop'/>")],
     ['it mirrors its disks', disk("<driver error_policy='report'/>")],
     ['an empty drive', disk('<driver/>', target('sda', 'sata'), "type='file' device='cdrom'")],
     ['a medium', disk('<driver/>', `<source file='/a'/>${target('sda', 'sata')}`, "type='file' device='cdrom'")],
@@ -76,7 +76,10 @@ t.test('a definition gets the policy, and keeps all else as it is written', asyn
     t.same(disksWithoutPolicy(before), ['vda', 'sdb', 'vdc', 'vdd']);
     const after = withPolicy(before);
     t.equal(after.split(both).length, 5, 'each of them gets it once');
-    const without = after.replace(`device='disk'><driver${both}/>`, "device='disk'>").replaceAll(both, '');
+    const without = after
+      .replace(`device='disk'><driver cache='none'${both}/>`, "device='disk'>")
+      .replaceAll(`<driver cache='none'${both}`, '<driver')
+      .replace(both, '');
     t.equal(without, before, 'nothing else has changed');
     t.equal(withPolicy(after), after);
     t.equal(readDomain(after).disks.length, 4);
@@ -95,8 +98,30 @@ t.test('a policy that is replaced leaves the other attributes of its driver', as
   ] as const;
   for (const [before, after] of cases) {
     const rest = before.endsWith('/>') ? '' : '</driver>';
-    const disk = (driver: string) => domain(`<disk>${driver}${rest}${target('vda')}</disk>`);
+    const disk = (driver: string) => domain(`<disk type='network'>${driver}${rest}${target('vda')}</disk>`);
     t.equal(withPolicy(disk(before)), disk(after));
     parseXml(disk(after));
   }
+});
+
+t.test('a disk that pauses the VM must bypass the page cache, or the VM could never resume', async (t) => {
+  const disk = (attributes: string, type = 'file', more = '') =>
+    domain(`<disk type='${type}'><driver${attributes}/>${target('vda')}${more}</disk>`);
+  const stop = " error_policy='stop'";
+  t.equal(withPolicy(disk('')), disk(` cache='none'${both}`));
+  t.equal(withPolicy(disk(" cache='writeback'", 'block')), disk(` cache='none'${both}`, 'block'));
+  t.equal(withPolicy(disk(" cache='writethrough'")), disk(` cache='directsync'${both}`));
+  t.match(
+    policyFlawOf(disk(both)),
+    /paused for good, because the host caches its disk vda/,
+    'an earlier --fix did this',
+  );
+  t.equal(withPolicy(disk(both)), disk(`${both} cache='none'`));
+  const sound = [
+    ...['none', 'directsync', 'unsafe'].map((mode) => disk(` cache='${mode}'${stop}`)),
+    disk(` cache='writeback'${stop}`, 'network'),
+    disk(stop, 'block', '<shareable/>'),
+    disk(" cache='writeback' error_policy='report'"),
+  ];
+  for (const definition of sound) t.same([policyFlawOf(definition), withPolicy(definition)], [null, definition]);
 });

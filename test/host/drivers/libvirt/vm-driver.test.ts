@@ -547,7 +547,7 @@ const diskWith = (driver: string) =>
   `<disk type='file' device='disk'>${driver}<source file='/a.img'/><target dev='vda' bus='virtio'/></disk>`;
 const withDisk = (driver: string, cpus = 4) =>
   full.replace('<vcpu>4', `<vcpu>${cpus}`).replace('</domain>', `<devices>${diskWith(driver)}</devices></domain>`);
-const waiting = "<driver error_policy='stop' rerror_policy='stop'/>";
+const waiting = "<driver cache='none' error_policy='stop' rerror_policy='stop'/>";
 
 t.test('a machine whose disks pass errors on is mended where it runs', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { root: t.testdir() });
