@@ -59,13 +59,23 @@ export function supplyWarnings(lost: readonly LostSupply[]): string[] {
   });
 }
 
-/** A full disk pauses machines although it can be read, so no other warning tells of that. */
-export function haltWarnings({ electorate, peers }: Known, nowMs: number): string[] {
+/**
+ * A full disk pauses VMs although it can be read, so no other warning tells of that. After a failed flush, QEMU may neither
+ * migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
+ */
+export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): string[] {
   return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
-    const [first, ...more] = supplies?.halted ?? [];
-    if (first === undefined) return [];
-    const who = more.length === 0 ? first : `${first} and ${more.length} more`;
-    return `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}: repair the storage, or make room on it`;
+    const halted = supplies?.halted ?? [];
+    const stranded = halted.find((sid) => (services[sid]?.failedMoves ?? 0) > 0);
+    const sid = stranded ?? halted[0];
+    if (sid === undefined) return [];
+    const who = halted.length === 1 ? sid : `${sid} and ${halted.length - 1} more`;
+    const what = `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}`;
+    if (stranded === undefined) {
+      const restart = `if ${sid} stays paused after that, it needs 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
+      return `${what}: repair the storage, or make room on it; ${restart}`;
+    }
+    return `${what}, and its live migration has failed: repair the storage, or restart it elsewhere with 'holdfast relocate ${sid} NODE'`;
   });
 }
 

@@ -101,7 +101,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
-    ...each('services', 'problem', haltWarnings(cluster, nowMs)),
+    ...each('services', 'problem', haltWarnings(node.log.committed, cluster, nowMs)),
     ['services', 'warning', input.unwatched],
     ...each('services', 'warning', lossWarnings(node, input.losses ?? new Map())),
     ...each(

@@ -201,7 +201,7 @@ t.test('the status of every node says that a machine is paused', async (t) => {
   world.supplies.setStorage(1, '/srv/a', 'fails');
   t.same(await shown(), [
     'paused by an error of its storage',
-    'an error of the storage has paused vm:1 on node1: repair the storage, or make room on it',
+    "an error of the storage has paused vm:1 on node1: repair the storage, or make room on it; if vm:1 stays paused after that, it needs 'holdfast stop vm:1 0' and 'holdfast start vm:1'",
   ]);
   world.supplies.setStorage(1, '/srv/a', 'works');
   t.same(await shown(), [null]);
@@ -380,4 +380,25 @@ t.test('a machine joins its mate on the node that they prefer, although it has j
   world.supplies.setUplink(1, 'works');
   await world.runFor(120_000);
   t.same(places(), [1, 1]);
+});
+
+t.test('a paused VM whose live migrations fail has another way out', async (t) => {
+  for (const option of ['move', 'all'] as const) {
+    const { world } = await cluster(option);
+    world.resources.setBehaviour('vm:1', {
+      fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail', detail: 'the last flush failed' } : null),
+    });
+    const service = () => world.state.services['vm:1'];
+    world.supplies.setStorage(1, '/srv/a', 'fails');
+    await world.runFor(110_000);
+    t.match(service(), { nodeId: 1, failedMoves: /^[1-9]/ }, 'the storage may still come back');
+    const warnings = statusOf(world.node(3)).warnings.map(({ text }) => text);
+    t.match(
+      warnings.join('\n'),
+      /paused vm:1 on node1, and its live migration has failed.*'holdfast relocate vm:1 NODE'/,
+    );
+    await world.runFor(400_000);
+    t.equal(service()?.nodeId === 1, option === 'move', `with ${option}`);
+    if (option === 'all') t.match(service(), { state: 'started', running: true, rescue: 'kill' });
+  }
 });

@@ -31,6 +31,8 @@ const evacuationSince = 2;
 const contrastMs = 25_000;
 /** Storage may come back minutes later on one node than on the others, and a machine that was killed has lost its memory. */
 const killContrastMs = 120_000;
+/** The first failed migration may be the fault of its target, so a second one is tried before a paused VM is killed. */
+const migrationsBeforeKill = 2;
 /** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
 const staysMs = 3_600_000;
 /** With thousands of services that find no room elsewhere, a round would take too long. The next one goes on with the rest. */
@@ -111,9 +113,19 @@ function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Rou
     const own = lacks.filter(({ nodeId, users }) => nodeId === service.nodeId && users.has(service.sid));
     const way = wayOut(service, own, round);
     if ('stays' in way || !isAtRest(service, round)) return null;
-    departures.push({ service, ...way });
+    departures.push({ service, rescue: isStranded(service, own, round) ? 'kill' : way.rescue });
   }
   return departures;
+}
+
+/**
+ * True if a VM that a storage error has paused is to be killed. QEMU flushes its disks at the end of a live migration, so with an
+ * unflushed write, every migration fails for as long as the storage does. They are still tried until a kill is allowed.
+ */
+function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Round): boolean {
+  if (input.state.options.uselessNodes !== 'all' || service.failedMoves < migrationsBeforeKill) return false;
+  const failing = own.filter(({ kind }) => kind === 'storage');
+  return failing.length > 0 && failing.every(({ surelyBetter }) => surelyBetter.length > 0);
 }
 
 function isAtRest(service: ServiceRecord, round: Round): boolean {
@@ -220,5 +232,12 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
   if (round.input.usableVersion < evacuationSince)
     return `${what}, and ${service.sid} stays there until all nodes are upgraded`;
+  if (service.failedMoves > 0 && isHalted(round.input, service)) {
+    const next =
+      round.input.state.options.uselessNodes === 'all'
+        ? 'it is restarted on another node if that lasts'
+        : "it waits for the storage, unless you restart it on another node with 'holdfast relocate'";
+    return `${what}, and the live migration of ${service.sid} has failed, as it does while writes cannot be flushed: ${next}`;
+  }
   return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;
 }

@@ -279,13 +279,16 @@ class SimDriver implements ResourceDriver {
     target: Target | null,
     fault: ResourceFault & { kind: 'fail' },
   ): OperationResult {
-    const { isRunning } = this.#world;
+    const { isRunning, supplies, nodeId } = this.#world;
     const detail = fault.detail ?? `simulated: ${operation} fails`;
     if (fault.permanent && operation !== 'migrate') return said('unable', detail);
     if (fault.half && operation === 'start') machine.setRunning(sid, true);
     if (fault.half && operation === 'stop') machine.setRunning(sid, false);
     if (fault.half && target !== null && isRunning(sid)) machine.migrate(sid, target.node, target.bootId);
-    if (operation === 'migrate') return said(isRunning(sid) ? 'running' : 'failed', detail);
+    if (operation === 'migrate') {
+      if (!isRunning(sid)) return said('failed', detail);
+      return { ...said('running', detail), ...(supplies.isHalted(sid, nodeId) && { paused: 'storage' }) };
+    }
     return said(operation === 'start' ? 'failed' : 'error', detail);
   }
 }
