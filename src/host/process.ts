@@ -110,19 +110,19 @@ export const runChild: CommandRunner = (_, request) => runProcess(request);
 function withNormalPriority<T>(start: () => T): T {
   const own = getPriority();
   if (own >= 0) return start();
-  setPriority(0);
+  trySetPriority(0);
   try {
     return start();
   } finally {
-    restorePriority(own);
+    trySetPriority(own);
   }
 }
 
-function restorePriority(own: number): void {
+function trySetPriority(priority: number): void {
   try {
-    setPriority(own);
+    setPriority(priority);
   } catch {
-    // Without CAP_SYS_NICE, the agent goes on with normal priority. The program has been started, and must be followed.
+    // The sandbox forbids any change, and raising it needs CAP_SYS_NICE. Neither may keep a program from running.
   }
 }
 
