@@ -71,12 +71,15 @@ const shutdowns = [
 export async function shutdown(lab: GuestLab, step: Step): Promise<void> {
   const victim = 2;
   const others = lab.machines.filter((node) => node !== victim);
+  // As is usual under a cluster manager. Then only the agent's own unit keeps systemd from killing the VMs first.
+  await lab.run(victim, 'systemctl', 'disable', 'libvirt-guests');
   await Guests.use(lab, async (guests) => {
     for (const { policy, how, end } of shutdowns) {
       await step(`shutdown_policy=${policy}, ${how}: the guests of the node ${end}`, async () => {
         await lab.change(1, '/v1/options', { shutdownPolicy: policy });
         await guests.gather(victim);
         const { name } = guests.place(vm);
+        await lab.run(victim, 'sh', '-c', 'grep machine-qemu /proc/$(cat /run/libvirt/qemu/beat.pid)/cgroup');
         await lab.shutDown(victim, how);
         if (end !== 'wait for it') await guests.untilRunning(sids, others);
         await lab.boot(victim);
