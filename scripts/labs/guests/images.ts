@@ -25,18 +25,24 @@ import {
 /** The directory with the scripts and units of this laboratory. */
 export const sources = join(root, 'scripts', 'labs', 'guests');
 
-export interface Images {
-  /** The version of Debian in the root. */
+/** The read-only layers under the disk of a node. */
+export interface System {
   readonly debian: Debian;
   readonly root: string;
   /** A layer over the root that has a language and sets it for all services; null where they speak English. */
   readonly language: string | null;
+}
+
+export interface Images {
+  /** The nodes take turns: node1 has the first. */
+  readonly systems: readonly [System, ...System[]];
   /** Has `vmlinux`, `initrd` and `container`. */
   readonly guests: string;
 }
 
 export interface Choice {
-  readonly debian?: Debian;
+  /** `mixed`: the nodes alternate between Debian 12 and 13. */
+  readonly debian?: Debian | 'mixed';
   /** The name of a locale, such as de_DE.UTF-8. */
   readonly lang?: string | undefined;
 }
@@ -44,17 +50,25 @@ export interface Choice {
 /** Returns the disks, built now or taken from the cache. Rejects with an UnfitMachine if they cannot be built here. */
 export function prepareImages(say: Say, { debian = usualDebian, lang }: Choice = {}): Promise<Images> {
   return withCache(say, neededPackages, async () => {
-    const rootDisk = await cached(say, `node-root${debian}`, [recipe, setup], (to) => buildRoot(to, debian));
-    const kernel = await cachedKernel(say, debian);
+    const first = await prepareSystem(say, debian === 'mixed' ? 12 : debian, lang);
+    const others = debian === 'mixed' ? [await prepareSystem(say, 13, lang)] : [];
+    const kernel = await cachedKernel(say, first.debian);
     const guestParts = [kernel.name, modules, ...[vmInit, containerInit, programPath('busybox')].map(hashOf)];
     const guests = await cached(say, 'small-guests', guestParts, (to) => buildGuests(to, kernel));
-    const nodeRoot = join(rootDisk, 'root');
-    const language =
-      lang === undefined
-        ? null
-        : await cached(say, 'language', [rootDisk, lang], (to) => buildLanguage(to, nodeRoot, lang));
-    return { debian, root: nodeRoot, language, guests };
+    return { systems: [first, ...others], guests };
   });
+}
+
+export function systemOf({ systems }: Images, node: number): System {
+  return systems[(node - 1) % systems.length] ?? systems[0];
+}
+
+async function prepareSystem(say: Say, debian: Debian, lang: string | undefined): Promise<System> {
+  const rootDisk = await cached(say, `node-root${debian}`, [recipe, setup], (to) => buildRoot(to, debian));
+  const nodeRoot = join(rootDisk, 'root');
+  if (lang === undefined) return { debian, root: nodeRoot, language: null };
+  const language = await cached(say, 'language', [rootDisk, lang], (to) => buildLanguage(to, nodeRoot, lang));
+  return { debian, root: nodeRoot, language };
 }
 
 const neededPackages = ['systemd-container', 'nftables', 'mmdebstrap', 'kmod', 'xz-utils', 'zstd', 'busybox-static'];

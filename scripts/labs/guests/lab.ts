@@ -11,15 +11,24 @@ import { basename, dirname, join } from 'node:path';
 import { Agents } from '../agents.js';
 import { root, until } from '../command.js';
 import { run } from '../host.js';
-import { type Images, sources } from './images.js';
+import { type Images, sources, systemOf } from './images.js';
 
 /** A busy computer may need this long to boot a node, or to end one. */
 const bootMs = 180_000;
 const endMs = 30_000;
 const commandMs = 120_000;
+/** Leaves a lease of 9 s, and a watchdog timeout of 3 s. */
+const quickBoundMs = 20_000;
 const emulator = join(root, 'build', 'Release', 'watchdog-emulator');
 const units = '/etc/systemd/system';
 const searchPath = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+export interface LabOptions {
+  /** The nodes have neither Holdfast nor a cluster yet. */
+  readonly isBare?: boolean;
+  /** A failover takes about 20 s instead of 61. An agent that is killed has only 2.5 s to come back. */
+  readonly isQuick?: boolean;
+}
 
 export class GuestLab extends Agents {
   /**
@@ -29,14 +38,15 @@ export class GuestLab extends Agents {
   readonly dir = mkdtempSync(join(tmpdir(), 'holdfast-guests-'));
   readonly #images: Images;
   readonly #isBare: boolean;
+  readonly isQuick: boolean;
   #hub: ChildProcess | null = null;
   readonly #clients: ChildProcess[] = [];
 
-  /** @param isBare the nodes have neither Holdfast nor a cluster yet */
-  constructor(images: Images, size = 3, isBare = false) {
+  constructor(images: Images, size = 3, { isBare = false, isQuick = false }: LabOptions = {}) {
     super(size);
     this.#images = images;
     this.#isBare = isBare;
+    this.isQuick = isQuick;
   }
 
   /** Starts the nodes. Unless they are bare, waits until their agents form a cluster. */
@@ -242,10 +252,11 @@ export class GuestLab extends Agents {
   }
 
   async #startHub(): Promise<void> {
-    const names = this.machines.map((node) => `node${node}`);
-    const { root: disk, language } = this.#images;
-    const layers = language === null ? disk : `${language}:${disk}`;
-    const hub = ['bash', join(sources, 'hub'), this.dir, layers, ...names];
+    const nodes = this.machines.map((node) => {
+      const { root: disk, language } = systemOf(this.#images, node);
+      return `node${node}=${language === null ? disk : `${language}:${disk}`}`;
+    });
+    const hub = ['bash', join(sources, 'hub'), this.dir, ...nodes];
     const namespaces = ['--mount', '--net', '--propagation', 'private'];
     const started = spawn('unshare', [...namespaces, ...hub], { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#hub = started;
@@ -297,7 +308,9 @@ export class GuestLab extends Agents {
     write('/etc/hosts', ['127.0.0.1 localhost', ...this.machines.map((i) => `${address(i)} node${i}`), ''].join('\n'));
     write(`${units}/network.service`, networkService(node));
     write(`${units}/multi-user.target.d/network.conf`, '[Unit]\nWants=network.service\n');
-    if (this.#images.debian === 12) {
+    write(`${units}/cgroup-controllers.service`, controllersService);
+    write(`${units}/libvirtd.service.d/lab.conf`, '[Unit]\nWants=cgroup-controllers.service\n');
+    if (systemOf(this.#images, node).debian === 12) {
       write(`${units}/holdfast.service.d/lab.conf`, `[Service]\nBindReadOnlyPaths=${bootIdCopy}:${bootIdFile}\n`);
     }
   }
@@ -306,10 +319,11 @@ export class GuestLab extends Agents {
   #installHoldfast(node: number, key: Buffer): void {
     const write = (file: string, content: string | Buffer, mode?: number) => this.#write(node, file, content, mode);
     write('/etc/corosync/authkey', key, 0o400);
-    write('/etc/corosync/corosync.conf', corosyncConf(this.machines));
+    write('/etc/corosync/corosync.conf', corosyncConf(this.machines, this.isQuick));
+    const bound = this.isQuick ? `fenceBoundMs = ${quickBoundMs}\n` : '';
     write(
       '/etc/holdfast/holdfast.conf',
-      'migrateUri = "qemu+tcp://{node}/system"\n[watchdog]\nemulator = "/lab/watchdog.sock"\n',
+      `${bound}migrateUri = "qemu+tcp://{node}/system"\n[watchdog]\nemulator = "/lab/watchdog.sock"\n`,
     );
     write(
       '/usr/local/bin/holdfast',
@@ -319,6 +333,7 @@ export class GuestLab extends Agents {
     const service = readFileSync(join(root, 'src/package/holdfast.service'), 'utf8');
     // Node is not in the checkout.
     write(`${units}/holdfast.service`, service.replace('/usr/lib/holdfast/bin/node', '/usr/local/bin/node'));
+    write(`${units}/holdfast.service.d/share.conf`, agentShare);
     // Those that the agent has look at the storage and the networks of guests.
     const helpers = ['holdfast-probe', 'holdfast-beacon'];
     for (const name of helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`])) {
@@ -344,6 +359,28 @@ const bootIdFile = '/proc/sys/kernel/random/boot_id';
  * computer. systemd 257 takes the node's boot id over, and can mount nothing else there.
  */
 const bootIdCopy = '/run/boot_id';
+
+/**
+ * libvirt has systemd create a scope for each VM only if it finds a cgroup controller. The lab cannot delegate any without
+ * changing the cgroups of this computer, so the nodes list one that neither libvirt nor systemd uses. The scopes and their
+ * ordering are real; they limit nothing.
+ */
+const controllersService = `[Unit]
+Before=libvirtd.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=sh -ec 'echo misc >/run/cgroup.controllers; mount --bind /run/cgroup.controllers /sys/fs/cgroup/cgroup.controllers'
+`;
+
+/**
+ * Without a CPU controller, CPUWeight=1000 has no effect. Nice -10 is the same share. Where the kernel schedules by session,
+ * only the nice value of the session counts, see sched(7).
+ */
+const agentShare = `[Service]
+Nice=-10
+ExecStartPost=-+sh -c 'echo -10 >/proc/$MAINPID/autogroup'
+`;
 
 /** The interface host0 is a bridge, so that virtual machines can be in the network of the nodes. */
 function networkService(node: number): string {
@@ -410,8 +447,8 @@ function domainXml(name: string, { ip, bridge = 'host0', disk }: VmDevices): str
 `;
 }
 
-/** The times are corosync's own. */
-function corosyncConf(nodes: readonly number[]): string {
+/** Unless `isQuick`, the times are corosync's own. */
+function corosyncConf(nodes: readonly number[], isQuick: boolean): string {
   const list = nodes.map((node) => {
     return `  node {\n    nodeid: ${node}\n    name: node${node}\n    ring0_addr: ${address(node)}\n  }\n`;
   });
@@ -421,7 +458,7 @@ function corosyncConf(nodes: readonly number[]): string {
   transport: knet
   crypto_cipher: aes256
   crypto_hash: sha256
-}
+${isQuick ? '  token: 2000\n  token_coefficient: 0\n' : ''}}
 quorum {
   provider: corosync_votequorum
 }

@@ -4,22 +4,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { chosenNames, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { debianVersion } from '../images.js';
 import { print, step } from '../steps.js';
-import { prepareImages } from './images.js';
+import { type Images, prepareImages } from './images.js';
 import { GuestLab } from './lab.js';
 import { scenarios } from './scenarios.js';
 
 const names = scenarios.map(({ name }) => name);
 
-const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N]
-                         [--minutes N] [--debian VERSION] [--lang LOCALE]
+const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N] [--quick]
+                         [--minutes N] [--seed N] [--steps N] [--debian VERSION] [--lang LOCALE]
 
 Starts a cluster of virtualization hosts on this computer, with systemd, D-Bus and libvirt in containers of their own,
 and shows what runs on it. Needs root and Debian on x86-64. The first run builds the disks, which takes some minutes.
   --only NAME   runs only these scenarios: ${names.join(', ')}
   --stay        runs none, prints how to enter the nodes, and leaves them running until Ctrl-C
   --nodes N     the number of nodes, 3 to 5 (3); with --stay from 1
+  --quick       short timings for all scenarios: a failover takes 20 s instead of 61
   --minutes N   how long 'false-alarms' lasts (5)
-  --debian VERSION   the Debian of the nodes, 12 or 13 (12)
+  --seed N      the seed of random scenarios (1)
+  --steps N     the number of their steps (100)
+  --debian VERSION   the Debian of the nodes: 12, 13, or mixed for both in turns (12)
   --lang LOCALE      the language of the nodes, such as de_DE.UTF-8 (English)
 Exits with 0 only if everything held.`;
 
@@ -31,16 +34,22 @@ const options = readOptions(
     only: { type: 'string', multiple: true },
     stay: { type: 'boolean' },
     nodes: text,
+    quick: { type: 'boolean' },
     minutes: text,
+    seed: text,
+    steps: text,
     debian: text,
     lang: text,
   },
   (values) => ({
     only: chosenNames('--only', values.only ?? [], names),
     stay: values.stay === true,
-    debian: debianVersion(values.debian),
+    quick: values.quick === true,
+    debian: values.debian === 'mixed' ? ('mixed' as const) : debianVersion(values.debian),
     lang: values.lang,
     minutes: wholeNumber('--minutes', values.minutes ?? '5', 1, 10_000),
+    seed: wholeNumber('--seed', values.seed ?? '1', 0, 999_999_999),
+    steps: wholeNumber('--steps', values.steps ?? '100', 1, 1_000_000),
     nodes: wholeNumber('--nodes', values.nodes ?? '3', values.stay === true ? 1 : 3, 5),
   }),
 );
@@ -51,25 +60,40 @@ async function stay(lab: GuestLab): Promise<void> {
   await sleep(2 ** 31 - 1);
 }
 
-async function show(lab: GuestLab): Promise<void> {
-  const chosen = scenarios.filter(({ name }) => options.only.includes(name));
-  await step('the nodes boot and form a cluster', () => lab.up());
-  if (options.stay) await stay(lab);
-  else for (const { run } of chosen) await run(lab, step, options.minutes);
-}
-
-try {
-  const images = await prepareImages((sentence) => print(`guests: ${sentence}`), options);
-  const lab = new GuestLab(images, options.nodes);
-  endOnSignals(() => lab.down());
+/** Starts a lab for the time of `work`. Returns false if that has failed. */
+async function inLab(images: Images, isQuick: boolean, work: (lab: GuestLab) => Promise<void>): Promise<boolean> {
+  const lab = new GuestLab(images, options.nodes, { isQuick });
+  current = lab;
   try {
-    await show(lab);
+    await step(`the nodes boot and form a cluster${isQuick ? ' with short timings' : ''}`, () => lab.up());
+    await work(lab);
+    return true;
   } catch (error) {
     process.stderr.write(`guests: ${messageOf(error)}\nlogs: ${lab.saveLogs()}\n`);
-    process.exitCode = 1;
+    return false;
   } finally {
     lab.down();
   }
+}
+
+async function show(images: Images): Promise<boolean> {
+  if (options.stay) return inLab(images, options.quick, stay);
+  const chosen = scenarios.filter(({ name }) => options.only.includes(name));
+  for (const isQuick of [false, true]) {
+    const group = chosen.filter((scenario) => (options.quick || scenario.isQuick === true) === isQuick);
+    const runAll = async (lab: GuestLab) => {
+      for (const { run } of group) await run(lab, step, options);
+    };
+    if (group.length > 0 && !(await inLab(images, isQuick, runAll))) return false;
+  }
+  return true;
+}
+
+let current: GuestLab | null = null;
+try {
+  const images = await prepareImages((sentence) => print(`guests: ${sentence}`), options);
+  endOnSignals(() => current?.down());
+  if (!(await show(images))) process.exitCode = 1;
 } catch (error) {
   process.stderr.write(`guests: ${messageOf(error)}\n`);
   process.exitCode = 1;

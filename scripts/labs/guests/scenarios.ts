@@ -1,4 +1,7 @@
-/** The scenarios of `npm run guests`. They run in this order on one cluster, and each leaves all nodes on and whole. */
+/**
+ * The scenarios of `npm run guests`. Those with the same timings run in this order on one cluster, and each leaves all nodes on
+ * and whole.
+ */
 
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
@@ -11,9 +14,18 @@ import { removedPrograms } from './removed-programs.js';
 import { uefi } from './uefi.js';
 import { falseAlarms, uselessNodes } from './useless-nodes.js';
 
+/** The options of the command line that are for scenarios. */
+export interface ScenarioOptions {
+  readonly minutes: number;
+  readonly seed: number;
+  readonly steps: number;
+}
+
 interface Scenario {
   readonly name: string;
-  readonly run: (lab: GuestLab, step: Step, minutes: number) => Promise<void>;
+  /** It gets a lab with short timings, see `LabOptions`. */
+  readonly isQuick?: true;
+  readonly run: (lab: GuestLab, step: Step, options: ScenarioOptions) => Promise<void>;
 }
 
 export const scenarios: readonly Scenario[] = [
@@ -28,7 +40,7 @@ export const scenarios: readonly Scenario[] = [
   })),
   { name: 'obstacles', run: obstacles },
   { name: 'useless-nodes', run: uselessNodes },
-  { name: 'false-alarms', run: falseAlarms },
+  { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
 ];

@@ -17,7 +17,7 @@ const limitMs = 3_600_000;
 const memoryMb = 1_536;
 
 /** Returns the root of the nodes with the modules of a kernel, as an image for a disk. */
-async function diskImage(say: Say, { debian, root: nodeRoot }: NodeImages): Promise<string> {
+async function diskImage(say: Say, { systems: [{ debian, root: nodeRoot }] }: NodeImages): Promise<string> {
   return withCache(say, ['squashfs-tools'], async () => {
     const kernel = await cachedKernel(say, debian);
     const disk = await cached(say, 'node-disk', [nodeRoot, kernel.name], async (to) => {
@@ -34,7 +34,7 @@ async function diskImage(say: Say, { debian, root: nodeRoot }: NodeImages): Prom
 
 /** Runs the script `trial` on the machine. Rejects unless its agent resets the machine at the end, by sysrq. */
 export async function tryMachine(say: Say, images: NodeImages, first: string, second: string): Promise<void> {
-  const { vmlinux, loader } = await prepareLoader(say, images.debian);
+  const { vmlinux, loader } = await prepareLoader(say, images.systems[0].debian);
   const disk = await diskImage(say, images);
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-machine-'));
   try {

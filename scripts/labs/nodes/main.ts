@@ -32,7 +32,7 @@ try {
   });
   const say = (sentence: string) => print(`nodes: ${sentence}`);
   const images = await prepareImages(say, { debian });
-  const lab = new GuestLab(images, 3, true);
+  const lab = new GuestLab(images, 3, { isBare: true });
   endOnSignals(() => lab.down());
   try {
     await life(lab, ...packages);
