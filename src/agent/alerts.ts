@@ -9,6 +9,7 @@
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { isInquorate } from '../core/log/membership.js';
+import { unseen } from '../core/lrm/report.js';
 import { isWanted } from '../core/manager/round.js';
 import { lastingS, supplyTroubles } from '../core/manager/supplies.js';
 import { list, sortedUnique } from '../core/names.js';
@@ -371,6 +372,27 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
   };
 }
 
+/** A restart of libvirtd or systemd, or the search for a VM that has vanished, is over by then. */
+const unknownMs = 60_000;
+
+function resourcesUnknown(known: Knowledge, name: string): Alert {
+  const sids = (): string[] =>
+    known.node.cluster === null ? [] : unseen(known.node.cluster.lrm).map(({ sid }) => sid);
+  return {
+    event: 'resource-unknown',
+    node: name,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < unknownMs) return null;
+      const resources = sids();
+      const title = `${name} cannot tell whether ${list(resources)} ${resources.length === 1 ? 'runs' : 'run'}`;
+      return { title, more: `Nothing is restarted until that is known.\n${reasons(known, resources)}`, resources };
+    },
+    isOver: () => sids().length === 0,
+    end: () => ({ title: `${name} knows the state of its resources again`, more: '' }),
+  };
+}
+
 /** Returns the alerts that only this node can give: they are not in the log, or the log is out of reach. */
 export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
   const { node, status } = known;
@@ -380,6 +402,7 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
     pulseDiskFailed(known),
     fenceDevicesFailed(known),
     supplyLost(known, name),
+    resourcesUnknown(known, name),
     {
       event: 'node-unprotected',
       node: name,

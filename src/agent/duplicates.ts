@@ -10,6 +10,8 @@ import type { AgentEvent } from './status-report.js';
 
 /** The alert waits this long for the stop, so that one message and the incident can say what has happened. */
 const verdictMs = 2_000;
+/** A copy that is not proved to be a second one may be a VM that was migrated with virsh, which is adopted within this time. */
+const adoptionMs = 10_000;
 const maxLines = 10;
 
 interface Copy {
@@ -43,11 +45,12 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
     node: name,
     isLocal: true,
     begin: (ageMs) => {
-      if (ageMs < verdictMs && !haveAllEnded()) return null;
+      const isAnyProved = [...copies.values()].some(({ isProved }) => isProved);
+      if (ageMs < (isAnyProved ? verdictMs : adoptionMs) && !haveAllEnded()) return null;
       isTold = true;
       return account(name, copies);
     },
-    isOver: () => isTold && haveAllEnded(),
+    isOver: () => (isTold ? haveAllEnded() : [...copies.values()].every(isAdopted)),
     end: () => {
       const sids = [...copies.keys()];
       const title = `No unassigned copy of ${list(sids)} is left on ${name}`;
@@ -56,6 +59,10 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
     covers: note,
     repeats: note,
   };
+}
+
+function isAdopted({ news, isProved }: Copy): boolean {
+  return news === 'assigned' && !isProved;
 }
 
 function hasEnded({ news }: Copy): boolean {

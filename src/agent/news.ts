@@ -60,6 +60,7 @@ const unlogged: readonly NotificationEvent[] = [
   'fence-device-failed',
   'supply-lost',
   'resource-duplicate',
+  'resource-unknown',
 ];
 
 export class News {

@@ -26,7 +26,7 @@ function runs(service: ServiceStatus, report: Known): boolean {
   const { state, running } = service;
   const at = report.nodes.find(({ name }) => name === service.node);
   const isKnown = !isOutdated(service, report) || (at !== undefined && isKept(at, report));
-  return ((state === 'started' && running) || state === 'migrate') && isKnown;
+  return ((state === 'started' && running) || state === 'migrate') && isKnown && service.isUnknown !== true;
 }
 
 /** True if a node is cut off, but known to live, and goes on with its services until its network is back. */
@@ -39,7 +39,7 @@ export function isUnderWay(service: ServiceStatus, report: Known): boolean {
   // A node that is cut off and lives stops its services, so that they start elsewhere.
   const isHandedOver = report.nodes.some(({ name, heardOnDiskOnly }) => name === service.node && heardOnDiskOnly);
   const isKnown = isHandedOver || !isOutdated(service, report);
-  return ['started', 'request_stop', 'relocate'].includes(service.state) && isKnown;
+  return ['started', 'request_stop', 'relocate'].includes(service.state) && isKnown && service.isUnknown !== true;
 }
 
 /** True if the state is only the last known one, because the service's node or this node is cut off. */

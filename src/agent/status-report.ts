@@ -65,6 +65,8 @@ export interface ServiceStatus {
   readonly node: string | null;
   /** It was seen running on that node. */
   readonly running: boolean;
+  /** That node cannot tell whether it runs. Absent if it can. */
+  readonly isUnknown?: true;
   /** The node to which it is being moved. */
   readonly target: string | null;
   /** A requested move that has not begun. */

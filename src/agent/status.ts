@@ -213,13 +213,15 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
   const { order, state } = service;
+  const isUnknown = reported(cluster, service, 'unseen') !== undefined;
   return {
     sid: service.sid,
     state,
     requested: service.requested,
     group: service.group,
     node: name(service.nodeId),
-    running: service.running,
+    running: service.running && !isUnknown && reported(cluster, service, 'down') === undefined,
+    ...(isUnknown && { isUnknown }),
     target: name(service.targetId),
     order: order && { kind: order.kind, node: name(order.nodeId) ?? '' },
     failedNodes: [...new Set(service.failedNodeIds.map((nodeId) => name(nodeId) ?? ''))],
@@ -234,12 +236,24 @@ function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): Lo
   return cluster !== null && isMine(cluster.lrm, service) ? cluster.lrm.services.get(service.sid) : undefined;
 }
 
+/** Returns why the service's node cannot tell whether it runs, or why it has ended there; undefined if that is not so. */
+function reported(
+  cluster: ClusterPart | null,
+  { sid, nodeId }: ServiceRecord,
+  list: 'unseen' | 'down',
+): string | undefined {
+  return cluster?.peers.get(nodeId ?? 0)?.heartbeat?.lrm[list]?.find((each) => each.sid === sid)?.detail;
+}
+
 function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, details: Details): string | null {
   const { whyWaits, staying } = details;
   const host = cluster?.peers.get(service.nodeId ?? 0);
   const { lrm } = host?.heartbeat ?? {};
-  const hidden = lrm?.unseen?.find(({ sid }) => sid === service.sid);
-  if (hidden !== undefined) return `it is not clear whether it runs: ${hidden.detail}`;
+  const hidden = reported(cluster, service, 'unseen');
+  if (hidden !== undefined) {
+    const why = service.state === 'started' ? whyWaits(service) : null;
+    return `it is not clear whether it runs: ${why ?? hidden}`;
+  }
   switch (service.state) {
     case 'error':
       return [service.reason, whyWaits(service) ?? []].flat().join('; ');
@@ -248,6 +262,8 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
     case 'started': {
       const local = localServiceOf(cluster, service);
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
+      const ended = reported(cluster, service, 'down');
+      if (ended !== undefined) return `restarting: ${ended}`;
       const facts = [pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
       return facts.join('; ') || (service.running ? null : 'starting');
     }

@@ -41,6 +41,8 @@ export type NotificationEvent =
   | 'resource-error'
   /** A resource runs on a node to which it is not assigned, so it may run twice. */
   | 'resource-duplicate'
+  /** A node has not been able to tell for a while whether its resources run. */
+  | 'resource-unknown'
   /** A node cannot write to the disk with the log. */
   | 'store-failed'
   /** Nodes do not reach the disk over which they exchange pulses when the network fails. */

@@ -53,6 +53,8 @@ const lrmReport = z.object({
         outcome: z.enum(['running', 'stopped', 'error', 'ready', 'left', 'moving']),
         permanent: z.boolean().optional(),
         isHalted: z.literal(true).optional(),
+        hasVanished: z.literal(true).optional(),
+        hasArrived: z.literal(true).optional(),
         detail: z.string().max(16_384),
       }),
     )
@@ -60,6 +62,7 @@ const lrmReport = z.object({
   strays: z.array(sid).max(limits.services),
   remains: z.exactOptional(z.array(sid).max(limits.services)),
   unseen: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
+  down: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
   copies: z.exactOptional(z.array(foreignCopy).max(limits.services)),
   confirmed: z.exactOptional(z.array(z.object({ sid, nodeId: count, sighting: count })).max(limits.services)),
   probedThrough: z.int(),

@@ -35,13 +35,17 @@ export interface LrmResult {
   /**
    * During a migration, `ready` comes from the target: it is protected and waits for the service. `left` comes from the
    * source: the service does not run there any more. `running` from the source means that the service has stayed. With
-   * `moving`, the source says how far the migration is.
+   * `moving`, the source says how far the migration is. In the state `started`, `left` means that it has vanished.
    */
   readonly outcome: 'running' | 'stopped' | 'error' | 'ready' | 'left' | 'moving';
   /** With `error`: another attempt on this node would fail as well, for instance because it has no such unit. */
   readonly permanent?: boolean | undefined;
   /** With `left`: an error of its storage had paused it, so it has to go on when it has arrived. Absent if not. */
   readonly isHalted?: true | undefined;
+  /** With `left` or `stopped`: nobody saw it end, so it may run on any other node. Absent if not. */
+  readonly hasVanished?: true | undefined;
+  /** With `ready`: it already runs on the target. Absent if not, or not known. */
+  readonly hasArrived?: true | undefined;
   readonly detail: string;
 }
 
@@ -86,6 +90,8 @@ export interface LrmReport {
   readonly remains?: readonly string[];
   /** Services of this node that nobody can look at or stop now, with the reason. Absent if there are none. */
   readonly unseen?: readonly { readonly sid: string; readonly detail: string }[];
+  /** Services that run here by the log, but have ended and wait for their restart. Absent if there are none. */
+  readonly down?: readonly { readonly sid: string; readonly detail: string }[];
   /** Absent if there are none. */
   readonly copies?: readonly ForeignCopy[];
   /** Sightings by other nodes after which this node has seen its own copy run. Absent if there are none. */

@@ -8,8 +8,11 @@
 export type Outcome =
   /** It was seen to run. */
   | { readonly outcome: 'running' }
-  /** It was seen that nothing of it runs here. */
-  | { readonly outcome: 'stopped' }
+  /**
+   * It was seen that nothing of it runs here. `hasVanished`: it ran here, and nobody saw it end, so it may have been migrated
+   * to any node. It must not be started again before the other nodes have looked for it.
+   */
+  | { readonly outcome: 'stopped'; readonly hasVanished?: true }
   /**
    * It no longer runs, but it was killed while its disks did not answer. Writes that it had begun may still reach them,
    * over the data of its successor. Nothing is proved until `waitMs` have passed.

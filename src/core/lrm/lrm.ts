@@ -100,6 +100,8 @@ export interface LocalService {
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
   done: boolean;
+  /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
+  hasVanished: boolean;
   /** It has moved away while an error of its storage had paused it. */
   hasLeftHalted: boolean;
   /** It arrives here by a move, and an error of its storage has paused it on its old node. */
@@ -119,6 +121,8 @@ export interface LocalService {
   lookedMs: number;
   /** Something has changed during the operation under way, so there has to be another look soon. */
   isChanged: boolean;
+  /** Something has changed during the pause before its next start. Somebody may have started it by hand. */
+  isToBeProbed: boolean;
   /** Nothing is tried before this time. */
   retryMs: number;
 }
@@ -263,6 +267,11 @@ export function isSettled(local: LocalService, service: ServiceRecord): boolean 
   return service.state === 'started' && service.running && local.condition === 'running';
 }
 
+/** True if this node cannot say whether the service runs, or where. */
+export function isInDoubt({ heldUpSinceMs, hasVanished }: LocalService): boolean {
+  return heldUpSinceMs !== null || hasVanished;
+}
+
 /** Does the service run here, or is it to run here? */
 export function isHere({ mine, incoming }: Lrm, { sid, condition }: LocalService): boolean {
   const isIt = (service: ServiceRecord): boolean => service.sid === sid;
@@ -317,6 +326,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
     return;
   }
   if (!isArriving(lrm, service)) known.arrivesHalted = false;
+  if (!isMine(lrm, service)) known.hasVanished = false;
   if (known.service === service) return;
   if (!sameResource(known.service, service)) {
     if (known.operationId === null) addLocalService(lrm, service);
@@ -351,7 +361,7 @@ export function noteHalted({ services }: Lrm, { sid }: ServiceRecord): void {
 }
 
 /** Monitors the service again, after the operation under way if there is one. */
-function lookAgain(lrm: Lrm, local: LocalService): void {
+export function lookAgain(lrm: Lrm, local: LocalService): void {
   local.condition = 'unknown';
   local.lookAgain = local.operationId !== null;
   noteCondition(lrm, local);
@@ -387,6 +397,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     failure: null,
     isUnable: false,
     done: false,
+    hasVanished: false,
     hasLeftHalted: false,
     arrivesHalted: false,
     isSpared: false,
@@ -397,6 +408,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     nextMonitorMs: 0,
     lookedMs: 0,
     isChanged: false,
+    isToBeProbed: false,
     retryMs: 0,
   };
   lrm.services.set(service.sid, local);
@@ -510,7 +522,7 @@ function nextLookMs(local: LocalService, service: ServiceRecord, isCutOff: boole
   if (isCutOff) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
   // The target of a move says in its heartbeats when it is ready.
   if (service.state === 'migrate') return nowMs;
-  const isMonitored = service.state === 'started' && local.condition === 'running';
+  const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
   return isMonitored ? Math.max(local.nextMonitorMs, nowMs + monitorGapMs) : Number.POSITIVE_INFINITY;
 }
 
@@ -521,7 +533,7 @@ function nextOperation(
   permission: Permission,
   nowMs: number,
 ): Operation | null {
-  if (nowMs < local.retryMs) return null;
+  if (nowMs < local.retryMs) return local.isToBeProbed ? 'monitor' : null;
   // Monitoring changes nothing, so it needs no permission.
   if (local.condition === 'unknown') return 'monitor';
   const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
@@ -582,7 +594,7 @@ function nextOfMove(
 }
 
 function keepStarted(lrm: Lrm, local: LocalService, permission: Permission, nowMs: number): Operation | null {
-  if (local.condition === 'running') return nowMs >= local.nextMonitorMs ? 'monitor' : null;
+  if (local.condition === 'running' || local.hasVanished) return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   if (local.failure !== null) return null;
   if (local.condition === 'broken') return 'stop';
   if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
@@ -609,6 +621,7 @@ export function begin(
   );
   const operationId = lrm.nextOperationId++;
   local.operationId = operationId;
+  local.isToBeProbed = false;
   if (operation === 'start') local.attempts++;
   lrm.operations.set(operationId, { sid: local.sid, operation });
   noteChange(lrm, isHere(lrm, local) && !isSettled(local, service));

@@ -13,10 +13,12 @@ import type { OperationOutcome, Outcome } from './evidence.js';
 import {
   isHere,
   isIncoming,
+  isInDoubt,
   isMine,
   isSettled,
   type LocalService,
   type Lrm,
+  lookAgain,
   mayBeHere,
   noteChange,
   noteCondition,
@@ -40,6 +42,8 @@ const heldUpRetryMs = 5_000;
  * whether the service runs. Most shortages of memory, file descriptors or workers are over long before.
  */
 const patienceMs = 120_000;
+/** Pause before the second look at a service that has vanished. */
+const vanishedMs = 2_000;
 /** The shortest time between two looks at a service that changes all the time. */
 const changeGapMs = 1_000;
 /** Characters. The detail goes into heartbeats and, as a reason, into the log. Both have limits of their own. */
@@ -65,10 +69,17 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const wasHeldUp = local.heldUpSinceMs !== null;
   const probedUid = lrm.duplicates.operations.get(outcome.operationId);
   lrm.duplicates.operations.delete(outcome.operationId);
+  const hadVanished = local.hasVanished;
+  const hasVanished = outcome.outcome === 'stopped' && outcome.hasVanished === true;
+  if (outcome.outcome !== 'unclear' && outcome.outcome !== 'unable') {
+    local.hasVanished = hasVanished && service !== undefined && isMine(lrm, service);
+  }
   if (running.operation === 'monitor') answerRivals(lrm, local, outcome, nowMs, effects);
   if (probedUid !== undefined) {
     if (running.operation === 'stop') afterDuplicateStop(lrm, local, outcome, nowMs, effects);
     else afterProbe(lrm, local, probedUid, outcome, nowMs, effects);
+  } else if (local.hasVanished && service?.state === 'started' && hasVanished) {
+    afterVanishing(local, hadVanished, nowMs, effects);
   } else if (saysNothing(lrm, local, running.operation, outcome)) {
     holdUp(lrm, local, service, running.operation, nowMs, isNews, effects);
   } else {
@@ -91,7 +102,8 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   // The service has changed during the operation. This makes `follow` adopt the change.
   if (service === undefined || service !== since) lrm.index = -1;
   const isRoutine = running.operation === 'monitor' && wasSettled && isSettled(local, service);
-  if (isRoutine && !wasHeldUp && local.heldUpSinceMs === null) noteRoutine(lrm, local);
+  const wasInDoubt = wasHeldUp || hadVanished;
+  if (isRoutine && !wasInDoubt && !isInDoubt(local)) noteRoutine(lrm, local);
   else noteChange(lrm, wasHere || isHere(lrm, local));
 }
 
@@ -99,8 +111,16 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   const local = lrm.services.get(sid);
   if (local === undefined) return;
+  if (isIncoming(lrm, local.service)) {
+    // It may have arrived, and its old node may not know where it went.
+    lookAgain(lrm, local);
+    local.retryMs = 0;
+    noteChange(lrm);
+    return;
+  }
   lrm.duplicates.changed.add(sid);
   local.isChanged = local.operationId !== null;
+  local.isToBeProbed = local.condition === 'stopped' && nowMs < local.retryMs;
   local.nextMonitorMs = Math.min(local.nextMonitorMs, Math.max(nowMs, local.lookedMs + changeGapMs));
   noteChange(lrm, false);
 }
@@ -164,6 +184,24 @@ function holdUp(
   notice(effects, 'service', 'warn', text, { sid });
 }
 
+/**
+ * The manager is told only after a second look. By then a node to which the service was migrated has reported it, so it can be
+ * adopted there without passing through `stopped`, which would stop the services that require it.
+ */
+function afterVanishing(local: LocalService, isRepeated: boolean, nowMs: number, effects: Effect[]): void {
+  local.heldUpSinceMs = null;
+  local.isUnanswered = false;
+  local.nextMonitorMs = nowMs + (isRepeated ? heldUpRetryMs : vanishedMs);
+  if (isRepeated) {
+    local.condition = 'stopped';
+    return;
+  }
+  local.condition = 'unknown';
+  local.retryMs = nowMs + vanishedMs;
+  const text = `${local.sid} has left this node (${local.detail}): it is not started before the other nodes have looked for it`;
+  notice(effects, 'service', 'warn', text, { sid: local.sid });
+}
+
 /** The service was killed, and may still write to its disks. It counts as stopped only after another look or stop. */
 function awaitLastWrites(local: LocalService, waitMs: number, nowMs: number, effects: Effect[]): void {
   if (local.condition !== 'unknown') local.condition = 'broken';
@@ -192,10 +230,11 @@ function afterMonitor(
   }
   local.condition = conditionAfterMonitor(local, outcome);
   if (local.condition === 'running' && before !== 'running') local.runningSinceMs = nowMs;
+  if (local.condition === 'running' && before === 'stopped') local.retryMs = 0;
   if (before === 'unknown' || (before === 'stopped' && local.condition === 'running')) {
     announceFound(local, ours, outcome, effects);
   }
-  if (before !== 'running' || local.condition === 'running') return;
+  if (before !== 'running' || local.condition === 'running' || local.hasVanished) return;
   if (nowMs - local.runningSinceMs >= stableMs) local.restarts = 0;
   local.restarts++;
   const pauseMs = restartPause(local.restarts);

@@ -2,7 +2,7 @@
 
 import type { Looking, LrmReport, LrmResult } from '../log/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
-import { isIncoming, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
+import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 
 /**
  * Returns a number that grows whenever there is something new to report. While this node still looks for some resources,
@@ -82,12 +82,13 @@ export function lookingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Look
 
 /** Returns all that the leader has to hear at once, to be compared. */
 export function answersOf(lrm: Lrm): string {
-  const all = results(lrm, true).map(({ sid, uid, outcome, detail, permanent }) => {
-    return `${sid} ${uid} ${outcome} ${permanent ?? false} ${detail}`;
+  const all = results(lrm, true).map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
+    return `${sid} ${uid} ${outcome} ${permanent ?? false} ${hasArrived ?? false} ${detail}`;
   });
   const left = remains(lrm).map((sid) => `remains ${sid}`);
   const hidden = unseen(lrm).map(({ sid, detail }) => `unseen ${sid} ${detail}`);
-  return [...strays(lrm), ...left, ...hidden, ...all, JSON.stringify(duplicatesOf(lrm))].join('\n');
+  const ended = down(lrm).map(({ sid, detail }) => `down ${sid} ${detail}`);
+  return [...strays(lrm), ...left, ...hidden, ...ended, ...all, JSON.stringify(duplicatesOf(lrm))].join('\n');
 }
 
 /** Returns this node's part in the search for second copies (duplicates.ts). */
@@ -128,6 +129,8 @@ export function results(lrm: Lrm, mayStart: boolean): LrmResult[] {
 
 function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult {
   const result = { sid: local.sid, uid: local.uid, outcome, detail: local.failure ?? local.progress ?? local.detail };
+  if ((outcome === 'left' || outcome === 'stopped') && local.hasVanished) return { ...result, hasVanished: true };
+  if (outcome === 'ready' && local.condition === 'running') return { ...result, hasArrived: true };
   if (outcome === 'left' && local.hasLeftHalted) return { ...result, isHalted: true };
   return local.isUnable ? { ...result, permanent: true } : result;
 }
@@ -135,6 +138,7 @@ function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult
 function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['outcome'] | null {
   switch (service.state) {
     case 'started':
+      if (local.hasVanished) return local.condition === 'stopped' ? 'left' : null;
       if (local.failure !== null) return 'error';
       return local.condition === 'running' && local.operationId === null && !service.running ? 'running' : null;
     case 'request_stop':
@@ -188,7 +192,16 @@ export function remains(lrm: Lrm): string[] {
 export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: string }[] {
   return lrm.mine.flatMap(({ sid }) => {
     const local = lrm.services.get(sid);
-    return local === undefined || local.heldUpSinceMs === null ? [] : [{ sid, detail: local.detail }];
+    return local === undefined || !isInDoubt(local) ? [] : [{ sid, detail: local.detail }];
+  });
+}
+
+/** Returns the services that run here by the log, but have ended and are not restarted yet, with the cause. */
+export function down(lrm: Lrm): { readonly sid: string; readonly detail: string }[] {
+  return lrm.mine.flatMap(({ sid, state, running }) => {
+    const local = state === 'started' && running ? lrm.services.get(sid) : undefined;
+    const isDown = local?.condition === 'stopped' || local?.condition === 'broken';
+    return isDown && !local.hasVanished ? [{ sid, detail: local.detail }] : [];
   });
 }
 

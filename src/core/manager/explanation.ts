@@ -7,6 +7,7 @@ import type { ConsideredNode } from '../placement/reasons.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement, waitsFor } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
+import { whyNotFound } from './adoption.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
 import {
@@ -84,6 +85,12 @@ function isMoving(state: ServiceState): boolean {
 function whatHappens(service: ServiceRecord, round: Round): string {
   const host = nameOf(round, service.nodeId);
   const target = nameOf(round, service.targetId);
+  const unseen = hostOf(round, service)?.lrm.unseen?.find(({ sid }) => sid === service.sid);
+  if (unseen !== undefined && service.state !== 'error') {
+    return `It is assigned to ${host}, which cannot tell whether it runs (${unseen.detail})`;
+  }
+  const down = hostOf(round, service)?.lrm.down?.find(({ sid }) => sid === service.sid);
+  if (down !== undefined) return `It has ended on ${host} (${down.detail}), and is restarted there`;
   switch (service.state) {
     case 'request_start':
     case 'request_start_balance':
@@ -168,6 +175,8 @@ function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: Nod
 export function whyWaiting(service: ServiceRecord, round: Round): string | null {
   const host = nameOf(round, service.nodeId);
   if (service.removing && !mayRun(service.state)) return whyUnknown(service, round);
+  const notFound = whyNotFound(service, round);
+  if (notFound !== null) return notFound;
   switch (service.state) {
     case 'request_start':
     case 'request_start_balance':

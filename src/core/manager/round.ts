@@ -398,6 +398,11 @@ export function mayRunOutOfReach({ nodeId, bootId }: ServiceRecord, { input }: R
   return nodeId !== null && !input.members.has(nodeId) && !unmanagedIsGone(input.state, nodeId, bootId);
 }
 
+/** True if the node holds a lease and has its watchdog armed, so that it cannot run a service after it is lost. */
+export function isProtected(nodeId: number, round: Round): boolean {
+  return nodeOf(round, nodeId)?.state === 'online' && round.input.members.get(nodeId)?.lrm.active === true;
+}
+
 /** True if the operator wants the service to run. */
 export function isWanted(service: ServiceRecord): boolean {
   return service.requested === 'started' && !service.removing;

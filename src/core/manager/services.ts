@@ -8,6 +8,7 @@ import {
 } from '../state/cluster-state.js';
 import { lostRequirement, waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
+import { afterVanishing, awaitArrival, vanishedFrom, whyNotFound } from './adoption.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
@@ -21,6 +22,7 @@ import {
   hasJustLeft,
   hostOf,
   ignore,
+  isProtected,
   isToBeIgnored,
   isWanted,
   mayRunOutOfReach,
@@ -168,11 +170,6 @@ function takeOver(service: ServiceRecord, round: Round): Command | null | undefi
   return start(service, round, nodeId, `it was found running on ${nameOf(round, nodeId)}`);
 }
 
-/** True if the node holds a lease and has its watchdog armed, so that it cannot run a service after it is lost. */
-function isProtected(nodeId: number, round: Round): boolean {
-  return nodeOf(round, nodeId)?.state === 'online' && round.input.members.get(nodeId)?.lrm.active === true;
-}
-
 /** Writes into the log where a stray runs, in case its node is lost before it is protected. */
 function noteFound(service: ServiceRecord, nodeId: number, round: Round): Command | null {
   const node = nodeOf(round, nodeId);
@@ -187,6 +184,7 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
   const isEnding = hostOf(round, service)?.lrm.mode === 'shutdown';
+  if (answer?.outcome === 'left' && !isToBeIgnored(service)) return afterVanishing(service, round);
   if (answer?.outcome === 'error' && isWanted(service) && !isEnding) {
     // If it went on alone now, neither of the two could join the other one where that has failed.
     return awaitsMate(service, round) ? null : afterFailedStart(service, round, answer);
@@ -254,6 +252,7 @@ function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
 function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
+  if (whyNotFound(service, round) !== null) return null;
   const memo = rescueOf(service);
   if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
@@ -322,6 +321,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
   }
   const answer = answerOfHost(round, service);
   if (answer?.outcome === 'left') {
+    if (answer.hasVanished && answerOfTarget(round, service)?.hasArrived !== true) return awaitArrival(service, round);
     if (provedDead(round.input.state, targetId, targetBootId)) {
       return transition(service, 'recovery', targetId, `${target} was fenced after the move from ${host}`);
     }
@@ -362,6 +362,8 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   if (strayOn !== undefined) {
     return transition(service, 'request_start', service.nodeId, `it was found running on ${nameOf(round, strayOn)}`);
   }
+  if (whyNotFound(service, round) !== null) return null;
+  if (answer.hasVanished) return transition(service, 'request_start', service.targetId, vanishedFrom(service, round));
   const { targetId } = service;
   const target = targetId === null ? null : round.placement.node(targetId);
   const memo = rescueOf(service);

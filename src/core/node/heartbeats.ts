@@ -13,6 +13,7 @@ import { proveHold } from '../log/quorum-hold.js';
 import type { ViewContext } from '../log/replica.js';
 import { onRepeated } from '../log/replication.js';
 import {
+  down,
   duplicatesOf,
   lookedThroughOf,
   lookingOf,
@@ -189,12 +190,14 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
   const { lrm, watchdog } = cluster;
   const left = remains(lrm);
   const hidden = unseen(lrm);
+  const ended = down(lrm);
   const looking = lookingOf(lrm);
   return {
     results: results(lrm, mayStart(node, cluster, nowMs)),
     strays: strays(lrm),
     ...(left.length > 0 ? { remains: left } : {}),
     ...(hidden.length > 0 ? { unseen: hidden } : {}),
+    ...(ended.length > 0 ? { down: ended } : {}),
     ...duplicatesOf(lrm),
     probedThrough: probedThroughOf(lrm),
     lookedThrough: lookedThroughOf(lrm),

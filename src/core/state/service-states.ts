@@ -54,8 +54,8 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
     'started', // the start failed, and there is no other node: the same one tries again
     'relocate', // the start failed, and another node is next; or a move, if it cannot be moved while it runs
     'error', // the start failed, and `maxRelocate` allows no further attempt now
-    'migrate', // a move: requested by the operator, or because of rules, load, maintenance or a shutdown
-    'request_stop', // it is no longer requested to run, or has lost something that it requires
+    'migrate', // a move: requested by the operator, or because of rules, load, maintenance or a shutdown; or an adoption
+    'request_stop', // it is no longer requested to run, has lost something that it requires, or has vanished
     'fence', // its node is lost
     'freeze', // its node restarts, or the cluster is disarmed
     'ignored', // requested by the operator, or disarmed in mode `ignore`
@@ -75,13 +75,13 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   migrate: [
     'started', // it has arrived, or the move failed and it has stayed
-    'request_stop', // the same, but meanwhile it is no longer requested to run
+    'request_stop', // the same, but meanwhile it is no longer requested to run; or it has vanished
     'fence', // its node is lost
     'recovery', // it has arrived, but the target was fenced
   ],
   relocate: [
     'started', // it is stopped, and the target starts it; or it could not be stopped, and still runs on its node
-    'request_start', // it is stopped, but the target cannot start it now
+    'request_start', // it is stopped, but the target cannot start it now; or it has vanished
     'stopped', // it is stopped, and no longer requested to run
     'request_stop', // it could not be stopped, and is no longer requested to run
     'error', // the stop failed, and it does not run as it should

@@ -148,9 +148,9 @@ t.test('a look at a service that runs as it should is no news for the leader', a
   t.notOk(isNews(() => look(11_000)));
   t.notOk(isNews(() => finish('running', '', 11_100)));
   t.notOk(isNews(() => look(22_000)));
-  t.notOk(
+  t.ok(
     isNews(() => finish('stopped', '', 22_100)),
-    'the node starts it again by itself',
+    'it does not count as running until the node has started it again',
   );
   t.strictSame(look(22_200), ['start']);
   t.ok(isNews(() => finish('error', 'no memory', 22_300)));
