@@ -32,7 +32,8 @@ import type { Watchdog } from '../ports/watchdog.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { Checks } from './checks.js';
 import type { Decision } from './control.js';
-import { isHere, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
+import { Definitions, resourceOf } from './definitions.js';
+import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { EventCounts } from './event-counts.js';
 import { EventHistory } from './history.js';
 import { LossForecast } from './losses.js';
@@ -122,6 +123,7 @@ export class Agent {
   #stopped = false;
   readonly #onFailure: (error: Error) => void;
   readonly checks: Checks;
+  readonly #definitions: Definitions;
   readonly forecast = new LossForecast();
   readonly supplies: SupplyWatch;
   readonly counts = new EventCounts();
@@ -138,6 +140,14 @@ export class Agent {
     this.#measuredIndex = record.commitIndex;
     this.#onFailure = onFailure;
     this.checks = new Checks(ports.drivers);
+    this.#definitions = new Definitions({
+      node: this.node,
+      drivers: ports.drivers,
+      clock: ports.clock,
+      request: (command) => this.request(command),
+      check: (resource) => this.checks.of(resource),
+      warn: (sid, text) => ports.log.warn({ sid }, text),
+    });
     this.supplies = new SupplyWatch(ports);
     replay(record, (entry, result, state) => {
       if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
@@ -154,6 +164,7 @@ export class Agent {
     };
     for (const driver of this.#ports.drivers.values())
       driver.onChange?.((sid) => this.dispatch({ type: 'changed', sid }));
+    this.#definitions.start();
     pulses.start((fromId, pulse) => this.dispatch({ type: 'pulse', fromId, pulse }));
     pulseDisk?.start((fromId, pulse) => this.dispatch({ type: 'disk-pulse', fromId, pulse }));
     if (aside === null) connect();
@@ -285,6 +296,7 @@ export class Agent {
     await this.#watchdogCommands?.done;
     this.#stopped = true;
     this.#cancelTick();
+    this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');
     this.#shutdown.abandon('the agent has stopped, and can no longer prepare a shutdown: start it again');
     this.#ports.pulses.close();
@@ -304,6 +316,7 @@ export class Agent {
     const { cluster, log } = this.node;
     if (this.#connected && cluster !== null) {
       this.checks.goOn(log.committed, cluster.selfId, this.#ports.clock.bootMs());
+      this.#definitions.tick();
       this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs());
     }
     this.dispatch({ type: 'tick' });
@@ -356,6 +369,7 @@ export class Agent {
 
   #fail(error: Error): void {
     this.#failed = error;
+    this.#definitions.stop();
     const next = 'it stops working, and if services run here, the watchdog resets this node when the lease ends';
     this.#ports.log.fatal({ err: error }, `this agent has failed (${error.message}): ${next}`);
     this.#requests.leaveAllOpen('the agent has failed');
@@ -533,16 +547,16 @@ export class Agent {
 
   #operate(effect: Effect & { type: 'operate' }): void {
     const { operationId, operation, service } = effect;
-    const { bootId } = this.node.options;
+    const resource = resourceOf(this.node, service);
     const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
     // The promise settles after the other effects of this step are carried out, as the core requires.
-    operate(this.#ports.drivers, effect, bootId, this.#nodeName(effect.targetId), watch)
+    operate(this.#ports.drivers, effect, resource, this.#nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
-      .then(({ definition, paused, ...outcome }) => {
+      .then(({ definition, summary = '', paused, ...outcome }) => {
         this.supplies.notePause(service.sid, outcome.outcome === 'running' ? paused : undefined);
-        this.counts.onOperated(operation, outcome.outcome, isHere(service, bootId));
+        this.counts.onOperated(operation, outcome.outcome, resource.isHere === true);
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
-        if (definition !== undefined) this.#takeOver(service.sid, definition);
+        if (definition !== undefined) this.#definitions.store(service, { definition, summary });
         this.dispatch({ type: 'outcome', outcome });
       })
       .catch((error: Error) => this.#fail(error));
@@ -562,15 +576,6 @@ export class Agent {
       cancelled: move.signal,
       onProgress: (detail) => this.dispatch({ type: 'progress', operationId, detail }),
     };
-  }
-
-  /** Somebody has changed the resource with another program. The other nodes have to know. */
-  #takeOver(sid: string, definition: string): void {
-    const command = { type: 'resource-set', sid, changes: { definition }, unset: [] } as const;
-    this.request(command).catch((error: Error) => {
-      // The next monitor operation finds the change again.
-      this.#ports.log.warn({ err: error, sid }, `the changed definition of ${sid} is not stored yet: ${error.message}`);
-    });
   }
 
   #notice({ kind: type, level, text, detail }: Notice): void {

@@ -222,6 +222,14 @@ export interface History {
   readonly events: readonly AgentEvent[];
 }
 
+/** What a failover would start. */
+export interface StoredDefinition {
+  readonly sid: string;
+  /** The node on which it is defined, and where it can be edited; null if it has none yet. */
+  readonly owner: string | null;
+  readonly definition: string;
+}
+
 /** All errors, thrown or rejected, are HoldfastErrors. */
 export interface AgentControl {
   /** As long as it stays the same, so do all answers, except for times that pass. */
@@ -238,6 +246,8 @@ export interface AgentControl {
   resources(): readonly ResourceConfig[];
   /** @throws HF_NOT_FOUND with the most similar name; HF_NO_QUORUM while this node knows nothing of the cluster */
   resource(sid: string): ResourceConfig;
+  /** @throws HF_ARGUMENT if the cluster keeps no definition of it */
+  definition(sid: string): StoredDefinition;
   groups(): readonly Group[];
   /** @throws HF_NOT_FOUND with the most similar name */
   group(name: string): Group;

@@ -11,9 +11,8 @@ import { typeOf } from '../core/names.js';
 import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown.js';
 import { longestLeaseMs } from '../core/node/times.js';
-import { isCalledBack, isToBeKilled, type ServiceRecord } from '../core/state/cluster-state.js';
-import { mayRun } from '../core/state/service-states.js';
-import type { MoveWatch, OperationResult, ResourceDriver } from '../ports/resource-driver.js';
+import { isCalledBack, isToBeKilled } from '../core/state/cluster-state.js';
+import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
 
 // ---- resources ----
@@ -30,15 +29,13 @@ const driverlessIntervalMs = 60_000;
 export async function operate(
   drivers: ReadonlyMap<string, ResourceDriver>,
   effect: Effect & { type: 'operate' },
-  bootId: string,
+  resource: ResourceDefinition,
   targetName: string,
   watch: MoveWatch | undefined,
-): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'paused'>> {
+): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
   const { operationId } = effect;
   const service = {
-    ...effect.service,
-    isHere: isHere(effect.service, bootId),
-    isElsewhere: isElsewhere(effect.service, bootId),
+    ...resource,
     isCalledBack: isCalledBack(effect.service),
     isStoppedForStorage: isToBeKilled(effect.service),
     isToResume: effect.isToResume,
@@ -50,7 +47,7 @@ export async function operate(
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
   const [{ durationMs: _, definition, ...result }, monitorIntervalMs] = await Promise.all([
-    drive(driver, { ...effect, service }, targetName, watch),
+    drive(driver, effect, service, targetName, watch),
     driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
   ]);
   // Only the node that the log names may change the definition: the one of a second copy may be years old.
@@ -58,19 +55,10 @@ export async function operate(
   return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
 
-/** True if the service has been running in this boot of this node since its last start, by the record of the cluster. */
-export function isHere({ state, running, bootId }: ServiceRecord, ownBootId: string): boolean {
-  return state === 'started' && running && bootId === ownBootId;
-}
-
-/** True if the log assigns the service to another node or boot, and it is not migrating here. */
-function isElsewhere({ state, bootId, targetBootId }: ServiceRecord, ownBootId: string): boolean {
-  return mayRun(state) && bootId !== ownBootId && targetBootId !== ownBootId;
-}
-
 function drive(
   driver: ResourceDriver,
-  { operation, service, timeoutMs }: Effect & { type: 'operate' },
+  { operation, timeoutMs }: Effect & { type: 'operate' },
+  service: ResourceDefinition,
   targetName: string,
   watch: MoveWatch | undefined,
 ): Promise<OperationResult> {

@@ -40,6 +40,7 @@ import type {
   Rehearsal,
   ResourceConfig,
   RuleReport,
+  StoredDefinition,
 } from './control.js';
 import { cutOffOf, cutOffWarning } from './cut-off.js';
 import { findDecisions } from './decision-search.js';
@@ -137,6 +138,17 @@ export class LocalControl implements AgentControl {
 
   resource(sid: string): ResourceConfig {
     return configOf(this.#service(sid));
+  }
+
+  definition(name: string): StoredDefinition {
+    const service = this.#service(name);
+    const { sid, nodeId } = service;
+    const definition = this.#drivers.get(typeOf(sid))?.definitions?.show(service);
+    if (definition === undefined) {
+      const text = `the cluster keeps no definition of ${sid}, because only VMs have one: run 'holdfast config ${sid}' for its settings`;
+      throw new HoldfastError('HF_ARGUMENT', text);
+    }
+    return { sid, owner: this.#state.nodes[nodeId ?? 0]?.name ?? null, definition };
   }
 
   groups(): readonly Group[] {

@@ -40,7 +40,9 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
-  const nodeId = mutation.node === undefined ? null : knownNode(context.state, mutation.node).nodeId;
+  // A definition needs an owner. A resource that is to run gets one when it is placed.
+  const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
+  const nodeId = mutation.node === undefined ? owner : knownNode(context.state, mutation.node).nodeId;
   const settings = { ...settingDefaults, ...found, ...rest, ...dependenciesOf(context, options) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
   const { result } = tryOut(context.state, command);

@@ -13,6 +13,7 @@ export function describe(command: Command, name: Name): string {
     case 'resource-add':
       return `${command.sid} was added${command.agent === '' ? '' : ` (${command.agent})`}`;
     case 'resource-set':
+      if (command.edit !== undefined) return `${command.sid} was changed (definition: ${command.edit.summary})`;
       return `${command.sid} was changed (${[...Object.entries(command.changes).map(changed), ...command.unset].join(', ')})`;
     case 'resource-remove':
       return `the removal of ${command.sid} was requested${command.purge ? ', also from rules and dependencies' : ''}`;

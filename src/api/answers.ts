@@ -14,6 +14,7 @@ import type {
   Rehearsal,
   RuleReport,
   ShownResource,
+  StoredDefinition,
 } from '../agent/control.js';
 import type {
   DiskReport,
@@ -47,6 +48,7 @@ export interface Reads {
   '/v1/incidents': { readonly incidents: readonly Incident[] };
   '/v1/resources': { readonly resources: readonly ShownResource[] };
   '/v1/resources/{sid}': ShownResource;
+  '/v1/resources/{sid}/definition': StoredDefinition;
   '/v1/resources/{sid}/explanation': Explanation;
   '/v1/agents': { readonly agents: readonly string[] };
   '/v1/agents/{agent}': AgentDescription;

@@ -1,7 +1,7 @@
 /** Everything that clients of the status server can ask for: one row per request. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AgentControl, History, Mutation, ShownResource } from '../agent/control.js';
+import type { AgentControl, History, Mutation, ShownResource, StoredDefinition } from '../agent/control.js';
 import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/manager/explanation.js';
@@ -183,6 +183,9 @@ export const routes: readonly Route[] = [
   ),
   read('/v1/resources', 'the configuration of all resources', resources, { confidential: true }),
   read('/v1/resources/{sid}', 'the configuration of one resource', resource, { confidential: true }),
+  read('/v1/resources/{sid}/definition', 'the definition of a VM that a failover would start', definition, {
+    confidential: true,
+  }),
   read('/v1/resources/{sid}/explanation', 'the reasons why it runs where it does', explanation, {
     confidential: true,
   }),
@@ -382,6 +385,12 @@ function resources(
 function resource(control: AgentControl, sid: string, _query: URLSearchParams, seesAll: boolean): ShownResource {
   const config = control.resource(sid);
   return seesAll ? config : withoutValues(config);
+}
+
+function definition(control: AgentControl, sid: string, _query: URLSearchParams, seesAll: boolean): StoredDefinition {
+  if (seesAll) return control.definition(sid);
+  const text = 'only root and members of the admin group may see a definition, because it can contain passwords';
+  throw new HoldfastError('HF_FORBIDDEN', `${text}: run this as root`);
 }
 
 async function acknowledgeResets(body: unknown, control: AgentControl): Promise<Acts['/v1/resets/acknowledge']> {

@@ -136,6 +136,18 @@ export async function config(
   return exitCodes.done;
 }
 
+export async function definition(sid: string | undefined, { socket, json }: CommonOptions): Promise<ExitCode> {
+  if (sid === undefined) {
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      "--definition needs a VM: name one, as in 'holdfast config vm:web --definition'",
+    );
+  }
+  const stored = await ask(socket, '/v1/resources/{sid}/definition', { name: sid });
+  await printAnswer(stored, json, () => stored.definition.split('\n'));
+  return exitCodes.done;
+}
+
 export async function groups(options: CommonOptions): Promise<ExitCode> {
   await show(options, '/v1/groups', (answer) => answer.groups.flatMap(renderGroup));
   return exitCodes.done;

@@ -101,7 +101,13 @@ export function addInformationCommands(program: Command, finish: Finish): void {
     .command('config [sid]')
     .description('show the configuration of one resource, or of all')
     .option('--type <type>', 'only resources of this type, such as vm')
-    .action(async (sid, { type }, command) => finish(await (await load()).config(sid, type, common(command))));
+    .addOption(new Option('--definition', 'print the XML of a VM that a failover would start').conflicts('type'))
+    .action(async (sid, { type, definition }, command) => {
+      const actions = await load();
+      finish(
+        await (definition ? actions.definition(sid, common(command)) : actions.config(sid, type, common(command))),
+      );
+    });
   program
     .command('timing')
     .description('show the times behind fencing, and what would make a failover late or impossible')

@@ -261,7 +261,7 @@ interface Drivers {
 }
 
 /** The connection to D-Bus is made when a resource or a command needs it. */
-function createDrivers({ ocfRoot, migrateUri, socket }: Config, log: Logger): Drivers {
+function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, log: Logger): Drivers {
   const bus = new Bus();
   const systemd = new Systemd(bus);
   // As a service of systemd, this agent runs in a sandbox.
@@ -277,6 +277,8 @@ function createDrivers({ ocfRoot, migrateUri, socket }: Config, log: Logger): Dr
       migrateUri,
       run,
       notesDirectory: operationsDirectory,
+      stateDirectory: join(stateDir, 'definitions'),
+      warn: (text) => log.warn({}, text),
       findControlGroup: (pid) => systemd.controlGroupOf(pid),
     }),
   ];

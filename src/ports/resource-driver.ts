@@ -15,6 +15,10 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   readonly definition: string;
   /** By the record of the cluster, it has been running on this node since its last start. */
   readonly isHere?: boolean;
+  /** By that record, this boot of the node may run it, whether it has started yet or not. */
+  readonly isAssigned?: boolean;
+  /** Absent: this node is the owner if it is to start the resource, or if `isHere`. */
+  readonly custody?: Custody;
   /** By that record, another node runs it. */
   readonly isElsewhere?: boolean;
   /** It is moving to another node, and the operator has cancelled that. */
@@ -26,6 +30,50 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
    * `running`.
    */
   readonly isStoppedForStorage?: boolean;
+}
+
+/** This node's part in keeping the definition of a resource, by the log. */
+export interface Custody {
+  /**
+   * - `owner`: the log names this node. Only it has the definition, and its edits go into the cluster.
+   * - `other`: the log names another node.
+   * - `unowned`: the log names no node yet.
+   * - `unsettled`: it is migrating from or to this node, or this node's log may be outdated.
+   */
+  readonly role: 'owner' | 'other' | 'unowned' | 'unsettled';
+  /** The log index up to which this node knows the cluster. */
+  readonly index: number;
+  /** The log index at which another node began the last run; 0 if that was here, or if there was none. */
+  readonly ranElsewhereIndex: number;
+  /** What becomes of an edit that this node made as the owner, and could not store in time. */
+  readonly lateEdit: 'store' | 'wait' | 'discard';
+}
+
+/** A definition that replaces the one in the cluster. */
+export interface DefinitionChange {
+  readonly definition: string;
+  /** What has changed, for people. It names no secret. */
+  readonly summary: string;
+}
+
+export interface DefinitionSync {
+  readonly change?: DefinitionChange;
+  /** The sync has to be repeated after this time. */
+  readonly againMs?: number;
+  /** `check` may find something else now. */
+  readonly changesFindings?: true;
+}
+
+/** Keeps each definition on its owner, and on no other node. */
+export interface DefinitionKeeper {
+  /** Brings this node in line with the cluster, or returns the edit that the cluster lacks. Rejects if nobody can tell now. */
+  sync(resource: ResourceDefinition): Promise<DefinitionSync>;
+  /** Returns the cluster's definition in the form that the operator's tools read. */
+  show(resource: ResourceDefinition): string;
+  /** Forgets all resources but these. What this node has of the others is left as it is. */
+  retain(sids: ReadonlySet<string>): void;
+  /** Calls the listener when a resource needs a sync. */
+  onChange(listener: (sid: string) => void): void;
 }
 
 /** The settings that a driver finds when a resource is added. */
@@ -96,6 +144,8 @@ export type Judgement = Outcome & {
   readonly paused?: 'storage' | 'other';
   /** Present if somebody has changed the definition on this node. It replaces the one in the cluster. */
   readonly definition?: string;
+  /** With `definition`: what has changed. */
+  readonly summary?: string;
 };
 
 /** The storage and the networks that a resource needs from its node while it runs, by its definition. */
@@ -122,6 +172,8 @@ export type UsageReader = () => ResourceUsage | null;
 export interface ResourceDriver {
   /** The part of a sid before the colon. */
   readonly type: string;
+  /** Absent if the type keeps no definition in the cluster. */
+  readonly definitions?: DefinitionKeeper;
   /**
    * Returns the full name of a resource agent on this node: `ocf:heartbeat:IPaddr2` for `IPaddr2`. Rejects with a
    * HoldfastError if there is none, or more than one. Absent if the type needs no agents.

@@ -152,6 +152,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     sid,
     changes: changesOf(settings),
     unset: z.array(parameterName).max(limits.parameters),
+    edit: z.exactOptional(z.strictObject({ summary: longText, expectUid: count.nullable() })),
   }),
   z.strictObject({ type: z.literal('resource-remove'), sid, purge: z.boolean() }),
   z.strictObject({
@@ -270,6 +271,7 @@ const serviceRecord = z.strictObject({
   stopTimeoutS: count.nullable(),
   order: z.strictObject({ kind: z.enum(['migrate', 'relocate']), nodeId: count }).nullable(),
   addedIndex: count,
+  lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
 });
 
 const disarm = z.strictObject({

@@ -21,8 +21,8 @@ t.test('only the node that the log names may change the definition of a resource
   };
   const stop = { type: 'operate', operationId: 1, operation: 'stop', service } as const;
   const effect = { ...stop, timeoutMs: 0, targetId: null, isToResume: false };
-  const definitionOn = async (bootId: string) =>
-    (await operate(new Map([['vm', driver]]), effect, bootId, '', undefined)).definition;
-  t.equal(await definitionOn('b1'), 'local');
-  t.equal(await definitionOn('b2'), undefined);
+  const definitionIf = async (isElsewhere: boolean) =>
+    (await operate(new Map([['vm', driver]]), effect, { ...service, isElsewhere }, '', undefined)).definition;
+  t.equal(await definitionIf(false), 'local');
+  t.equal(await definitionIf(true), undefined);
 });

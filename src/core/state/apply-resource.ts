@@ -113,9 +113,11 @@ export function setResource(
   command: Command & { type: 'resource-set' },
   index: number,
 ): ApplyResult {
-  const { sid, changes, unset } = command;
+  const { sid, changes, unset, edit } = command;
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== (edit?.expectUid ?? service.uid))
+    return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const changesIdentity = changes.agent !== undefined || changes.parameters !== undefined || unset.length > 0;
   if (mayRun(service.state) && changesIdentity) {
     const text = `the agent and the parameters of ${sid} cannot change in state ${service.state}`;
@@ -132,8 +134,8 @@ export function setResource(
     ...service,
     ...changes,
     parameters: Object.fromEntries(kept),
-    stopFailed: false,
-    stopTimeoutS: null,
+    // An edit is no request of the operator, so it leaves a stop as it is.
+    ...(edit === undefined && { stopFailed: false, stopTimeoutS: null }),
     // The operator asks for another state, so earlier failures no longer count.
     failedStarts: changes.requested === undefined ? service.failedStarts : 0,
     failedNodeIds: changes.requested === undefined ? service.failedNodeIds : [],

@@ -15,6 +15,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from './cluster-state.js';
+import { tracksEdits } from './needed-version.js';
 import { isTransition, mayRun } from './service-states.js';
 
 type Move = Command & { type: 'service-state' };
@@ -143,7 +144,9 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== uid || service.state !== 'started')
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  state.services[sid] = { ...service, running: true, failedStarts: 0 };
+  const { nodeId, definition } = service;
+  const isTracked = definition !== '' && nodeId !== null && tracksEdits(state);
+  state.services[sid] = { ...service, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
   return done;
 }
 

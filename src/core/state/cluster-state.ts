@@ -139,6 +139,19 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly order: Order | null;
   /** Log index since which it is managed. Before its first start, every node checks whether it runs already. */
   readonly addedIndex: number;
+  /**
+   * The node that ran it last, and the `uid` of that run. An edit of its definition that another node made before then is
+   * stale. Absent if it has no definition, or has not run since cluster version 3.
+   */
+  readonly lastRun?: { readonly nodeId: number; readonly uid: number };
+}
+
+/** A change of a definition that an agent has found on its node. */
+export interface DefinitionEdit {
+  /** What has changed, for people. */
+  readonly summary: string;
+  /** Refused if the service has changed state since then. Null: the owner has made the edit, so that does not matter. */
+  readonly expectUid: number | null;
 }
 
 export interface NodePriority {
@@ -205,6 +218,7 @@ export type Command =
       readonly sid: string;
       readonly changes: Partial<ResourceSettings>;
       readonly unset: readonly string[];
+      readonly edit?: DefinitionEdit;
     }
   /** `purge`: also remove it from rules, and from `requires` and `after` of other resources. */
   | { readonly type: 'resource-remove'; readonly sid: string; readonly purge: boolean }

@@ -43,6 +43,13 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'cluster-version': 3,
 };
 
+/** The version that introduced `edit` in `resource-set`, and `lastRun` in a service. */
+const editsSince = 3;
+
+export function tracksEdits({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= editsSince;
+}
+
 /** The newest thing in a command. */
 export interface Need {
   readonly version: number;
@@ -69,7 +76,8 @@ function needsOfFields(command: Command): Need[] {
     case 'resource-set':
       return newerRows(resourceSettings)
         .filter(([name]) => Object.hasOwn(command.changes, name))
-        .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
+        .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
+        .concat(command.edit === undefined ? [] : { version: editsSince, feature: 'tracked edits of definitions' });
     case 'options-set':
       return newerRows(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))

@@ -1,5 +1,5 @@
 import { limits } from '../../../core/state/cluster-state.js';
-import { parseXml } from '../xml.js';
+import { parseXml, type XmlElement } from '../xml.js';
 import { childOf, devicesOf, forgottenMedium } from './domain.js';
 
 /**
@@ -35,7 +35,7 @@ interface Edit {
  * a medium that nobody needs any more, if that is missing: an installation disc often lies on one node only.
  */
 export function splitDefinition(definition: string): ClusterDefinition {
-  const text = definition.replace(/(<!\[CDATA\[.*?\]\]>)|>\s+(?=<)/gs, (_, data?: string) => data ?? '>').trim();
+  const text = unindented(definition);
   const root = parseXml(text);
   const edits: Edit[] = [];
   const metadata = childOf(root, 'metadata');
@@ -51,6 +51,23 @@ export function splitDefinition(definition: string): ClusterDefinition {
     edits.push({ from: end, to: end, by: " startupPolicy='optional'" });
   }
   return { xml: edited(text, edits), variables: own?.text.trim() || null };
+}
+
+export function unindented(xml: string): string {
+  return xml.replace(/(<!\[CDATA\[.*?\]\]>)|>\s+(?=<)/gs, (_, data?: string) => data ?? '>').trim();
+}
+
+/** Returns XML without indentation as libvirt would print it. */
+export function indented(xml: string): string {
+  const linesOf = ({ name, place, children }: XmlElement): string[] => {
+    const inner = children.map((child) => xml.slice(child.place.from, child.place.to)).join('');
+    const tag = xml.slice(place.from, place.tagTo);
+    const whole = xml.slice(place.from, place.to);
+    // Text and comments stay where they are.
+    if (children.length === 0 || whole !== `${tag}${inner}</${name}>`) return [whole];
+    return [tag, ...children.flatMap(linesOf).map((line) => `  ${line}`), `</${name}>`];
+  };
+  return linesOf(parseXml(xml)).join('\n');
 }
 
 /** Puts a definition together. Leaves out variables for which there is no room. */

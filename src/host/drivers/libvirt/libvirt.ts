@@ -56,6 +56,14 @@ const capabilitiesMs = 60_000;
 /** Flags: the definition that holds from the next start on, with its passwords. */
 const inactive = 2;
 const secure = 1;
+/** VIR_DOMAIN_XML_MIGRATABLE leaves out what this libvirt has added by default, which an older one may refuse. */
+const migratable = 8;
+/** VIR_DOMAIN_UNDEFINE_: MANAGED_SAVE, SNAPSHOTS_METADATA, KEEP_NVRAM and CHECKPOINTS_METADATA. */
+const undefineFlags = 1 | 2 | 8 | 16;
+/** VIR_DOMAIN_UNDEFINE_KEEP_TPM, which libvirt knows since 8.9. */
+const keepTpm = 64;
+/** VIR_DOMAIN_SNAPSHOT_LIST_TOPOLOGICAL. */
+const parentsFirst = 1_024;
 /** VIR_DOMAIN_START_FORCE_BOOT. */
 const forceBoot = 8;
 /** VIR_DOMAIN_STATS_STATE, which asks QEMU nothing. */
@@ -63,30 +71,28 @@ const stateOnly = 1;
 const acpiPowerButton = 1;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
-/** VIR_DOMAIN_EVENT_STARTED and VIR_DOMAIN_EVENT_RESUMED, which ends an incoming migration. */
-const startEvents: readonly unknown[] = [2, 4];
+/** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are changes of the state. */
+const definitionEvents: readonly unknown[] = [0, 1];
 
 export class Libvirt {
-  readonly #bus: Bus;
+  readonly #bus: Pick<Bus, 'call' | 'watch'>;
   readonly #connection: string;
   readonly #answerMs: number;
 
-  constructor(bus: Bus, { connection, answerMs }: LibvirtOptions = {}) {
+  constructor(bus: Pick<Bus, 'call' | 'watch'>, { connection, answerMs }: LibvirtOptions = {}) {
     this.#bus = bus;
     this.#connection = connection ?? '/org/libvirt/QEMU';
     this.#answerMs = answerMs ?? 20_000;
   }
 
-  /** Calls the listener with the path of each VM that starts or resumes. Events are lost while libvirtd restarts. */
-  onStart(listener: (path: string) => void): void {
+  /** Calls the listener for each lifecycle event. Events are lost while libvirtd restarts. */
+  onEvent(listener: (path: string, isStateChange: boolean) => void, onRenewed: () => void): void {
     this.#bus.watch({
       sender: service,
       interface: `${service}.Connect`,
       member: 'DomainEvent',
-      onSignal: (_, [path, event]) => {
-        if (startEvents.includes(event)) listener(String(path));
-      },
-      onRenewed: () => undefined,
+      onSignal: (_, [path, event]) => listener(String(path), !definitionEvents.includes(event)),
+      onRenewed,
     });
   }
 
@@ -110,8 +116,20 @@ export class Libvirt {
     return String((await this.#call(this.#connectMethod('DomainDefineXML', 's', definition)))[0]);
   }
 
-  async definitionOf(path: string): Promise<string> {
-    return String((await this.#ask(domainMethod(path, 'GetXMLDesc', 'u', inactive | secure)))[0]);
+  /** A transient VM has no definition, and libvirt returns its live XML. */
+  async definitionOf(path: string, isMigratable = true): Promise<string> {
+    const flags = inactive | secure | (isMigratable ? migratable : 0);
+    return String((await this.#ask(domainMethod(path, 'GetXMLDesc', 'u', flags)))[0]);
+  }
+
+  /** Removes the definition, saved memory and the lists of snapshots and checkpoints. Disks, UEFI variables and TPM state stay. */
+  async undefine(path: string, hasTpm: boolean): Promise<void> {
+    await this.#call(domainMethod(path, 'Undefine', 'u', undefineFlags | (hasTpm ? keepTpm : 0)));
+  }
+
+  /** False for a transient VM, which libvirt forgets when it ends. */
+  async isPersistent(path: string): Promise<boolean> {
+    return (await this.#ask(property(path, 'Persistent', 'Get', 'ss')))[0] === true;
   }
 
   /** Returns the XML that says what can run here (formatcaps.html). */
@@ -169,12 +187,23 @@ export class Libvirt {
     return ((await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', 0)))[0] as unknown[]).length;
   }
 
+  /** Returns the XML of each snapshot, parents first. */
+  async snapshotsOf(path: string): Promise<string[]> {
+    const [paths] = await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', parentsFirst));
+    const all: string[] = [];
+    for (const each of paths as string[]) {
+      const method = { ...domainMethod(each, 'GetXMLDesc', 'u', secure), interface: `${service}.DomainSnapshot` };
+      all.push(String((await this.#ask(method))[0]));
+    }
+    return all;
+  }
+
   async startsAtBoot(path: string): Promise<boolean> {
-    return (await this.#ask(autostart(path, 'Get', 'ss')))[0] === true;
+    return (await this.#ask(property(path, 'Autostart', 'Get', 'ss')))[0] === true;
   }
 
   async keepOffAtBoot(path: string): Promise<void> {
-    await this.#call(autostart(path, 'Set', 'ssv', new Variant('b', false)));
+    await this.#call(property(path, 'Autostart', 'Set', 'ssv', new Variant('b', false)));
   }
 
   /**
@@ -241,8 +270,8 @@ function domainMethod(path: string, member: string, signature = '', ...body: rea
   return { destination: service, path, interface: `${service}.Domain`, member, signature, body };
 }
 
-function autostart(path: string, member: 'Get' | 'Set', signature: string, ...value: unknown[]): Method {
-  const body = [`${service}.Domain`, 'Autostart', ...value];
+function property(path: string, name: string, member: 'Get' | 'Set', signature: string, ...value: unknown[]): Method {
+  const body = [`${service}.Domain`, name, ...value];
   return { destination: service, path, interface: 'org.freedesktop.DBus.Properties', member, signature, body };
 }
 

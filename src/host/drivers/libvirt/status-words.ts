@@ -26,11 +26,13 @@ export function judge({ state, reason }: DomainStatus): Judgement {
   }
 }
 
-/** If it counted as stopped, Holdfast would start it here again, and it would run twice. */
-export const movedAway = unclear(
-  "somebody has moved it to another node without Holdfast: move it back with 'virsh migrate', or shut it down there, and " +
-    'disable and enable it',
-);
+/** Says how a VM has vanished. @param status null if libvirt does not know the VM any more */
+export function vanished(status: DomainStatus | null): Judgement {
+  const how = status === null ? 'it is no longer defined here' : 'it is off, and libvirt does not know why';
+  const detail = status?.reason === offBy.migration ? 'it was migrated away' : `${how}, so it may have been migrated`;
+  return { outcome: 'stopped', hasVanished: true, detail };
+}
+
 const paused: Judgement = { ...running, paused: 'other' };
 export const isMoving = unclear('it is moving from one node to another');
 const diskTrouble = 'it is paused because one of its disks is full or cannot be written: make room there';

@@ -1,40 +1,37 @@
 /**
- * Runs the virtual machines of libvirt.
+ * Runs the VMs of libvirt.
  *
- * The cluster keeps the definition of each machine, so every node can start it. Before a start, this node's libvirt gets
- * that definition. If somebody changes a machine with virsh, the change is taken over into the cluster.
+ * The cluster keeps the definition of each VM, so every node can start it. ownership.ts keeps it defined on one node only, and
+ * finds the edits that are made there with virsh.
  */
 
-import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HoldfastError } from '../../../core/errors.js';
-import {
-  type Finding,
-  type Flaw,
-  type FoundResource,
-  type Judgement,
-  type MoveWatch,
-  type OperationResult,
-  type ResourceDefinition,
-  type ResourceDriver,
-  type ResourceOperation,
-  runsTwice,
-  type Supplies,
-  type UsageReader,
+import { assert, HoldfastError } from '../../../core/errors.js';
+import type {
+  Finding,
+  Flaw,
+  FoundResource,
+  Judgement,
+  MoveWatch,
+  OperationResult,
+  ResourceDefinition,
+  ResourceDriver,
+  ResourceOperation,
+  Supplies,
+  UsageReader,
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
 import { carryOut, nameOf, running, stopped, unable, unclear } from '../judgement.js';
-import { type ClusterDefinition, joinDefinition, splitDefinition } from './definition.js';
+import { joinDefinition, splitDefinition } from './definition.js';
 import { DiskReads } from './disk-reads.js';
 import { type Domain, readDomain } from './domain.js';
 import { policyFlawOf, withPolicy } from './error-policy.js';
 import { LastWrites } from './last-writes.js';
 import {
   type DomainStatus,
-  isPathOf,
   isRefusal,
   isSilence,
   type Libvirt,
@@ -42,10 +39,12 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
+import { changeOf, Ownership, type Purpose, type Vm } from './ownership.js';
 import { Preflight } from './preflight.js';
 import { countMachines, type FindControlGroup, machineUsage } from './qemu-process.js';
 import { Requirements } from './requirements.js';
-import { isMoving, judge, movedAway, orderlyEnds } from './status-words.js';
+import { RunNotes } from './run-notes.js';
+import { isMoving, judge, orderlyEnds, vanished } from './status-words.js';
 import { suppliesOf } from './supplies.js';
 import { UefiVariables } from './uefi-variables.js';
 
@@ -56,11 +55,18 @@ export interface VmDriverOptions {
   readonly findControlGroup?: FindControlGroup;
   /** Runs the programs that look at disks and at UEFI variables. */
   readonly run?: CommandRunner;
-  /** For notes about machines that were killed; on a file system in memory. Default: only this agent knows of them. */
+  /** For what this node remembers of definitions, and those that it has removed. Default: only this agent remembers. */
+  readonly stateDirectory?: string;
+  /** Tells the operator what was done to a definition. */
+  readonly warn?: (text: string) => void;
+  /** For notes about VMs that have run or were killed; on a file system in memory. Default: only this agent knows of them. */
   readonly notesDirectory?: string;
   /** Times that tests shorten, milliseconds. */
   readonly times?: Partial<VmTimes>;
-  /** Prefix of /run, /sys and /proc, for tests. */
+  /** Runs virsh, and tells the time for `graceMs`. For tests. */
+  readonly runVirsh?: typeof runProcess;
+  readonly nowMs?: () => number;
+  /** Prefix of /etc, /run, /sys and /proc, for tests. */
   readonly root?: string;
 }
 
@@ -72,9 +78,17 @@ export interface VmTimes {
   /** The power button is pressed again after this time: a guest that is still booting does not notice it. */
   readonly pressAgainMs: number;
   readonly lookAgainMs: number;
+  /** See ownership.ts. */
+  readonly graceMs: number;
 }
 
-const defaultTimes: VmTimes = { startMs: 60_000, stopMs: 60_000, pressAgainMs: 10_000, lookAgainMs: 500 };
+const defaultTimes: VmTimes = {
+  startMs: 60_000,
+  stopMs: 60_000,
+  pressAgainMs: 10_000,
+  lookAgainMs: 500,
+  graceMs: 10_000,
+};
 const monitorIntervalMs = 10_000;
 /** A machine whose power was cut disappears within this time, unless its process hangs in the kernel. */
 const destroyedMs = 30_000;
@@ -84,42 +98,20 @@ const longestMigrationMs = 3_600_000;
 /** A start or a stop waits this long for a libvirt that does not answer. */
 const silentMs = 120_000;
 
-/** The XML of the cluster, and what libvirt has made of it here: libvirt adds what it takes for granted. */
-interface KnownDefinition {
-  readonly cluster: string;
-  readonly local: string;
-}
-
-/** What a definition says. */
-interface ParsedDefinition {
-  readonly definition: string;
-  readonly domain: Domain;
-  readonly cluster: ClusterDefinition;
-}
-
-interface Machine extends ParsedDefinition {
-  readonly resource: ResourceDefinition;
-}
-
 export class VmDriver implements ResourceDriver {
   readonly type = 'vm';
+  readonly definitions: Ownership;
   readonly #libvirt: Libvirt;
   readonly #migrateUri: string;
   readonly #times: VmTimes;
   readonly #root: string;
-  readonly #known = new Map<string, KnownDefinition>();
-  /** Parsing takes a millisecond, and hundreds of machines are monitored every ten seconds. */
-  readonly #parsed = new Map<string, ParsedDefinition>();
-  /** The XML that libvirt has returned, by its digest. */
-  readonly #local = new Map<string, { readonly digest: string; readonly xml: string }>();
+  readonly #runVirsh: typeof runProcess;
+  readonly #runs: RunNotes;
   /** When the UEFI variables of the machines were read that this agent has seen running since their last start. */
   readonly #readMs = new Map<string, number>();
   /** The UEFI variables that machines had when they were stopped here. */
   readonly #left = new Map<string, string | null>();
-  /** The VMs that the last operation found running here. */
-  readonly #running = new Set<string>();
-  #listener: ((sid: string) => void) | null = null;
-  #isListening = false;
+  #listener: (sid: string) => void = () => undefined;
   readonly #requirements: Requirements;
   readonly #preflight: Preflight;
   readonly #lastWrites: LastWrites;
@@ -138,6 +130,16 @@ export class VmDriver implements ResourceDriver {
     this.#migrateUri = migrateUri;
     this.#times = { ...defaultTimes, ...times };
     this.#root = root;
+    this.#runVirsh = options.runVirsh ?? runProcess;
+    this.#runs = new RunNotes(notesDirectory ?? null);
+    this.definitions = new Ownership(libvirt, this.#runs, {
+      directory: options.stateDirectory ?? null,
+      root,
+      graceMs: this.#times.graceMs,
+      nowMs: options.nowMs ?? (() => performance.now()),
+      warn: options.warn ?? (() => undefined),
+      onStateChange: (sid) => this.#listener(sid),
+    });
   }
 
   async validate({ sid, agent, parameters, definition }: ResourceDefinition): Promise<void> {
@@ -146,7 +148,10 @@ export class VmDriver implements ResourceDriver {
       const text = `${sid} has neither a resource agent nor parameters: change it with 'virsh edit ${nameOf(sid)}'`;
       throw new HoldfastError('HF_ARGUMENT', text);
     }
-    readDomain(definition);
+    const known = this.definitions.sidOf(readDomain(definition).uuid) ?? sid;
+    if (known === sid) return;
+    const remedy = `keep that name, or run 'holdfast remove ${known}' first`;
+    throw new HoldfastError('HF_EXISTS', `${sid} is already managed as ${known}, the name that it had then: ${remedy}`);
   }
 
   async find(sid: string): Promise<FoundResource> {
@@ -167,7 +172,7 @@ export class VmDriver implements ResourceDriver {
     return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
   }
 
-  async check({ definition, isElsewhere }: ResourceDefinition): Promise<readonly Finding[]> {
+  async check({ sid, definition, isElsewhere }: ResourceDefinition): Promise<readonly Finding[]> {
     const domain = readDomain(definition);
     let path: string | null;
     try {
@@ -178,9 +183,9 @@ export class VmDriver implements ResourceDriver {
       return [{ text, prevents: true }];
     }
     const missing: Finding[] = await this.#preflight.findings(domain);
+    missing.push(...(await this.definitions.findings(sid, domain, path)));
     if (path === null) return missing;
     const { state } = await this.#libvirt.statusOf(path);
-    if (isElsewhere && state !== 'off') missing.unshift(runsTwice);
     // While a machine is being added, nobody knows where it has run before.
     if (isElsewhere === undefined && state === 'off' && (await this.#libvirt.hasSavedState(path))) {
       const remedy = `run 'virsh start ${domain.name}' if it has run nowhere else since, or else 'virsh managedsave-remove ${domain.name}'`;
@@ -202,10 +207,9 @@ export class VmDriver implements ResourceDriver {
 
   flawOf(resource: ResourceDefinition): Flaw | null {
     const text = policyFlawOf(resource.definition);
-    return text === null ? null : { text, mend: () => this.#redefine(resource, withPolicy) };
+    return text === null ? null : { text, mend: () => this.definitions.redefine(resource, withPolicy) };
   }
 
-  /** Reports only the start of a VM that was not running here. Those that run are polled. */
   onChange(listener: (sid: string) => void): void {
     this.#listener = listener;
   }
@@ -218,19 +222,18 @@ export class VmDriver implements ResourceDriver {
     const killFromMs = performance.now() + (operation === 'stop' ? (timeoutMs ?? this.#times.stopMs) : 0);
     let hasAnswered = false;
     const work = async (): Promise<Judgement> => {
-      const machine = this.#parse(resource);
-      const path = await this.#libvirt.findByUuid(machine.domain.uuid);
+      const machine = this.definitions.parse(resource);
+      const path = await this.definitions.find(machine.domain);
       hasAnswered = true;
-      this.#listen();
       if (operation === 'start') return this.#start(machine, path);
-      if (path === null && operation === 'monitor' && resource.isHere) return movedAway;
-      if (path === null) return this.#judgeEnd(machine, 'libvirt on this node does not know it', false);
+      if (path === null) return this.#afterEnd(machine, null, 'libvirt on this node does not know it', false);
       if (operation === 'monitor') return this.#monitor(machine, path);
       if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(machine.domain))) {
         const { result } = await this.#look(path);
         if (result.outcome === 'running') return result;
       }
-      return this.#stop(machine, path, killFromMs);
+      // A forced stop has no time for anything else.
+      return timeoutMs === 0 ? this.#stop(machine, path, killFromMs) : this.#stopInOrder(machine, path, killFromMs);
     };
     // Starts and stops begin with a look at the machine, so they can be repeated. The next monitor operation comes anyway.
     const patiently = async (): Promise<Judgement> => {
@@ -246,14 +249,14 @@ export class VmDriver implements ResourceDriver {
       }
     };
     const unlessItRuns = async (error: unknown): Promise<Judgement> => {
-      if (!isMissing(error) || hasAnswered || !(await this.#hasProcess(this.#parse(resource).domain))) throw error;
+      if (!isMissing(error) || hasAnswered || !(await this.#hasProcess(readDomain(resource.definition)))) throw error;
       return unclear('its process runs here, and only libvirt-dbus could manage it: install that package');
     };
     const looking = () => (operation === 'monitor' ? work : patiently)().catch(unlessItRuns);
     // Once libvirt has answered, a start may have begun. That libvirt-dbus has gone since then does not undo it.
     const judgeError = (error: unknown): Judgement =>
       hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-    return this.#noteResult(resource, await carryOut(operation, resource.sid, looking, judgeError));
+    return carryOut(operation, resource.sid, looking, judgeError);
   }
 
   async migrate(resource: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
@@ -261,14 +264,14 @@ export class VmDriver implements ResourceDriver {
       const domain = readDomain(resource.definition);
       const { uuid } = domain;
       const path = await this.#libvirt.findByUuid(uuid);
-      if (path === null) return movedAway;
+      if (path === null) return vanished(null);
       // Its last writes would never end, and the machine would stand still until they do.
       const hanging = await this.#preflight.hangingDisk(domain);
       const { result: before } = await this.#look(path);
       if (hanging !== null) return { ...before, detail: `a move would freeze it, because ${hanging}` };
       const uri = this.#migrateUri.replace('{node}', targetNode);
       // While the call over D-Bus runs, libvirt-dbus answers nearly all others late.
-      const virsh = runProcess({
+      const virsh = this.#runVirsh({
         file: 'virsh',
         args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri],
         environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
@@ -280,16 +283,21 @@ export class VmDriver implements ResourceDriver {
       const end = await virsh;
       // The end of virsh does not end the migration.
       if (end.kind !== 'exit') await this.#libvirt.abortJob(path).catch(() => undefined);
-      const { status, result } = await this.#look(path);
-      if (status.state === 'off' && status.reason === offBy.migration) {
+      // A transient VM leaves nothing behind.
+      const after = (await this.#libvirt.findByUuid(uuid)) === null ? null : await this.#look(path);
+      if (after === null || (after.status.state === 'off' && after.status.reason === offBy.migration)) {
         this.#readMs.delete(resource.sid);
-        const isHalted = before.paused === 'storage';
-        return { ...stopped(`it runs on ${targetNode} now`), ...(isHalted && { paused: 'storage' }) };
+        const halted = before.paused === 'storage' ? ({ paused: 'storage' } as const) : {};
+        // Another migration may have come first.
+        if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...halted };
+        await this.#runs.set(resource.sid, false);
+        return { ...stopped(`it runs on ${targetNode} now`), ...halted };
       }
+      const { result } = after;
       const why = end.kind === 'exit' ? end.stderr.trim() : `virsh ended with ${end.kind}`;
       return { ...result, detail: why || result.detail };
     };
-    return this.#noteResult(resource, await carryOut('migrate', resource.sid, work, failure));
+    return carryOut('migrate', resource.sid, work, failure);
   }
 
   async findUsage({ definition }: ResourceDefinition): Promise<UsageReader | null> {
@@ -304,35 +312,7 @@ export class VmDriver implements ResourceDriver {
     return countMachines(this.#root);
   }
 
-  // ---- events ----
-
-  /** Called once libvirt has answered, so that a node without VMs does not connect to D-Bus for this. */
-  #listen(): void {
-    if (this.#isListening || this.#listener === null) return;
-    this.#isListening = true;
-    this.#libvirt.onStart((path) => {
-      for (const [sid, { domain }] of this.#parsed) {
-        if (isPathOf(path, domain.uuid) && !this.#running.has(sid)) this.#listener?.(sid);
-      }
-    });
-  }
-
-  #noteResult({ sid }: ResourceDefinition, result: OperationResult): OperationResult {
-    if (result.outcome === 'running') this.#running.add(sid);
-    else this.#running.delete(sid);
-    return result;
-  }
-
   // ---- the operations ----
-
-  #parse(resource: ResourceDefinition): Machine {
-    const { sid, definition } = resource;
-    const known = this.#parsed.get(sid);
-    if (known?.definition === definition) return { ...known, resource };
-    const parsed = { definition, domain: readDomain(definition), cluster: splitDefinition(definition) };
-    this.#parsed.set(sid, parsed);
-    return { ...parsed, resource };
-  }
 
   /**
    * Returns what a machine does. One that is moving does not count as running, although it still runs here: the move goes
@@ -369,17 +349,19 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #monitor(machine: Machine, path: string): Promise<Judgement> {
+  async #monitor(machine: Vm, path: string): Promise<Judgement> {
     const { sid, isHere, isElsewhere, isCalledBack, isToResume } = machine.resource;
     // This question comes first: memory that was saved before the machine ran is older than its disks.
     const isStale = !this.#readMs.has(sid) && (await this.#libvirt.hasSavedState(path));
     const { status, result } = await this.#look(path);
     // An earlier agent has begun the move.
     if (result === isMoving && isCalledBack) await this.#libvirt.abortJob(path).catch(unlessRefused);
-    if (status.state === 'off' && status.reason === offBy.migration && isHere) return movedAway;
     if (result.outcome === 'stopped') {
-      return this.#judgeEnd(machine, result.detail, isHere === true && !orderlyEnds.has(status.reason));
+      return this.#afterEnd(machine, status, result.detail, isHere === true && !orderlyEnds.has(status.reason));
     }
+    await this.#runs.follow(machine.resource, status);
+    // The operator migrates it. It runs here until it vanishes.
+    if (result === isMoving && isHere && status.state === 'running') return running;
     // What may be a second copy is only observed: resumed, it would write to the shared disk.
     if (result.outcome !== 'running' || isElsewhere) return result;
     if (isStale && status.state === 'running') await this.#libvirt.removeSavedState(path).catch(unlessRefused);
@@ -391,20 +373,34 @@ export class VmDriver implements ResourceDriver {
         return unclear('it has arrived, and cannot go on yet');
       }
     }
-    const xml = await this.#newerXml(machine, path);
-    return { ...(isArrival ? running : result), ...changed(machine, xml, await this.#newerVariables(machine)) };
+    const { vm, xml } = await this.#trackIfPossible(machine, 'follow');
+    return {
+      ...(isArrival ? running : result),
+      ...changeOf(vm.cluster, { xml, variables: await this.#newerVariables(vm) }),
+    };
   }
 
-  async #start(machine: Machine, known: string | null): Promise<Judgement> {
+  /** The result of a monitor or a stop does not depend on the definition. The agent's own sync reports a failure. */
+  #trackIfPossible(vm: Vm, purpose: Purpose): Promise<{ readonly vm: Vm; readonly xml: string }> {
+    return this.definitions.track(vm, purpose).catch(() => ({ vm, xml: vm.cluster.xml }));
+  }
+
+  async #start(given: Vm, known: string | null): Promise<Judgement> {
+    const status = known === null ? null : await this.#libvirt.statusOf(known);
+    if (await this.#runs.follow(given.resource, status)) return vanished(status);
     if (known !== null) {
       const before = await this.#afterStart(known);
       // If it is unclear, the machine may be arriving from another node just now.
       if (before.outcome === 'running' || before.outcome === 'unclear') return before;
-      const end = before.outcome === 'failed' ? await this.#cutPower(machine, known) : before;
+      const end = before.outcome === 'failed' ? await this.#cutPower(given, known) : before;
       if (end.outcome !== 'stopped') return end;
     }
-    const xml = known === null ? null : await this.#newerXml(machine, known, true);
-    const path = known !== null && xml !== null ? known : await this.#define(machine, known);
+    const { vm, xml, path } = await this.definitions.track(given, 'start');
+    assert(path !== null, `${given.resource.sid} was not defined for its start`);
+    const domain = xml === vm.cluster.xml ? vm.domain : readDomain(xml);
+    // A re-created VM does not inherit UEFI variables.
+    const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
+    const machine = { resource: given.resource, domain, cluster };
     // libvirt would hang with it, and no longer answer for the other machines.
     const hanging = await this.#preflight.hangingDisk(machine.domain);
     if (hanging !== null) return unable(hanging);
@@ -412,7 +408,9 @@ export class VmDriver implements ResourceDriver {
     this.#readMs.delete(machine.resource.sid);
     await this.#lastWrites.forget(machine.domain.uuid);
     const refusal = await this.#launch(machine, path);
-    return refusal ?? { ...(await this.#afterStart(path)), ...changed(machine, xml, variables) };
+    if (refusal !== null) return refusal;
+    await this.#runs.set(machine.resource.sid, true);
+    return { ...(await this.#afterStart(path)), ...changeOf(vm.cluster, { xml, variables }) };
   }
 
   /**
@@ -434,7 +432,7 @@ export class VmDriver implements ResourceDriver {
    * Saved memory fits the disks only if the machine has run nowhere else since. That is certain only if it is being
    * restarted on its node.
    */
-  async #launch({ resource, domain }: Machine, path: string): Promise<Judgement | null> {
+  async #launch({ resource, domain }: Vm, path: string): Promise<Judgement | null> {
     for (let isRepeated = false; ; isRepeated = true) {
       try {
         await this.#libvirt.start(path, resource.isHere === true);
@@ -451,12 +449,26 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #stop(machine: Machine, path: string, killFromMs: number): Promise<Judgement> {
+  /** Another node may start it as soon as the result is known, so that carries the last edits. */
+  async #stopInOrder(machine: Vm, path: string, killFromMs: number): Promise<Judgement> {
+    if (machine.resource.isElsewhere) return this.#stop(machine, path, killFromMs);
+    // A transient VM would vanish.
+    const isOff = (await this.#libvirt.statusOf(path)).state === 'off';
+    if (!isOff && !(await this.#libvirt.isPersistent(path))) await this.#trackIfPossible(machine, 'stop');
+    const result = await this.#stop(machine, path, killFromMs);
+    if (result.outcome !== 'stopped' || result.hasVanished) return result;
+    const { vm, xml } = await this.#trackIfPossible(machine, 'stop');
+    const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
+    return { ...stopped(result.detail), ...changeOf(vm.cluster, { xml, variables }) };
+  }
+
+  async #stop(machine: Vm, path: string, killFromMs: number): Promise<Judgement> {
     let pressedMs = Number.NEGATIVE_INFINITY;
     for (;;) {
-      const { state, reason } = await this.#libvirt.statusOf(path);
+      const status = await this.#libvirt.statusOf(path);
+      const { state, reason } = status;
       if (state === 'off') {
-        return this.#judgeEnd(machine, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
+        return this.#afterEnd(machine, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
       }
       const { sid } = machine.resource;
       if (!this.#readMs.has(sid)) this.#readMs.set(sid, Number.NEGATIVE_INFINITY);
@@ -471,24 +483,31 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #cutPower(machine: Machine, path: string): Promise<Judgement> {
+  async #cutPower(machine: Vm, path: string): Promise<Judgement> {
     await this.#lastWrites.expect(machine.domain.uuid);
     for (const giveUpMs = performance.now() + destroyedMs; performance.now() < giveUpMs; ) {
       await this.#libvirt.destroy(path).catch(unlessRefused);
-      const { state } = await this.#libvirt.statusOf(path);
-      if (state === 'off') {
-        return this.#judgeEnd(machine, 'it did not shut down in time, so its power was cut', true);
+      const status = await this.#libvirt.statusOf(path);
+      if (status.state === 'off') {
+        return this.#afterEnd(machine, status, 'it did not shut down in time, so its power was cut', true);
       }
       await sleep(this.#times.lookAgainMs);
     }
     return { outcome: 'error', detail: 'it does not end although its power was cut' };
   }
 
+  /** Judges a VM that does not run here. @param status null if libvirt does not know it */
+  async #afterEnd(machine: Vm, status: DomainStatus | null, detail: string, wasKilled: boolean): Promise<Judgement> {
+    const hasVanished = await this.#runs.follow(machine.resource, status);
+    const end = await this.#judgeEnd(machine, detail, wasKilled);
+    return hasVanished && end.outcome === 'stopped' ? vanished(status) : end;
+  }
+
   /**
    * Judges a machine that is off, by what libvirt says.
    * @param wasKilled it may have ended in the middle of a write, and not long ago
    */
-  async #judgeEnd(machine: Machine, detail: string, wasKilled: boolean): Promise<Judgement> {
+  async #judgeEnd(machine: Vm, detail: string, wasKilled: boolean): Promise<Judgement> {
     const { resource, domain, cluster } = machine;
     // libvirtd forgets a machine that runs if it cannot read its own notes after a restart.
     if (await this.#hasProcess(domain)) {
@@ -507,7 +526,7 @@ export class VmDriver implements ResourceDriver {
     if (domain.variablesFile === null || !this.#readMs.delete(resource.sid)) return stopped(detail);
     const variables = await this.#variables.read(domain.variablesFile).catch(() => cluster.variables);
     this.#left.set(resource.sid, variables);
-    return { ...stopped(detail), ...changed(machine, null, variables) };
+    return { ...stopped(detail), ...changeOf(cluster, { ...cluster, variables }) };
   }
 
   async #hasProcess(domain: Domain): Promise<boolean> {
@@ -520,85 +539,10 @@ export class VmDriver implements ResourceDriver {
     return sockets.some((socket) => existsSync(socket)) ? null : 'libvirt does not run: install or start it';
   }
 
-  // ---- definitions ----
-
-  /** Gives this node's libvirt the definition of the cluster, unless it has it already. */
-  async #define(machine: Machine, path: string | null): Promise<string> {
-    const { sid } = machine.resource;
-    const { xml } = machine.cluster;
-    if (path !== null && this.#known.get(sid)?.cluster === xml) return path;
-    const defined = await this.#defineXml(machine.domain, xml);
-    this.#known.set(sid, { cluster: xml, local: await this.#localXml(sid, defined) });
-    return defined;
-  }
-
-  /** Changes the definition that holds from the next start on. Returns the new one for the cluster. */
-  async #redefine(resource: ResourceDefinition, change: (xml: string) => string): Promise<string> {
-    const machine = this.#parse(resource);
-    const { domain, cluster } = machine;
-    const path = await this.#libvirt.findByUuid(domain.uuid);
-    if (path === null || (await this.#isOutdated(machine, path))) {
-      return joinDefinition({ ...cluster, xml: change(cluster.xml) });
-    }
-    // The cluster has only a shortened copy of this.
-    await this.#defineXml(domain, change(await this.#libvirt.definitionOf(path)));
-    return joinDefinition({ ...cluster, xml: await this.#localXml(resource.sid, path) });
-  }
-
-  /** True if the next start here will replace the definition that libvirt has. */
-  async #isOutdated(machine: Machine, path: string): Promise<boolean> {
-    if ((await this.#libvirt.statusOf(path)).state !== 'off') return false;
-    const newer = await this.#newerXml(machine, path, true);
-    return newer === null && (await this.#localXml(machine.resource.sid, path)) !== machine.cluster.xml;
-  }
-
-  async #defineXml(domain: Domain, xml: string): Promise<string> {
-    return this.#libvirt.define(xml).catch((error: unknown) => this.#defineAgain(domain, xml, error));
-  }
-
-  /** Perhaps libvirtd has ended in the middle. Otherwise this finds out why it has refused the definition. */
-  async #defineAgain(domain: Domain, xml: string, refusal: unknown): Promise<string> {
-    if (!isRefusal(refusal)) throw refusal;
-    const holder = await this.#libvirt.findByName(domain.name);
-    if (holder !== null && holder !== (await this.#libvirt.findByUuid(domain.uuid))) {
-      const text = `this node has another virtual machine with this name (${refusal.reason})`;
-      throw new HoldfastError('HF_CONFLICT', text);
-    }
-    return this.#libvirt.define(xml).catch((error: unknown) => {
-      const text = 'libvirt on this node does not accept its definition';
-      throw isRefusal(error) ? new HoldfastError('HF_ARGUMENT', `${text} (${error.reason})`) : error;
-    });
-  }
-
-  async #localXml(sid: string, path: string): Promise<string> {
-    const definition = await this.#libvirt.definitionOf(path);
-    const digest = createHash('sha256').update(definition).digest('base64');
-    const known = this.#local.get(sid);
-    if (known?.digest === digest) return known.xml;
-    const { xml } = splitDefinition(definition);
-    this.#local.set(sid, { digest, xml });
-    return xml;
-  }
-
-  /**
-   * Returns the XML that somebody has given the machine on this node; null if that of the cluster is as new.
-   * @param wasOff nobody has looked after the machine here. A definition that this agent has never seen may be very old.
-   */
-  async #newerXml({ resource: { sid }, cluster }: Machine, path: string, wasOff = false): Promise<string | null> {
-    const local = await this.#localXml(sid, path);
-    const known = this.#known.get(sid);
-    if (local === cluster.xml) {
-      this.#known.set(sid, { cluster: local, local });
-      return null;
-    }
-    // Nothing has changed here. If the cluster has another definition now, it holds from the next start on.
-    return known?.local === local || (known === undefined && wasOff) ? null : local;
-  }
-
   // ---- UEFI variables ----
 
   /** Returns the variables of a machine that runs here, as far as they are known. */
-  async #newerVariables({ resource: { sid }, domain, cluster }: Machine): Promise<string | null> {
+  async #newerVariables({ resource: { sid }, domain, cluster }: Vm): Promise<string | null> {
     const nowMs = performance.now();
     if (nowMs - (this.#readMs.get(sid) ?? Number.NEGATIVE_INFINITY) < variablesMs) return cluster.variables;
     this.#readMs.set(sid, nowMs);
@@ -610,7 +554,7 @@ export class VmDriver implements ResourceDriver {
    * Gives a machine that is off the variables that it had when it last ran, and returns them. They are in the cluster, or
    * here if it has run here last, or if somebody has changed them since it was stopped here.
    */
-  async #placeVariables({ resource: { sid, isHere }, domain, cluster }: Machine): Promise<string | null> {
+  async #placeVariables({ resource: { sid, isHere }, domain, cluster }: Vm): Promise<string | null> {
     if (domain.variablesFile === null || cluster.variables === null) return cluster.variables;
     const local = await this.#variables.read(domain.variablesFile);
     const left = this.#left.get(sid);
@@ -620,15 +564,6 @@ export class VmDriver implements ResourceDriver {
     await this.#variables.write(domain.variablesFile, cluster.variables);
     return cluster.variables;
   }
-}
-
-/** Returns the definition that replaces the one of the cluster, if it differs. `xml` is null if that has not changed. */
-function changed({ cluster }: Machine, xml: string | null, variables: string | null): { readonly definition?: string } {
-  if (xml === null && variables === cluster.variables) return {};
-  const definition = joinDefinition({ xml: xml ?? cluster.xml, variables });
-  // There may be no room for the variables.
-  const now = splitDefinition(definition);
-  return now.xml === cluster.xml && now.variables === cluster.variables ? {} : { definition };
 }
 
 // ---- what libvirt says ----

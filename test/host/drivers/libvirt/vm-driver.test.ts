@@ -10,7 +10,7 @@ import { findMoveProblems } from '../../../../src/host/drivers/libvirt/moves.js'
 import { VmDriver, type VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
+import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/private-bus.js';
 
 const definition = `<domain type='kvm'><name>100</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit='GiB'>2</memory><vcpu>4</vcpu></domain>`;
@@ -260,7 +260,7 @@ for (const language of languages)
     putIntoPath(t)('qemu-io', 'case "$*" in *-U*) exit 0;; esac; exit 1');
     const locked = { outcome: 'unable', detail: /another machine has its disk open/ };
     t.match(await driver.run('start', withDisk('a.img')), locked);
-    const other = { ...vm, definition: definition.replace('11111111', '99999999') };
+    const other = { ...vm, sid: 'vm:other', definition: definition.replace('11111111', '99999999') };
     t.match(await driver.run('start', other), { outcome: 'unable', detail: /another virtual machine/ });
     libvirt.domains.clear();
     libvirt.definitionRefusal = 'any words';
@@ -300,9 +300,6 @@ t.test('a check finds what a machine lacks on this node, and what would start it
 
   const domain = libvirt.define(definition);
   domain.state = domainStates.running;
-  t.match(await driver.check({ ...vm, isElsewhere: true }), [
-    { text: /runs there too, and so twice/, prevents: false },
-  ]);
   t.same(await driver.check(vm), []);
   domain.autostart = true;
   const [atBoot, ...others] = await driver.check(vm);
@@ -313,14 +310,40 @@ t.test('a check finds what a machine lacks on this node, and what would start it
   t.same(await driver.check(vm), []);
 });
 
-t.test('a machine that somebody has moved away without Holdfast is not started again', async (t) => {
+t.test('a VM that has left this node without Holdfast is reported as vanished, and not started', async (t) => {
+  const { libvirt, driver, newDriver } = await start(t, 5_000, { notesDirectory: t.testdir() });
+  const assigned = { ...vm, isAssigned: true };
+  const ends = [
+    ['migrated', true],
+    ['unknown', true],
+    ['crashed', undefined],
+    ['shutDown', undefined],
+    ['saved', undefined],
+    ['undefined', true],
+  ] as const;
+  for (const [end, hasVanished] of ends) {
+    const next = newDriver();
+    await newDriver().run('start', vm);
+    const domain = libvirt.define(definition);
+    if (end === 'undefined') libvirt.domains.clear();
+    else domain.state = domainStates[end];
+    libvirt.calls.length = 0;
+    for (const operation of hasVanished ? (['monitor', 'start', 'stop'] as const) : (['monitor'] as const)) {
+      t.match(await next.run(operation, assigned), { outcome: 'stopped', hasVanished }, `${operation} when ${end}`);
+    }
+    t.same(libvirt.calls, []);
+  }
+  t.match(await driver.run('monitor', vm), { hasVanished: undefined }, 'the manager has all nodes look for it');
+  t.match(await driver.run('start', assigned), { outcome: 'running' });
+  libvirt.domains.clear();
+  const upgraded = (await start(t)).driver;
+  t.match(await upgraded.run('monitor', { ...vm, isHere: true }), { hasVanished: true }, 'older agents left no note');
+});
+
+t.test('a VM that the operator is migrating still runs here', async (t) => {
   const { libvirt, driver } = await start(t);
-  const isGone = { outcome: 'unclear', detail: /without Holdfast: move it back/ };
-  t.match(await driver.run('monitor', { ...vm, isHere: true }), isGone, 'the move has undefined it here');
-  const domain = libvirt.define(definition);
-  domain.state = [5, 4];
-  t.match(await driver.run('monitor', { ...vm, isHere: true }), isGone);
-  t.match(await driver.run('monitor', vm), { outcome: 'stopped' }, 'Holdfast itself has moved it away earlier');
+  Object.assign(libvirt.define(definition), { state: domainStates.running, isLeaving: true });
+  t.match(await driver.run('monitor', { ...vm, isHere: true }), { outcome: 'running' });
 });
 
 t.test('bad definitions are refused', async (t) => {
@@ -367,7 +390,13 @@ t.test('a running machine moves to another node', async (t) => {
   t.notOk(domain.isLeaving, 'a move that an earlier agent has begun can be cancelled, too');
   virsh('exit 0');
   domain.state = domainStates.migrated;
-  t.match(await driver.migrate(vm, 'node2'), { outcome: 'stopped', detail: /runs on node2 now/ });
+  t.match(await driver.migrate(vm, 'node2'), {
+    outcome: 'stopped',
+    hasVanished: undefined,
+    detail: /runs on node2 now/,
+  });
+  virsh('exit 1');
+  t.match(await driver.migrate(vm, 'node2'), { outcome: 'stopped', hasVanished: true }, 'another migration came first');
 });
 
 t.test('a machine whose disk hangs is neither started nor moved, and is killed only while it hangs', async (t) => {
@@ -419,6 +448,7 @@ t.test('memory that was saved is used only if the machine has certainly run nowh
   const { libvirt, driver, newDriver } = await start(t);
   const domain = libvirt.define(definition);
   domain.isSaved = true;
+  domain.state = domainStates.saved;
   t.match(await driver.check(vm), [{ text: /its memory is saved on this node/, prevents: false }], 'while it is added');
   t.same(await driver.check({ ...vm, isElsewhere: false }), []);
   t.match(await driver.run('start', { ...vm, isHere: true }), { outcome: 'running' });
@@ -582,12 +612,14 @@ t.test('a machine that is off is mended in its newest definition', async (t) => 
   t.equal(await driver.flawOf(machine)?.mend(), newest, 'libvirt here does not know it');
   const domain = libvirt.define(withDisk('<driver/>', 2));
   t.equal(await driver.flawOf(machine)?.mend(), newest, 'it has run here long ago');
-  for (const each of [driver, newDriver()]) {
+  for (const each of [newDriver(), driver]) {
     domain.definition = withDisk('<driver/>', 2);
     t.match(await each.run('start', { ...vm, definition: newest }), { outcome: 'running', definition: undefined });
     t.equal(domain.definition, newest);
     await each.run('stop', { ...vm, definition: newest });
   }
+  await driver.run('start', machine);
+  await driver.run('stop', machine);
   domain.definition = withDisk('<driver/>', 16);
   t.equal(await driver.flawOf(machine)?.mend(), withDisk(waiting, 16), 'somebody has changed it here since');
   t.equal(domain.definition, withDisk(waiting, 16));
@@ -608,28 +640,27 @@ t.test('what hinders moves is known before a maintenance', async (t) => {
   t.same(await findMoveProblems({ ...settings, sids: [] }, new Libvirt(bus)), [], 'there is nothing to move');
 });
 
-t.test('the start of a VM that did not run here is reported', async (t) => {
+t.test('events of libvirt are passed on for managed VMs', async (t) => {
   const { libvirt, service, driver } = await start(t);
-  const changed: string[] = [];
-  driver.onChange((sid) => changed.push(sid));
+  const [monitors, syncs]: [string[], string[]] = [[], []];
+  driver.onChange((sid) => monitors.push(sid));
+  await driver.run('monitor', vm);
+  const { uuid } = libvirt.define(definition);
+  await driver.check(vm);
+  driver.definitions.onChange((sid) => syncs.push(sid));
   const emit = async (uuid: string, event: number): Promise<void> => {
     const path = `/org/libvirt/QEMU/domain/_${uuid.replaceAll('-', '_')}`;
     service.emit('/org/libvirt/QEMU', 'org.libvirt.Connect', 'DomainEvent', ['oii', path, event, 0]);
     // The answers come after the signal.
     await driver.check(vm);
   };
-  const [started, stopped] = [2, 5];
-  await driver.run('monitor', vm);
-  const { uuid } = libvirt.define(definition);
-  await driver.check(vm);
-  await emit(uuid, stopped);
-  await emit(uuid.replace('1', '9'), started);
-  t.same(changed, []);
-  await emit(uuid, started);
-  t.same(changed, ['vm:100']);
-  await driver.run('start', vm);
-  await emit(uuid, started);
-  t.same(changed, ['vm:100'], 'one that runs is polled');
+  await emit(uuid.replace('1', '9'), domainEvents.started);
+  t.same([monitors, syncs], [[], []]);
+  await emit(uuid, domainEvents.defined);
+  t.same([monitors.length, syncs.length], [0, 1]);
+  await emit(uuid, domainEvents.started);
+  await emit(uuid, domainEvents.stopped);
+  t.same([monitors, syncs.length], [['vm:100', 'vm:100'], 3]);
 });
 
 t.test('a second copy is not resumed, and its definition is not stored', async (t) => {

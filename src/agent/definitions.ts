@@ -1,0 +1,186 @@
+/**
+ * Has the drivers keep each definition on its owner, whether the resource runs or not, and puts the edits that they find into
+ * the log. A resource is synced when its record changes, when its driver asks for it, and slowly in the background.
+ */
+
+import { hasCaughtUp } from '../core/log/replica.js';
+import { typeOf } from '../core/names.js';
+import type { LocalNode } from '../core/node/local-node.js';
+import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { tracksEdits } from '../core/state/needed-version.js';
+import { mayRun } from '../core/state/service-states.js';
+import type { Clock } from '../ports/clock.js';
+import type {
+  Custody,
+  DefinitionChange,
+  DefinitionKeeper,
+  ResourceDefinition,
+  ResourceDriver,
+} from '../ports/resource-driver.js';
+
+export interface DefinitionsOptions {
+  readonly node: LocalNode;
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly clock: Clock;
+  readonly request: (command: Command) => Promise<number>;
+  /** Checks a resource again. */
+  readonly check: (resource: ResourceDefinition) => Promise<unknown>;
+  readonly warn: (sid: string, text: string) => void;
+}
+
+interface Followed {
+  service: ServiceRecord;
+  dueMs: number;
+  /** Why the last sync failed; null if it did not. */
+  problem: string | null;
+}
+
+const backgroundMs = 60_000;
+const retryMs = 5_000;
+
+/** Returns the service as drivers get it, with what the log says about this node. */
+export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDefinition {
+  const { bootId } = node.options;
+  const isAssigned = mayRun(service.state) && service.bootId === bootId;
+  return {
+    ...service,
+    isAssigned,
+    isHere: isAssigned && service.state === 'started' && service.running,
+    isElsewhere: mayRun(service.state) && service.bootId !== bootId && service.targetBootId !== bootId,
+    ...(service.definition !== '' && { custody: custodyOf(node, service) }),
+  };
+}
+
+function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody {
+  const { state, nodeId, targetId, targetBootId, lastRun } = service;
+  const selfId = cluster?.selfId;
+  const isMigrating = targetBootId !== null && (nodeId === selfId || targetId === selfId);
+  const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating || state === 'ignored';
+  // While another node may be starting it without the edit, nobody knows which of the two will count.
+  const isHeld = mayRun(state) && state !== 'error';
+  return {
+    role: isUnsettled ? 'unsettled' : nodeId === null ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
+    index: log.record.commitIndex,
+    ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
+    lateEdit: !tracksEdits(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
+  };
+}
+
+export class Definitions {
+  readonly #options: DefinitionsOptions;
+  readonly #keepers = new Map<string, DefinitionKeeper>();
+  readonly #followed = new Map<string, Followed>();
+  /** The definitions that are on their way into the log. */
+  readonly #proposed = new Map<string, string>();
+  /** The log index that `#followed` reflects. */
+  #index = -1;
+  #isSyncing = false;
+  #isStopped = false;
+
+  constructor(options: DefinitionsOptions) {
+    this.#options = options;
+    for (const [type, { definitions }] of options.drivers) if (definitions) this.#keepers.set(type, definitions);
+  }
+
+  start(): void {
+    for (const keeper of this.#keepers.values()) {
+      keeper.onChange((sid) => {
+        const followed = this.#followed.get(sid);
+        if (followed !== undefined) followed.dueMs = 0;
+        this.tick();
+      });
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Begins the syncs that are due, one after the other. A node whose log may be outdated changes nothing. */
+  tick(): void {
+    const { cluster } = this.#options.node;
+    if (this.#keepers.size === 0 || this.#isSyncing || this.#isStopped) return;
+    if (cluster === null || !hasCaughtUp(cluster.replica)) return;
+    this.#followLog();
+    let next: Followed | undefined;
+    for (const followed of this.#followed.values())
+      if (next === undefined || followed.dueMs < next.dueMs) next = followed;
+    if (next === undefined || next.dueMs > this.#options.clock.bootMs()) return;
+    this.#isSyncing = true;
+    void this.#sync(next).finally(() => {
+      this.#isSyncing = false;
+      this.tick();
+    });
+  }
+
+  /** Proposes a change that was found while the log said `service`. If that fails, the next sync finds it again. */
+  store(service: ServiceRecord, { definition, summary }: DefinitionChange): void {
+    const { node, request, warn } = this.#options;
+    const { sid } = service;
+    const { committed } = node.log;
+    if (definition === (this.#proposed.get(sid) ?? committed.services[sid]?.definition)) return;
+    const fail = (why: string): void => {
+      warn(sid, `the changed definition of ${sid} is not stored yet: ${why}`);
+      this.#syncWithin(this.#followed.get(sid), retryMs);
+    };
+    if (definition.length > limits.definition) {
+      fail(`it is longer than ${limits.definition} characters, so a failover would start the old one: shorten it`);
+      return;
+    }
+    const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
+    const edit = tracksEdits(committed) ? { edit: { summary, expectUid } } : {};
+    this.#proposed.set(sid, definition);
+    request({ type: 'resource-set', sid, changes: { definition }, unset: [], ...edit })
+      .catch((error: Error) => fail(error.message))
+      .finally(() => {
+        if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
+      });
+  }
+
+  #followLog(): void {
+    const { record, committed } = this.#options.node.log;
+    if (record.commitIndex === this.#index) return;
+    const isFirst = this.#index < 0;
+    this.#index = record.commitIndex;
+    for (const sid in committed.services) {
+      const service = committed.services[sid];
+      if (service === undefined || service.definition === '') continue;
+      const known = this.#followed.get(sid);
+      if (known === undefined) this.#followed.set(sid, { service, dueMs: 1, problem: null });
+      else if (known.service !== service) Object.assign(known, { service, dueMs: Math.min(known.dueMs, 1) });
+    }
+    const gone = [...this.#followed.keys()].filter((sid) => committed.services[sid] === undefined);
+    for (const sid of gone) this.#followed.delete(sid);
+    if (!isFirst && gone.length === 0) return;
+    for (const keeper of this.#keepers.values()) keeper.retain(new Set(this.#followed.keys()));
+  }
+
+  async #sync(followed: Followed): Promise<void> {
+    const { node, clock, check, warn } = this.#options;
+    const { service } = followed;
+    followed.dueMs = clock.bootMs() + backgroundMs;
+    if (service.state === 'ignored') return;
+    try {
+      const resource = resourceOf(node, service);
+      const { change, againMs, changesFindings } = (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};
+      followed.problem = null;
+      if (againMs !== undefined) this.#syncWithin(followed, againMs);
+      // A change that was found under an older record is found again under the new one.
+      if (change !== undefined && node.log.committed.services[service.sid] === service) this.store(service, change);
+      if (changesFindings) void check(resource).catch(() => undefined);
+    } catch (error) {
+      const { message } = error as Error;
+      // A node without libvirt fails every time, and `check` says so.
+      const isOwner = service.nodeId === node.cluster?.selfId;
+      if (isOwner && followed.problem !== message) {
+        warn(service.sid, `the definition of ${service.sid} cannot be synced with this node: ${message}`);
+      }
+      if (isOwner || followed.problem === null) this.#syncWithin(followed, retryMs);
+      followed.problem = message;
+    }
+  }
+
+  #syncWithin(followed: Followed | undefined, delayMs: number): void {
+    if (followed !== undefined) followed.dueMs = Math.min(followed.dueMs, this.#options.clock.bootMs() + delayMs);
+  }
+}
