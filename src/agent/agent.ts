@@ -139,7 +139,7 @@ export class Agent {
     this.node = newNode(options, record);
     this.#measuredIndex = record.commitIndex;
     this.#onFailure = onFailure;
-    this.checks = new Checks(ports.drivers);
+    this.checks = new Checks(ports.drivers, (command) => this.request(command));
     this.#definitions = new Definitions({
       node: this.node,
       drivers: ports.drivers,

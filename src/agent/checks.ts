@@ -6,8 +6,11 @@
 import { HoldfastError } from '../core/errors.js';
 import type { Obstacle } from '../core/log/messages.js';
 import { typeOf } from '../core/names.js';
-import { type ClusterState, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
+import { diskLocationsNeed } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
+import { nextRecord, sharingFindings } from './shared-disks.js';
 
 /** One resource is checked in this time, so that a thousand cost next to nothing. */
 const gapMs = 1_000;
@@ -24,13 +27,24 @@ export class Checks {
   #isObstaclesTurn = false;
   /** Number of resources when the last round began. */
   #known = 0;
+  /** Resources with disks, as they were when their last check began. */
+  readonly #checked = new Map<string, ServiceRecord>();
+  #selfId: number | null = null;
+  readonly #request: (command: Command) => Promise<unknown>;
 
-  constructor(drivers: ReadonlyMap<string, ResourceDriver>) {
+  /** @param request puts a command into the log */
+  constructor(
+    drivers: ReadonlyMap<string, ResourceDriver>,
+    request: (command: Command) => Promise<unknown> = async () => undefined,
+  ) {
     this.#drivers = drivers;
+    this.#request = request;
   }
 
   /** Begins the next check if it is due. */
-  goOn({ services }: ClusterState, selfId: number, nowMs: number): void {
+  goOn(state: ClusterState, selfId: number, nowMs: number): void {
+    const { services } = state;
+    this.#selfId = selfId;
     if (this.#isChecking || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
     // The simulated drivers check nothing, and thousands of services would be listed for that.
@@ -43,20 +57,48 @@ export class Checks {
       // The last one is the next. New resources come first.
       this.#waiting = [true, false].flatMap((isKnown) => checked.filter((sid) => this.#found.has(sid) === isKnown));
       for (const sid of this.#found.keys()) if (services[sid] === undefined) this.#found.delete(sid);
+      for (const sid of this.#checked.keys()) if (services[sid] === undefined) this.#checked.delete(sid);
     }
     // Obstacles are looked at every other time, so that a resource does not wait for a long round after one has gone.
     this.#isObstaclesTurn = !this.#isObstaclesTurn;
-    const sid = (this.#isObstaclesTurn ? this.#nextObstacle() : undefined) ?? this.#waiting.pop();
+    const sid =
+      this.#nextChanged(state) ?? (this.#isObstaclesTurn ? this.#nextObstacle() : undefined) ?? this.#waiting.pop();
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#isChecking = true;
     const isElsewhere = service.running && service.state === 'started' && service.nodeId !== selfId;
-    this.of({ ...service, isElsewhere })
+    if (driverOf(this.#drivers, service.sid)?.locateDisks !== undefined) this.#checked.set(service.sid, service);
+    const isRecorder = service.nodeId === selfId && recordsDisks(state);
+    this.#check({ ...service, isElsewhere }, isRecorder)
+      .then(({ located }) => {
+        if (isRecorder && located !== null) this.#record(service, located, state, selfId);
+      })
       // Nobody can tell at the moment, so the last result remains.
       .catch(() => undefined)
       .finally(() => {
         this.#isChecking = false;
       });
+  }
+
+  /** Returns a resource whose disks may have changed since its last check. A failover must not come before the next round. */
+  #nextChanged({ services }: ClusterState): string | undefined {
+    for (const [sid, before] of this.#checked) {
+      const now = services[sid];
+      if (now === undefined || now === before) continue;
+      const hasStartedHere = now.nodeId === this.#selfId && now.running && (!before.running || before.uid !== now.uid);
+      const isRedefined = now.definition !== before.definition || now.unsharedDisks !== before.unsharedDisks;
+      if (hasStartedHere || isRedefined || now.diskLocations !== before.diskLocations) return sid;
+    }
+    return undefined;
+  }
+
+  #record(service: ServiceRecord, located: LocatedDisks, { nodes }: ClusterState, nodeId: number): void {
+    const diskLocations = nextRecord(service, located, { nodeId, node: nodes[nodeId]?.name ?? `node ${nodeId}` });
+    if (diskLocations === null) return;
+    // If the cluster does not take it, the next check asks again.
+    this.#request({ type: 'service-disks-located', sid: service.sid, expectUid: service.uid, diskLocations }).catch(
+      () => undefined,
+    );
   }
 
   /** Returns the resource with findings that was checked first. A check moves it to the end. */
@@ -67,10 +109,21 @@ export class Checks {
 
   /** Checks one resource now. Rejects with a HoldfastError if nobody can tell. */
   async of(resource: ResourceDefinition): Promise<readonly Finding[]> {
-    const found = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
+    return (await this.#check(resource, false)).found;
+  }
+
+  /** Finds the storage behind the disks of a resource; null if its type has none. Rejects with a HoldfastError if nobody can tell. */
+  async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks | null> {
+    return (await driverOf(this.#drivers, resource.sid)?.locateDisks?.(resource).catch(unanswered)) ?? null;
+  }
+
+  async #check(resource: ResourceDefinition, isRecorder: boolean) {
+    const own = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
+    const located = isRecorder || resource.diskLocations !== undefined ? await this.locateDisks(resource) : null;
+    const found = located === null ? own : [...own, ...sharingFindings(resource, located, this.#selfId)];
     this.#found.delete(resource.sid);
     this.#found.set(resource.sid, found);
-    return found;
+    return { found, located };
   }
 
   /** Returns what was found last. A resource that runs here can run here, whatever the check has said. */
@@ -79,8 +132,8 @@ export class Checks {
     for (const [sid, findings] of this.#found) {
       const service = services[sid];
       if (service === undefined) continue;
-      for (const { text, prevents } of findings) {
-        if (prevents && dependsOnOthers(service)) continue;
+      for (const { text, prevents, isFinal } of findings) {
+        if (prevents && !isFinal && dependsOnOthers(service)) continue;
         // It may have arrived since the check.
         if (runsHere(service) && (prevents || text === runsTwice.text)) continue;
         obstacles.push({ sid, text: text.slice(0, limits.obstacleText), prevents });
@@ -90,9 +143,9 @@ export class Checks {
   }
 }
 
-/** Such a resource may find here what is missing now, for instance a file system that another one mounts. */
-export function dependsOnOthers({ requires, after }: Pick<ServiceRecord, 'requires' | 'after'>): boolean {
-  return requires.length > 0 || after.length > 0;
+/** False while the cluster may have agents that cannot read where disks are. */
+export function recordsDisks({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= diskLocationsNeed.version;
 }
 
 function driverOf(drivers: ReadonlyMap<string, ResourceDriver>, sid: string): ResourceDriver | undefined {

@@ -54,6 +54,7 @@ import { planGroup, planGroupRemove, planRule, planRuleRemove, shownGroup, shown
 import { diskReport } from './pulse-disk.js';
 import { agentNamed, driverOf, planAdd, planRemove, planSet, planStop } from './resource-changes.js';
 import { finishRetry, planRetry } from './retry.js';
+import { sharingRemarks } from './shared-disks.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 import { stoppingWith, warningsAfter } from './staying.js';
 import { supplyObstacles } from './supplies.js';
@@ -215,6 +216,9 @@ export class LocalControl implements AgentControl {
     const resource = known ?? { sid, agent, parameters, definition: found?.definition ?? '' };
     if (known === undefined) await driver.validate(resource);
     const warnings = await this.#mend(resource, fix, user ?? null);
+    // Once it is added, the other nodes report this.
+    const located = known === undefined ? await this.#agent.checks.locateDisks(resource).catch(() => null) : null;
+    if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
     const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
     const lacks = this.#lacksOf(cluster?.selfId ?? 0, sid);
     const own = await this.#agent.checks.of(resource).then(

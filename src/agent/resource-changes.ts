@@ -3,14 +3,16 @@
 import { HoldfastError } from '../core/errors.js';
 import { nearestName, typeOf } from '../core/names.js';
 import type { Command, ServiceRecord } from '../core/state/cluster-state.js';
+import { dependsOnOthers, isPrivate } from '../core/state/disk-locations.js';
 import { type ResourceSettings, settingDefaults } from '../core/state/settings.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
-import { dependsOnOthers } from './checks.js';
+import { recordsDisks } from './checks.js';
 import type { Mutation, ResourceOptions } from './control.js';
 import { serviceNamed, settingOf, typedName } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { mendFindings, mendFlaw, type Wish } from './mending.js';
 import { type ChangeContext, type PlannedChange, planned, ruleWarnings, tryOut } from './planned-change.js';
+import { firstRecord, sharingRemarks } from './shared-disks.js';
 
 type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 
@@ -53,7 +55,26 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.(resource).catch(() => [])) ?? [];
   const { warnings, ...kept } = await mendFlaw(driver, resource, wish);
-  return planned(sid, { ...command, ...kept }, [...mended, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
+  const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
+  return planned(sid, added, [...mended, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
+}
+
+/** Records that the data of a new VM is what this node has, unless it is added for another one, which then does that. */
+async function withDiskLocations(
+  { checks, state, selfId }: ChangeContext,
+  command: Command & { type: 'resource-add' },
+  { unsharedDisks = 'refuse' }: ResourceOptions,
+): Promise<{ readonly added: Command; readonly unshared: readonly string[] }> {
+  const located = await checks.locateDisks(command);
+  if (located === null) return { added: command, unshared: [] };
+  if (!recordsDisks(state)) return { added: command, unshared: sharingRemarks(command, located) };
+  const guarded = { ...command, unsharedDisks };
+  const unshared = sharingRemarks(guarded, located);
+  if (selfId === null || (command.nodeId ?? selfId) !== selfId) return { added: guarded, unshared };
+  const diskLocations = firstRecord(located, { nodeId: selfId, node: state.nodes[selfId]?.name ?? `node ${selfId}` });
+  // The manager may place it before the other nodes have reported that they cannot run it.
+  const isBound = unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, guarded));
+  return { added: { ...guarded, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
 }
 
 /**

@@ -52,6 +52,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-found':
     case 'service-running':
     case 'service-rescue-expired':
+    case 'service-disks-located':
     case 'service-forget':
       return describeService(command, name);
     case 'fence-device-set':
@@ -101,6 +102,10 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `${command.sid} is running`;
     case 'service-rescue-expired':
       return `Holdfast may move ${command.sid} again: it left its last node more than an hour ago`;
+    case 'service-disks-located': {
+      const places = command.diskLocations.map(({ storage, node }) => `${storage} (seen by ${node})`);
+      return `the disks of ${command.sid} are on ${list([...new Set(places)]) || 'no storage with a path'}`;
+    }
     case 'service-forget':
       return `${command.sid} was removed`;
   }

@@ -34,7 +34,8 @@ export function sharedMounts(mounts: readonly Mount[]): SharedStorage[] {
   return [...found.values()];
 }
 
-function idOfMount({ type, source, root }: Mount): string {
+/** Returns the name of a network mount that is the same on all nodes. */
+export function idOfMount({ type, source, root }: Mount): string {
   const whole = `${source}${root === '/' ? '' : root}`;
   if (type !== 'ceph') return whole;
   // `USER@FSID.NAME=/PATH`, or in older versions `MONITOR,MONITOR:/PATH`. Nodes may have different users and orders.

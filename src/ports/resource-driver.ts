@@ -2,6 +2,7 @@
 
 import type { Obstacle } from '../core/log/messages.js';
 import type { Outcome } from '../core/lrm/outcome.js';
+import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 
 /** A resource with its settings, which are absent while it is being added. */
@@ -13,6 +14,9 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   readonly parameters: Readonly<Record<string, string>>;
   /** See core/state/settings.ts. */
   readonly definition: string;
+  /** The node to which the cluster assigns it. During a start, that is this one. */
+  readonly nodeId?: number | null;
+  readonly diskLocations?: readonly RecordedLocation[];
   /** By the record of the cluster, it has been running on this node since its last start. */
   readonly isHere?: boolean;
   /** By that record, this boot of the node may run it, whether it has started yet or not. */
@@ -104,6 +108,8 @@ export interface AgentDescription {
 export interface Finding extends Omit<Obstacle, 'sid'> {
   /** Mends it. Absent if a person has to do that. */
   readonly mend?: () => Promise<void>;
+  /** No resource that it depends on can remove the cause. */
+  readonly isFinal?: true;
 }
 
 /** Something in the definition of a resource that may harm it one day. It can run all the same. */
@@ -196,6 +202,8 @@ export interface ResourceDriver {
    * Absent if nothing can be lost.
    */
   remarks?(definition: ResourceDefinition): Promise<readonly string[]>;
+  /** Finds the storage behind the paths of its disks on this node. Rejects if that does not answer. Absent if the type has no disks. */
+  locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
   /** Looks for a flaw in the definition. Absent if the type keeps no definition in the cluster. */
   flawOf?(definition: ResourceDefinition): Flaw | null;
   /**

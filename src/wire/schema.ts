@@ -7,6 +7,7 @@ import * as z from 'zod';
 import type { Entry, Snapshot } from '../core/log/messages.js';
 import { isIdentifier, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
+import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
 import { serviceStates } from '../core/state/service-states.js';
 import {
@@ -70,6 +71,19 @@ const settings = {
   requested: z.enum(requestedStates),
 };
 const storedSettings = { ...settings, ...shapeOf(resourceSettings, true) };
+const diskLocations = z
+  .array(
+    z.strictObject({
+      path: longText,
+      kind: z.enum(storageKinds),
+      storage: longText,
+      id: longText,
+      inode: shortText,
+      nodeId: count,
+      node: shortText,
+    }),
+  )
+  .max(limits.diskLocations);
 const options = shapeOf(clusterOptions);
 
 const nodePriorities = z
@@ -146,7 +160,13 @@ const powerPhases = ['off', 'on', 'undo'] as const;
 const power = { bootId: shortText, testedLevel: count.nullable() };
 
 export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('resource-add'), sid, nodeId: count.nullable(), ...storedSettings }),
+  z.strictObject({
+    type: z.literal('resource-add'),
+    sid,
+    nodeId: count.nullable(),
+    ...storedSettings,
+    diskLocations: z.exactOptional(diskLocations),
+  }),
   z.strictObject({
     type: z.literal('resource-set'),
     sid,
@@ -227,6 +247,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-found'), sid, expectUid: count, nodeId: count }),
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
+  z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 
@@ -272,6 +293,7 @@ const serviceRecord = z.strictObject({
   order: z.strictObject({ kind: z.enum(['migrate', 'relocate']), nodeId: count }).nullable(),
   addedIndex: count,
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
+  diskLocations: z.exactOptional(diskLocations),
 });
 
 const disarm = z.strictObject({

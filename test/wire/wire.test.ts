@@ -296,6 +296,15 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-found': [{ sid: 'vm:100', expectUid: 1, nodeId: 2 }],
   'service-running': [{ sid: 'vm:100', uid: 3 }],
   'service-rescue-expired': [{ sid: 'vm:100', expectUid: 3 }],
+  'service-disks-located': [
+    {
+      sid: 'vm:100',
+      expectUid: 3,
+      diskLocations: [
+        { path: '/a/b', kind: 'network', storage: 'nas:/a', id: 'export:nas:/a', inode: '2', nodeId: 1, node: 'n1' },
+      ],
+    },
+  ],
   'service-forget': [{ sid: 'vm:100', expectUid: 3 }],
 };
 const someCommands = Object.entries(examples).flatMap(([type, bodies]) =>

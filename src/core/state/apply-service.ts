@@ -12,7 +12,9 @@ import {
   isToBeKilled,
   provedDead,
   refuse,
+  refuseTooLarge,
   type ServiceRecord,
+  sizeOfResource,
   unmanagedIsGone,
 } from './cluster-state.js';
 import { tracksEdits } from './needed-version.js';
@@ -156,5 +158,17 @@ export function expireRescue(state: ClusterState, sid: string, uid: number): App
   if (service.uid !== uid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { rescue: _, ...kept } = service;
   state.services[sid] = kept;
+  return done;
+}
+
+export function recordDisks(state: ClusterState, command: Command & { type: 'service-disks-located' }): ApplyResult {
+  const { sid, expectUid, diskLocations } = command;
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const changed = { ...service, diskLocations };
+  const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
+  if (tooLarge !== null) return tooLarge;
+  state.services[sid] = changed;
   return done;
 }

@@ -24,7 +24,7 @@ import {
   setResource,
   stopResource,
 } from './apply-resource.js';
-import { expireRescue, markRunning, moveService, noteFound } from './apply-service.js';
+import { expireRescue, markRunning, moveService, noteFound, recordDisks } from './apply-service.js';
 import { type ApplyResult, type ClusterState, type Command, done } from './cluster-state.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
@@ -122,6 +122,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return noteFound(state, command);
     case 'service-rescue-expired':
       return expireRescue(state, command.sid, command.expectUid);
+    case 'service-disks-located':
+      return recordDisks(state, command);
     case 'service-running':
       return markRunning(state, command.sid, command.uid);
     case 'service-forget':

@@ -5,6 +5,7 @@
  */
 
 import type { ErrorCode } from '../errors.js';
+import type { RecordedLocation } from './disk-locations.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
@@ -139,6 +140,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly order: Order | null;
   /** Log index since which it is managed. Before its first start, every node checks whether it runs already. */
   readonly addedIndex: number;
+  /** Where the data of its disks is. Absent until a node has recorded that. */
+  readonly diskLocations?: readonly RecordedLocation[];
   /**
    * The node that ran it last, and the `uid` of that run. An edit of its definition that another node made before then is
    * stale. Absent if it has no definition, or has not run since cluster version 3.
@@ -211,7 +214,8 @@ export type FencingProof = (typeof fencingProofs)[number];
 /** An entry of the log. `proposers.ts` says who may propose which. */
 export type Command =
   /** `nodeId` is where to start it if the rules allow that; null: anywhere. */
-  | ({ readonly type: 'resource-add'; readonly sid: string; readonly nodeId: number | null } & ResourceSettings)
+  | ({ readonly type: 'resource-add'; readonly sid: string; readonly nodeId: number | null } & ResourceSettings &
+      Pick<ServiceRecord, 'diskLocations'>)
   /** `unset` names parameters to remove. */
   | {
       readonly type: 'resource-set';
@@ -300,6 +304,13 @@ export type Command =
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
   /** The service has stayed for an hour since it left a useless node. Older agents could not read that move either. */
   | { readonly type: 'service-rescue-expired'; readonly sid: string; readonly expectUid: number }
+  /** The node of the service records where its disks are. Refused if the service has changed state since `expectUid`. */
+  | {
+      readonly type: 'service-disks-located';
+      readonly sid: string;
+      readonly expectUid: number;
+      readonly diskLocations: readonly RecordedLocation[];
+    }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 
 export function emptyState(): ClusterState {
@@ -415,6 +426,8 @@ export const limits = {
   text: 4_096,
   /** Characters in the definition of a resource. That of a large virtual machine has 20 000. */
   definition: 65_536,
+  /** Disks of one resource whose location is recorded. */
+  diskLocations: 256,
   /** The highest priority of a node in a rule or group. */
   nodePriority: 1_000_000,
   /** Shortest and longest fence bound of a node. The others wait for as long as a lost node says. */
@@ -462,10 +475,13 @@ function sizeOfSettings({ services, rules, groups, fenceDevices = {} }: ClusterS
   return size;
 }
 
-type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'>;
+type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'> &
+  Pick<ServiceRecord, 'diskLocations'>;
 
-export function sizeOfResource({ parameters, definition, probe, comment, requires, after }: Sized): number {
+export function sizeOfResource(resource: Sized): number {
+  const { parameters, definition, probe, comment, requires, after, diskLocations } = resource;
   return (
+    (diskLocations === undefined ? 0 : JSON.stringify(diskLocations).length) +
     sizeOfParameters(parameters) +
     definition.length +
     probe.length +

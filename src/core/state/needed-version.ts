@@ -41,6 +41,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'fence-device-remove': 2,
   'fence-device-judged': 2,
   'cluster-version': 3,
+  'service-disks-located': 3,
 };
 
 /** The version that introduced `edit` in `resource-set`, and `lastRun` in a service. */
@@ -57,6 +58,11 @@ export interface Need {
   readonly feature: string;
 }
 
+export const diskLocationsNeed: Need = {
+  version: commandsSince['service-disks-located'],
+  feature: 'the locations of disks',
+};
+
 export function needOf(command: Command): Need {
   const own = { version: commandsSince[command.type], feature: `the command ${command.type}` };
   return needsOfFields(command).reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
@@ -69,10 +75,8 @@ export function versionNeededBy(command: Command): number {
 function needsOfFields(command: Command): Need[] {
   switch (command.type) {
     case 'resource-add':
-      // Settings at their defaults are not sent, see wire/older-agents.ts.
-      return newerRows(resourceSettings)
-        .filter(([name, row]) => !isDefault(row, Reflect.get(command, name)))
-        .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
+      if (command.diskLocations !== undefined) return [...needsOfSettings(command), diskLocationsNeed];
+      return needsOfSettings(command);
     case 'resource-set':
       return newerRows(resourceSettings)
         .filter(([name]) => Object.hasOwn(command.changes, name))
@@ -97,6 +101,13 @@ function needsOfFields(command: Command): Need[] {
     default:
       return [];
   }
+}
+
+function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {
+  // Settings at their defaults are not sent, see wire/older-agents.ts.
+  return newerRows(resourceSettings)
+    .filter(([name, row]) => !isDefault(row, Reflect.get(command, name)))
+    .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
 }
 
 /** Returns the rows of a table that the first version lacks. */

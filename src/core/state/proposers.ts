@@ -25,6 +25,8 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'fence-device-remove': 'user',
   disarm: 'user',
   arm: 'user',
+  // The node of the service asks for this, as it does for a changed definition.
+  'service-disks-located': 'user',
   'cluster-version': 'both',
   electorate: 'leader',
   disarmed: 'leader',

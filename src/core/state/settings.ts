@@ -188,6 +188,15 @@ export const resourceSettings = {
     help: 'if its node cannot stop it and another one could run it: reset that node once all else has left it, or leave it in error',
     since: 2,
   },
+  /** `add` chooses `refuse` for a VM. The default is for those of earlier versions, which may rely on such a failover. */
+  unsharedDisks: {
+    type: 'choice',
+    words: ['warn', 'refuse', 'replicated'],
+    default: 'warn',
+    flag: 'unshared-disks',
+    help: "if another node has a different file under the path of a VM's disk: warn, refuse to start it there (new VMs), or trust it as replicated",
+    since: 3,
+  },
   comment: {
     type: 'text',
     default: '',

@@ -12,6 +12,15 @@ export interface Domain {
   readonly memoryMiB: number;
   /** What it can write to, without removable media. */
   readonly disks: readonly Disk[];
+  /** All that QEMU opens as a disk or a medium, without backing files. */
+  readonly images: readonly Image[];
+  /** The backing files that the definition lists. */
+  readonly backingFiles: readonly Disk[];
+  /** The secrets of libvirt that it uses, for instance for Ceph or for an encrypted disk. */
+  readonly secrets: readonly Secret[];
+  /** The names of its network filters. */
+  readonly filters: readonly string[];
+  readonly tuning: Tuning;
   /** The bridges and the networks of libvirt that it is connected to. */
   readonly networks: readonly Network[];
   /** What a node must have to run it, besides its disks. */
@@ -31,6 +40,26 @@ export interface Domain {
 export interface Disk {
   readonly file: string | null;
   readonly pool: string | null;
+}
+
+export interface Image extends Disk {
+  /** The name of its drive, such as `sda`, if it is a removable medium; otherwise null. */
+  readonly drive: string | null;
+  /** The VM starts without it. */
+  readonly isOptional: boolean;
+  /** The last file of its chain in the definition, if that may name another backing file in its header; otherwise null. */
+  readonly openEnd: Disk | null;
+}
+
+/** libvirt finds a secret by its UUID, or by the type and the name of its usage. */
+export type Secret = { readonly uuid: string } | { readonly type: string; readonly usage: string };
+
+export interface Tuning {
+  /** The sets of host CPUs and of host NUMA nodes that it is pinned to, such as `0-7,^3`. */
+  readonly cpuSets: readonly string[];
+  readonly numaSets: readonly string[];
+  /** Null if it uses none. Without sizes, it takes those of the host's default size. */
+  readonly hugePages: { readonly sizesKiB: readonly number[]; readonly isForAllMemory: boolean } | null;
 }
 
 /** Either the name of a bridge, or that of a network, of which libvirt knows the bridge. */
@@ -106,12 +135,17 @@ export function readDomain(definition: string): Domain {
     cpus: Number(textOf(root, 'vcpu')) || 1,
     memoryMiB: Number.isFinite(bytes) ? Math.ceil(bytes / 1024 ** 2) : 0,
     disks: devices.filter(isWritableDisk).map(readDisk),
+    images: devices.filter(({ name }) => name === 'disk').map((disk) => readImage(disk, devices)),
+    backingFiles: devices.flatMap(backingChainOf).map(readDisk),
+    secrets: devices.flatMap(secretsOf),
+    filters: devices.map((device) => attributeOf(childOf(device, 'filterref'), 'filter')).filter((name) => name !== ''),
+    tuning: readTuning(root),
     networks: devices.flatMap(networkOf),
-    needs: [...firmware.needs, ...devices.flatMap((device) => needsOf(device, name, devices))],
+    needs: [...firmware.needs, ...devices.flatMap((device) => [...needsOf(device, name, devices), ...romOf(device)])],
     usbDevices: devices.flatMap(usbDevicesOf),
     variablesFile: firmware.variablesFile,
     hasLocalTpm: devices.some(({ name, children }) => name === 'tpm' && children.some(keepsLocalState)),
-    immovable: devices.some(({ name }) => name === 'hostdev') ? 'it uses a device of its host' : null,
+    immovable: devices.map(whyImmovable).find((why) => why !== null) ?? whyClockIsImmovable(root),
     hardware: readHardware(root, devices, definition),
   };
 }
@@ -165,7 +199,99 @@ function readDisk(disk: XmlElement): Disk {
   return { file: (pool === null ? (source?.get('file') ?? source?.get('dev')) : source?.get('volume')) ?? null, pool };
 }
 
+function readImage(disk: XmlElement, devices: readonly XmlElement[]): Image {
+  const last = backingChainOf(disk).at(-1) ?? disk;
+  const format = attributeOf(childOf(last, last === disk ? 'driver' : 'format'), 'type');
+  // An empty <backingStore/> ends the chain, whatever the header says.
+  const isOpen = format === 'qcow2' && childOf(last, 'backingStore') === undefined;
+  return {
+    ...readDisk(disk),
+    drive: isRemovable(disk) ? attributeOf(childOf(disk, 'target'), 'dev') : null,
+    isOptional: isOptional(disk, devices),
+    openEnd: isOpen ? readDisk(last) : null,
+  };
+}
+
+function isOptional(disk: XmlElement, devices: readonly XmlElement[]): boolean {
+  return (
+    attributeOf(childOf(disk, 'source'), 'startupPolicy') === 'optional' || forgottenMedium(disk, devices) !== null
+  );
+}
+
+function backingChainOf(layer: XmlElement): XmlElement[] {
+  const below = childOf(layer, 'backingStore');
+  return below === undefined || childOf(below, 'source') === undefined ? [] : [below, ...backingChainOf(below)];
+}
+
+// ---- what prevents a live migration (qemuMigrationSrcIsAllowed of libvirt) ----
+
+function whyImmovable(device: XmlElement): string | null {
+  const type = attributeOf(device, 'type');
+  // QEMU unplugs such a card for the time of the migration.
+  const isUnplugged = attributeOf(childOf(device, 'teaming'), 'type') === 'transient';
+  switch (device.name) {
+    case 'hostdev':
+      return type === 'usb' || isUnplugged ? null : 'it uses a device of its host';
+    case 'interface':
+      return type === 'hostdev' && !isUnplugged ? 'it uses a network card of its host' : null;
+    case 'shmem':
+      return attributeOf(device, 'role') === 'master' ? null : 'it shares memory with its host';
+    case 'filesystem':
+      return attributeOf(childOf(device, 'driver'), 'type') === 'virtiofs'
+        ? 'it shares a directory by virtiofs, which only recent versions of libvirt and virtiofsd can migrate'
+        : null;
+    case 'disk':
+      return childOf(device, 'transient') === undefined ? null : 'it has a transient disk';
+    default:
+      return null;
+  }
+}
+
+function whyClockIsImmovable(root: XmlElement): string | null {
+  const named = (parent: string, name: string) =>
+    childOf(root, parent)?.children.find((child) => attributeOf(child, 'name') === name);
+  const feature = named('cpu', 'invtsc');
+  if (feature === undefined || ['disable', 'forbid'].includes(attributeOf(feature, 'policy'))) return null;
+  return attributeOf(named('clock', 'tsc'), 'frequency') === ''
+    ? 'its CPU has invtsc without a fixed TSC frequency'
+    : null;
+}
+
 // ---- what a node must have ----
+
+function secretsOf(element: XmlElement): Secret[] {
+  // That of an emulated TPM is an attribute of <encryption>.
+  const uuid = attributeOf(element, element.name === 'secret' ? 'uuid' : 'secret');
+  if (uuid !== '') return [{ uuid }];
+  const usage = element.name === 'secret' ? attributeOf(element, 'usage') : '';
+  return usage === '' ? element.children.flatMap(secretsOf) : [{ type: attributeOf(element, 'type'), usage }];
+}
+
+function romOf(device: XmlElement): Need[] {
+  const file = attributeOf(childOf(device, 'rom'), 'file');
+  return file === ''
+    ? []
+    : [{ files: [file], problem: `the ROM file ${file} of one of its devices is missing: copy it` }];
+}
+
+function readTuning(root: XmlElement): Tuning {
+  const setsOf = (elements: readonly (XmlElement | undefined)[], name: string) =>
+    elements.map((element) => attributeOf(element, name)).filter((set) => set !== '');
+  const pages = childOf(childOf(root, 'memoryBacking'), 'hugepages')?.children;
+  const sizeKiB = (page: XmlElement) =>
+    (Number(attributeOf(page, 'size')) * (unitBytes[attributeOf(page, 'unit') || 'KiB'] ?? Number.NaN)) / 1024;
+  return {
+    cpuSets: setsOf([childOf(root, 'vcpu'), ...(childOf(root, 'cputune')?.children ?? [])], 'cpuset'),
+    numaSets: setsOf(childOf(root, 'numatune')?.children ?? [], 'nodeset'),
+    hugePages:
+      pages === undefined
+        ? null
+        : {
+            sizesKiB: pages.map(sizeKiB).filter(Number.isFinite),
+            isForAllMemory: pages.length === 0 || pages.some(({ attributes }) => !attributes.has('nodeset')),
+          },
+  };
+}
 
 function needsOf(device: XmlElement, machine: string, devices: readonly XmlElement[]): Need[] {
   const source = childOf(device, 'source');
@@ -208,8 +334,7 @@ function needsOf(device: XmlElement, machine: string, devices: readonly XmlEleme
 
 function needsOfDisk(disk: XmlElement, machine: string, devices: readonly XmlElement[]): Need[] {
   const { file, pool } = readDisk(disk);
-  const isOptional = attributeOf(childOf(disk, 'source'), 'startupPolicy') === 'optional';
-  if (isOptional || forgottenMedium(disk, devices) !== null) return [];
+  if (isOptional(disk, devices)) return [];
   if (pool !== null) {
     const problem = `the storage pool ${pool} is not active: run 'virsh pool-start ${pool}', or define it first`;
     return [{ files: [`${activePools}/${pool}.xml`], problem }];

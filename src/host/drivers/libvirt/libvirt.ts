@@ -8,6 +8,7 @@
 
 import type { Bus } from '../dbus/bus.js';
 import { busErrors, DBusError, type Method, Variant } from '../dbus/messages.js';
+import type { Secret } from './domain.js';
 
 /** The states of virDomainState, at the index of their numbers. */
 const states = ['unknown', 'running', 'blocked', 'paused', 'shutting down', 'off', 'crashed', 'suspended'] as const;
@@ -73,6 +74,9 @@ const acpiPowerButton = 1;
 const migrationOut = 5;
 /** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are changes of the state. */
 const definitionEvents: readonly unknown[] = [0, 1];
+
+/** The numbers of virSecretUsageType, by the type that a definition gives a secret. */
+const secretUsages: Readonly<Record<string, number>> = { passphrase: 1, ceph: 2, iscsi: 3 };
 
 export class Libvirt {
   readonly #bus: Pick<Bus, 'call' | 'watch'>;
@@ -146,6 +150,30 @@ export class Libvirt {
   /** True if the CPU of the host has all features of this one. */
   async supportsCpu(xml: string): Promise<boolean> {
     return Number((await this.#ask(this.#connectMethod('CompareCPU', 'su', xml, 0)))[0]) > 0;
+  }
+
+  /** True for a type of usage that is not known here, too. */
+  async hasSecret(secret: Secret): Promise<boolean> {
+    if ('uuid' in secret) return this.#has(this.#connectMethod('SecretLookupByUUID', 's', secret.uuid), 'ListSecrets');
+    const type = secretUsages[secret.type];
+    if (type === undefined) return true;
+    return this.#has(this.#connectMethod('SecretLookupByUsage', 'is', type, secret.usage), 'ListSecrets');
+  }
+
+  async hasFilter(name: string): Promise<boolean> {
+    return this.#has(this.#connectMethod('NWFilterLookupByName', 's', name), 'ListNWFilters');
+  }
+
+  /** An object is missing only if its lookup is refused both before and after a list that libvirt has answered. */
+  async #has(lookup: Method, list: string): Promise<boolean> {
+    const isFound = () =>
+      this.#call(lookup).then(
+        () => true,
+        (error: unknown) => (isRefusal(error) ? false : Promise.reject(error)),
+      );
+    if (await isFound()) return true;
+    await this.#ask(this.#connectMethod(list, 'u', 0));
+    return isFound();
   }
 
   async statusOf(path: string): Promise<DomainStatus> {

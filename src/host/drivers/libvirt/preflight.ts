@@ -1,10 +1,12 @@
 /** Finds out whether this node can run a VM, and what the VM would lose in a migration or failover. Changes nothing. */
 
+import { type LocatedDisks, unsharedDiskRefusal } from '../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../ports/resource-driver.js';
 import { Capabilities } from './capabilities.js';
 import { splitDefinition } from './definition.js';
+import { DiskLocator } from './disk-locator.js';
 import type { DiskReads } from './disk-reads.js';
-import { type Domain, readDomain } from './domain.js';
+import { type Disk, type Domain, readDomain } from './domain.js';
 import type { Libvirt } from './libvirt.js';
 import { hasBlockJob } from './qemu-process.js';
 import type { Requirements } from './requirements.js';
@@ -14,6 +16,7 @@ export class Preflight {
   readonly #requirements: Requirements;
   readonly #capabilities: Capabilities;
   readonly #reads: DiskReads;
+  readonly #locator: DiskLocator;
   readonly #root: string;
 
   /** @param root prefix of /run, for tests */
@@ -22,6 +25,7 @@ export class Preflight {
     this.#requirements = requirements;
     this.#capabilities = new Capabilities(libvirt);
     this.#reads = reads;
+    this.#locator = new DiskLocator(requirements.inspections, root);
     this.#root = root;
   }
 
@@ -57,14 +61,67 @@ export class Preflight {
   /** Returns the cause and the remedy for each thing that a machine needs and this node does not have. */
   async #missingFor(domain: Domain): Promise<string[]> {
     const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
-    return [...(await this.#requirements.missingFor(domain)), ...(unknown === null ? [] : [unknown])];
+    const objects = await this.#missingObjects(domain);
+    return [...(await this.#requirements.missingFor(domain)), ...objects, ...(unknown === null ? [] : [unknown])];
   }
 
-  /** Returns the disk that does not answer, as a clause; null if there is none. */
-  async hangingDisk({ disks }: Domain): Promise<string | null> {
-    const files = await Promise.all(disks.map((disk) => this.#requirements.fileOf(disk)));
+  /** Returns the secrets and network filters that libvirt lacks here. Rejects if it does not answer. */
+  async #missingObjects({ secrets, filters }: Domain): Promise<string[]> {
+    const missing = new Set<string>();
+    for (const secret of secrets) {
+      if (await this.#libvirt.hasSecret(secret)) continue;
+      const name = 'uuid' in secret ? secret.uuid : `for ${secret.usage}`;
+      missing.add(`libvirt's secret ${name} is missing: run 'virsh secret-define' and 'virsh secret-set-value'`);
+    }
+    for (const filter of new Set(filters)) {
+      if (await this.#libvirt.hasFilter(filter)) continue;
+      missing.add(`libvirt's network filter ${filter} is missing: run 'virsh nwfilter-define'`);
+    }
+    return [...missing];
+  }
+
+  /**
+   * Finds the storage behind the disks that a VM writes to, and behind the backing files that it wrote to before a snapshot.
+   * Other backing files are templates, of which each node may have its own copy.
+   */
+  async locateDisks(resource: ResourceDefinition, domain = readDomain(resource.definition)): Promise<LocatedDisks> {
+    const { disks, backingFiles } = domain;
+    const { diskLocations = [] } = resource;
+    const written = backingFiles.filter((disk) => diskLocations.some(({ path }) => path === pathOf(disk)));
+    const named = [...disks, ...written].filter(({ file }) => file !== null);
+    const files = await Promise.all(named.map((disk) => this.#requirements.fileOf(disk)));
+    const located = await this.#locator.locate(files.filter((file) => file !== null));
+    return new Map(
+      named.map((disk, i) => {
+        const found = located.get(files[i] ?? '');
+        return [pathOf(disk), found ? { ...found, path: pathOf(disk) } : null];
+      }),
+    );
+  }
+
+  /**
+   * Returns why libvirt must not be asked to start a VM that is off, with the remedy; null if it may. The checks of the nodes are
+   * minutes old and only guide placement, so this is what keeps a VM from starting from another file.
+   */
+  async startRefusal(resource: ResourceDefinition, domain: Domain): Promise<string | null> {
+    // libvirt would hang with it, and no longer answer for the other VMs.
+    const hanging = await this.hangingDisk(domain);
+    if (hanging !== null || resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return hanging;
+    return this.locateDisks(resource, domain).then(
+      (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
+      ({ message }: Error) => `it is unknown whether this node has its disks (${message}): check the storage`,
+    );
+  }
+
+  /** Returns the disk, medium or backing file that does not answer, as a clause; null if there is none. */
+  async hangingDisk({ name, images, backingFiles }: Domain): Promise<string | null> {
+    const files = await Promise.all([...images, ...backingFiles].map((disk) => this.#requirements.fileOf(disk)));
     const file = await this.#reads.hanging(files);
-    return file && `its disk ${file} does not answer: check the way to it`;
+    if (file === null) return null;
+    const drive = images[files.indexOf(file)]?.drive ?? null;
+    if (drive === null) return `its disk ${file} does not answer: check the way to it`;
+    const eject = `virsh change-media ${name} ${drive} --eject`;
+    return `the medium ${file} in its drive does not answer: check its server, or remove it with '${eject}'`;
   }
 
   async canReadDisks({ disks }: Domain): Promise<boolean> {
@@ -80,4 +137,9 @@ export class Preflight {
     const disk = await this.#requirements.lockedDisk(domain);
     return disk && `another machine has its disk open, which may be the same one on another node: ${disk}`;
   }
+}
+
+/** A pool may have another directory on each node, or be inactive, so a volume goes by its name. */
+function pathOf({ pool, file }: Disk): string {
+  return pool === null ? (file ?? '') : `${pool}/${file}`;
 }

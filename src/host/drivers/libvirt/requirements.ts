@@ -4,30 +4,20 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
-import {
-  type CommandRunner,
-  type GroupMember,
-  isLeft,
-  type ProcessEnd,
-  type ProcessOutput,
-  runChild,
-} from '../../process.js';
+import { type CommandRunner, runChild } from '../../process.js';
 import { parseXml } from '../xml.js';
+import { backingFilesOf } from './backing-files.js';
 import { activeNetworks, activePools, childOf, type Disk, type Domain, type Network } from './domain.js';
-
-/** A disk on a network may take a while to answer. */
-const lookMs = 10_000;
-const keepBytes = 64 * 1024;
+import { missingForTuning } from './host-limits.js';
+import { Inspections, isPlainPath } from './inspections.js';
 
 export class Requirements {
-  readonly #run: CommandRunner;
+  readonly inspections: Inspections;
   readonly #root: string;
-  /** Processes of the last look that even SIGKILL has not ended. */
-  #hanging: readonly GroupMember[] = [];
 
   /** @param root prefix of /run and /sys, for tests */
   constructor(run: CommandRunner = runChild, root = '/') {
-    this.#run = run;
+    this.inspections = new Inspections(run);
     this.#root = root;
   }
 
@@ -35,12 +25,18 @@ export class Requirements {
    * Returns the cause and the remedy for each thing that is missing. Rejects if the disks do not answer: nobody can tell
    * then whether they are there.
    */
-  async missingFor({ disks, needs, usbDevices, memoryMiB }: Domain): Promise<string[]> {
+  async missingFor(domain: Domain): Promise<string[]> {
+    const { disks, needs, usbDevices, memoryMiB } = domain;
     const nodeMiB = Math.floor(totalmem() / 1024 ** 2);
-    const volumes = (await Promise.all(disks.filter(({ pool }) => pool !== null).map((disk) => this.fileOf(disk))))
-      .filter((file) => file !== null)
-      .map((file) => ({ files: [file], problem: `its disk ${file} is missing: mount or create it` }));
-    const wanted = [...needs, ...volumes];
+    const volumes = (await this.filesOf(disks.filter(({ pool }) => pool !== null))).map((file) => ({
+      files: [file],
+      problem: `its disk ${file} is missing: mount or create it`,
+    }));
+    const backing = (await this.#backingFiles(domain)).map((file) => ({
+      files: [file],
+      problem: `the backing file ${file} of its disk is missing: mount or copy it`,
+    }));
+    const wanted = [...needs, ...volumes, ...backing];
     const stored = wanted.flatMap(({ files }) => files).filter((file) => !isInMemory(file));
     const missing = new Set(await this.#missingFiles(stored));
     const isThere = (file: string) => (isInMemory(file) ? existsSync(join(this.#root, file)) : !missing.has(file));
@@ -53,7 +49,18 @@ export class Requirements {
           (device) => `the USB device ${device} is missing: plug it in, or keep the machine off this node with a rule`,
         ),
       ...(memoryMiB > nodeMiB ? [`it needs ${memoryMiB} MiB of memory, and the node has ${nodeMiB}`] : []),
+      ...(await missingForTuning(domain, this.#root)),
     ];
+  }
+
+  async #backingFiles({ images, backingFiles }: Domain): Promise<string[]> {
+    const ends = await this.filesOf(images.flatMap(({ openEnd, isOptional }) => (isOptional ? [] : (openEnd ?? []))));
+    return [...(await this.filesOf(backingFiles)), ...(await backingFilesOf(ends, this.inspections))];
+  }
+
+  /** Returns the files and block devices of those disks that have one. */
+  async filesOf(disks: readonly Disk[]): Promise<string[]> {
+    return (await Promise.all(disks.map((disk) => this.fileOf(disk)))).filter((file) => file !== null);
   }
 
   /** Returns the file or block device of a disk; null if it has none, or the pool of its volume is not active. */
@@ -91,40 +98,24 @@ export class Requirements {
       if (file === null) continue;
       const canOpen = async (...options: readonly string[]): Promise<boolean> => {
         // The guest writes what is in the file, so its format must not be guessed.
-        const args = ['-f', 'raw', ...options, '-c', 'quit', file];
-        const end = await this.#look('check:locks', 'qemu-io', args);
-        return end.kind === 'exit' && end.status === 0;
+        const program = ['qemu-io', '-f', 'raw', ...options, '-c', 'quit'];
+        const end = await this.inspections.run('check:locks', program, [file]).catch(() => null);
+        return end?.status === 0;
       };
       if (!(await canOpen()) && (await canOpen('-r', '-U'))) return file;
     }
     return null;
   }
 
-  /**
-   * Another process looks, because a call to a network file system that does not answer never ends. It would take one of
-   * the few threads that also write the log to disk.
-   */
   async #missingFiles(paths: readonly string[]): Promise<string[]> {
-    // In the definition, such names are written with entities.
-    const plain = [...new Set(paths)].filter((path) => path.startsWith('/') && !/[&\n]/.test(path));
+    const plain = [...new Set(paths)].filter(isPlainPath);
     if (plain.length === 0) return [];
-    for (const member of this.#hanging) {
-      if (await isLeft(member)) throw new Error(`an earlier look at the disks cannot be ended: ${member.text}`);
-    }
-    const args = ['--dereference', '--format=%n', '--', ...plain];
-    const end = await this.#look('check:disks', 'stat', args);
-    this.#hanging = 'survivors' in end ? (end.survivors ?? []) : [];
-    if (end.kind !== 'exit') throw new Error(`the disks ${plain.join(', ')} do not answer`);
+    const end = await this.inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);
     // Perhaps only QEMU may look into the directory.
     const other = end.stderr.split('\n').find((line) => line !== '' && !/No such file or directory$/.test(line));
     if (other !== undefined) throw new Error(other);
     const found = new Set(end.stdout.split('\n'));
     return plain.filter((path) => !found.has(path));
-  }
-
-  #look(name: string, file: string, args: readonly string[]): Promise<ProcessEnd & ProcessOutput> {
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    return this.#run(name, { file, args, environment, timeoutMs: lookMs, killGraceMs: 1_000, keepBytes });
   }
 
   async #usbDevices(): Promise<string[]> {

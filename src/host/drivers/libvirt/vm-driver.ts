@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
+import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type {
   Finding,
   Flaw,
@@ -203,6 +204,10 @@ export class VmDriver implements ResourceDriver {
 
   remarks(resource: ResourceDefinition): Promise<readonly string[]> {
     return this.#preflight.remarks(resource);
+  }
+
+  locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
+    return this.#preflight.locateDisks(resource);
   }
 
   flawOf(resource: ResourceDefinition): Flaw | null {
@@ -401,9 +406,8 @@ export class VmDriver implements ResourceDriver {
     // A re-created VM does not inherit UEFI variables.
     const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
     const machine = { resource: given.resource, domain, cluster };
-    // libvirt would hang with it, and no longer answer for the other machines.
-    const hanging = await this.#preflight.hangingDisk(machine.domain);
-    if (hanging !== null) return unable(hanging);
+    const obstacle = await this.#preflight.startRefusal(machine.resource, machine.domain);
+    if (obstacle !== null) return unable(obstacle);
     const variables = await this.#placeVariables(machine);
     this.#readMs.delete(machine.resource.sid);
     await this.#lastWrites.forget(machine.domain.uuid);

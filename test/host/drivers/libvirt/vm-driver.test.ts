@@ -562,7 +562,7 @@ t.test('whoever adds a machine learns what it would lose', async (t) => {
   const { libvirt, driver } = await start(t, 5_000, { root: t.testdir({ run: { libvirt: { qemu: {} } } }) });
   t.same(await driver.remarks(vm), []);
   writeFileSync(join(t.testdirName, 'run/libvirt/qemu/100.xml'), notes);
-  const devices = `<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm><hostdev type='usb'/></devices>`;
+  const devices = `<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm><hostdev type='pci'/></devices>`;
   libvirt.define(definition).snapshots = 1;
   t.match(await driver.remarks({ ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) }), [
     /snapshots/,
