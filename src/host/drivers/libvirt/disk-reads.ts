@@ -22,11 +22,9 @@ export class DiskReads {
     return (await this.#run(file, read).catch((error: Error) => error.message)) === null;
   }
 
-  /** Returns the first disk that gives neither data nor an error; null if there is none. */
-  async hanging(files: readonly (string | null)[]): Promise<string | null> {
-    const known = files.filter((file) => file !== null);
-    const failures = await Promise.all(known.map((file) => this.#run(file, `${read} || true`).catch(() => null)));
-    return known.find((_, i) => failures[i] !== null) ?? null;
+  /** True if the disk gives neither data nor an error. */
+  async hangs(file: string): Promise<boolean> {
+    return (await this.#run(file, `${read} || true`).catch(() => null)) !== null;
   }
 
   #run(file: string, script: string): Promise<string | null> {

@@ -243,6 +243,11 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'Create', 'u', goesOn ? 0 : forceBoot), startMs);
   }
 
+  /** Boots a VM that is off from this XML, which holds for this run only: its definition stays as it is. May be refused. */
+  async startWith(xml: string): Promise<void> {
+    await this.#call(this.#connectMethod('DomainCreateXML', 'su', xml, 0), startMs);
+  }
+
   async pressPowerButton(path: string): Promise<void> {
     await this.#call(domainMethod(path, 'Shutdown', 'u', acpiPowerButton));
   }

@@ -6,10 +6,15 @@ import { Capabilities } from './capabilities.js';
 import { splitDefinition } from './definition.js';
 import { DiskLocator } from './disk-locator.js';
 import type { DiskReads } from './disk-reads.js';
-import { type Disk, type Domain, readDomain } from './domain.js';
+import { type Disk, type Domain, type Image, readDomain } from './domain.js';
 import type { Libvirt } from './libvirt.js';
-import { hasBlockJob } from './qemu-process.js';
+import { hasBlockJob, mayUse } from './qemu-process.js';
 import type { Requirements } from './requirements.js';
+
+/** Why a VM must not start, with the remedy; or the drives whose optional media do not answer, and are left out of this run. */
+export type StartPlan = { readonly refusal: string } | { readonly emptyDrives: readonly string[] };
+
+type HangingImage = Omit<Image, 'openEnd'> & { readonly path: string };
 
 export class Preflight {
   readonly #libvirt: Libvirt;
@@ -100,28 +105,44 @@ export class Preflight {
   }
 
   /**
-   * Returns why libvirt must not be asked to start a VM that is off, with the remedy; null if it may. The checks of the nodes are
-   * minutes old and only guide placement, so this is what keeps a VM from starting from another file.
+   * Decides whether libvirt may be asked to start a VM that is off. The checks of the nodes are minutes old and only guide
+   * placement, so this is what keeps a VM from starting from another file.
    */
-  async startRefusal(resource: ResourceDefinition, domain: Domain): Promise<string | null> {
-    // libvirt would hang with it, and no longer answer for the other VMs.
-    const hanging = await this.hangingDisk(domain);
-    if (hanging !== null || resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return hanging;
+  async planStart(resource: ResourceDefinition, domain: Domain): Promise<StartPlan> {
+    // libvirt would hang with them, and no longer answer for the other VMs.
+    const hanging = await this.#hanging(domain);
+    const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
+    const refusal = needed ? wordsForHanging(needed, domain) : await this.#unsharedDisk(resource, domain);
+    return refusal === null ? { emptyDrives: hanging.flatMap(({ drive }) => drive ?? []) } : { refusal };
+  }
+
+  async #unsharedDisk(resource: ResourceDefinition, domain: Domain): Promise<string | null> {
+    if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
     return this.locateDisks(resource, domain).then(
       (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
       ({ message }: Error) => `it is unknown whether this node has its disks (${message}): check the storage`,
     );
   }
 
-  /** Returns the disk, medium or backing file that does not answer, as a clause; null if there is none. */
-  async hangingDisk({ name, images, backingFiles }: Domain): Promise<string | null> {
-    const files = await Promise.all([...images, ...backingFiles].map((disk) => this.#requirements.fileOf(disk)));
-    const file = await this.#reads.hanging(files);
-    if (file === null) return null;
-    const drive = images[files.indexOf(file)]?.drive ?? null;
-    if (drive === null) return `its disk ${file} does not answer: check the way to it`;
-    const eject = `virsh change-media ${name} ${drive} --eject`;
-    return `the medium ${file} in its drive does not answer: check its server, or remove it with '${eject}'`;
+  /** Returns the disk, medium or backing file of a running VM that does not answer, as a clause; null if there is none. */
+  async hangingDisk(domain: Domain): Promise<string | null> {
+    for (const image of await this.#hanging(domain)) {
+      // It may have been started without the medium.
+      if (image.drive === null || (await mayUse(domain, image.file ?? '', this.#root)))
+        return wordsForHanging(image, domain);
+    }
+    return null;
+  }
+
+  async #hanging({ images, backingFiles }: Domain): Promise<HangingImage[]> {
+    const all = [...images, ...backingFiles.map((disk) => ({ ...disk, drive: null, isOptional: false }))];
+    const found = await Promise.all(
+      all.map(async (image) => {
+        const path = await this.#requirements.fileOf(image);
+        return path !== null && (await this.#reads.hangs(path)) ? [{ ...image, path }] : [];
+      }),
+    );
+    return found.flat();
   }
 
   async canReadDisks({ disks }: Domain): Promise<boolean> {
@@ -142,4 +163,10 @@ export class Preflight {
 /** A pool may have another directory on each node, or be inactive, so a volume goes by its name. */
 function pathOf({ pool, file }: Disk): string {
   return pool === null ? (file ?? '') : `${pool}/${file}`;
+}
+
+function wordsForHanging({ path, drive }: HangingImage, { name }: Domain): string {
+  if (drive === null) return `its disk ${path} does not answer: check the way to it`;
+  const eject = `virsh change-media ${name} ${drive} --eject`;
+  return `the medium ${path} in its drive does not answer: check its server, or remove it with '${eject}'`;
 }

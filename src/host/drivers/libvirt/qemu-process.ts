@@ -62,6 +62,13 @@ export async function hasBlockJob({ name }: Domain, root = '/'): Promise<boolean
   return /<blockjobs active='yes'/.test(notes);
 }
 
+/** False if libvirt's notes show that the running VM does not use this file or volume. */
+export async function mayUse({ name }: Domain, file: string, root = '/'): Promise<boolean> {
+  const notes = await readFile(join(root, stateDirectory, `${name}.xml`), 'utf8').catch(() => null);
+  // The notes hold the live definition, and write some characters of a name as entities.
+  return notes === null || /[&<>'"]/.test(file) || notes.includes(`'${file}'`);
+}
+
 /** Counts the machines that run. */
 export async function countMachines(root = '/'): Promise<number> {
   const files = await readdir(join(root, stateDirectory)).catch(() => []);

@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
+import { list } from '../../../core/names.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type {
   Finding,
@@ -40,6 +41,7 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
+import { withoutMedia } from './media.js';
 import { changeOf, Ownership, type Purpose, type Vm } from './ownership.js';
 import { Preflight } from './preflight.js';
 import { countMachines, type FindControlGroup, machineUsage } from './qemu-process.js';
@@ -108,6 +110,7 @@ export class VmDriver implements ResourceDriver {
   readonly #root: string;
   readonly #runVirsh: typeof runProcess;
   readonly #runs: RunNotes;
+  readonly #warn: (text: string) => void;
   /** When the UEFI variables of the machines were read that this agent has seen running since their last start. */
   readonly #readMs = new Map<string, number>();
   /** The UEFI variables that machines had when they were stopped here. */
@@ -133,12 +136,13 @@ export class VmDriver implements ResourceDriver {
     this.#root = root;
     this.#runVirsh = options.runVirsh ?? runProcess;
     this.#runs = new RunNotes(notesDirectory ?? null);
+    this.#warn = options.warn ?? (() => undefined);
     this.definitions = new Ownership(libvirt, this.#runs, {
       directory: options.stateDirectory ?? null,
       root,
       graceMs: this.#times.graceMs,
       nowMs: options.nowMs ?? (() => performance.now()),
-      warn: options.warn ?? (() => undefined),
+      warn: this.#warn,
       onStateChange: (sid) => this.#listener(sid),
     });
   }
@@ -406,12 +410,16 @@ export class VmDriver implements ResourceDriver {
     // A re-created VM does not inherit UEFI variables.
     const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
     const machine = { resource: given.resource, domain, cluster };
-    const obstacle = await this.#preflight.startRefusal(machine.resource, machine.domain);
-    if (obstacle !== null) return unable(obstacle);
+    const plan = await this.#preflight.planStart(machine.resource, machine.domain);
+    if ('refusal' in plan) return unable(plan.refusal);
+    const { emptyDrives } = plan;
+    if (emptyDrives.length > 0) {
+      this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
+    }
     const variables = await this.#placeVariables(machine);
     this.#readMs.delete(machine.resource.sid);
     await this.#lastWrites.forget(machine.domain.uuid);
-    const refusal = await this.#launch(machine, path);
+    const refusal = await this.#launch(machine, path, emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null);
     if (refusal !== null) return refusal;
     await this.#runs.set(machine.resource.sid, true);
     return { ...(await this.#afterStart(path)), ...changeOf(vm.cluster, { xml, variables }) };
@@ -435,11 +443,14 @@ export class VmDriver implements ResourceDriver {
    *
    * Saved memory fits the disks only if the machine has run nowhere else since. That is certain only if it is being
    * restarted on its node.
+   * @param liveXml replaces its definition for this run
    */
-  async #launch({ resource, domain }: Vm, path: string): Promise<Judgement | null> {
+  async #launch({ resource, domain }: Vm, path: string, liveXml: string | null): Promise<Judgement | null> {
     for (let isRepeated = false; ; isRepeated = true) {
       try {
-        await this.#libvirt.start(path, resource.isHere === true);
+        await (liveXml === null
+          ? this.#libvirt.start(path, resource.isHere === true)
+          : this.#libvirt.startWith(liveXml));
         return null;
       } catch (error) {
         if (!isRefusal(error)) throw error;

@@ -111,7 +111,9 @@ async function node(t: Test, root: string, devices: string, hangs?: string) {
   });
   const run: CommandRunner = async (_, request) =>
     hangs !== undefined && request.args.includes(hangs) ? timeout : runProcess(request);
-  const driver = new VmDriver(new Libvirt(bus), { migrateUri: '', root, run });
+  const runVirsh = async () =>
+    ({ kind: 'exit', status: 1, stdout: '', stderr: 'virsh was run', truncated: false }) as const;
+  const driver = new VmDriver(new Libvirt(bus), { migrateUri: '', root, run, runVirsh });
   const uuid = '11111111-2222-3333-4444-555555555555';
   const definition = `<domain type='kvm'><name>100</name><uuid>${uuid}</uuid><devices>${devices}</devices></domain>`;
   return { libvirt, driver, vm: { sid: 'vm:100', agent: '', parameters: {}, definition } };
@@ -173,4 +175,22 @@ t.test('libvirt is not asked to open a medium or a backing file that hangs', asy
     t.match(await driver.run('start', vm), { outcome: 'unable', detail });
     t.notOk(libvirt.calls.includes('Create 100'));
   }
+});
+
+t.test('a leftover medium that hangs is left out of one run, and stays in the definition', async (t) => {
+  const root = t.testdir({ 'vm.img': '' });
+  const drive = (file: string, name: string) =>
+    `<disk type='file' device='cdrom'><source file='${file}' startupPolicy='optional'/><target dev='${name}'/></disk>`;
+  const devices = disk(`${root}/vm.img`) + drive('/nas/x', 'sda') + drive(`${root}/vm.img`, 'sdb');
+  const { libvirt, driver, vm } = await node(t, root, devices, '/nas/x');
+  const started = await driver.run('start', vm);
+  t.same([started.outcome, started.definition], ['running', undefined]);
+  const { live, definition } = libvirt.domains.get('100') ?? {};
+  t.same([live?.includes('/nas/x'), live?.split('<source').length, definition?.includes('/nas/x')], [false, 3, true]);
+  t.equal((await driver.run('monitor', { ...vm, isHere: true })).definition, undefined);
+  const notes = join(root, 'run/libvirt/qemu/100.xml');
+  write(notes, definition);
+  t.match((await driver.migrate(vm, 'node2')).detail, /medium \/nas\/x/, 'it would hang the libvirt of its target');
+  write(notes, live ?? '');
+  t.match((await driver.migrate(vm, 'node2')).detail, /virsh was run/);
 });
