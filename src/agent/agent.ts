@@ -26,6 +26,7 @@ import type { LoadMeter } from '../ports/load-meter.js';
 import type { PulseDisk } from '../ports/pulse-disk.js';
 import type { Pulses } from '../ports/pulses.js';
 import type { MoveWatch, ResourceDriver } from '../ports/resource-driver.js';
+import type { StartGuard } from '../ports/start-guard.js';
 import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
 import type { Watchdog } from '../ports/watchdog.js';
@@ -41,6 +42,7 @@ import { PendingRequests } from './pending-requests.js';
 import { storageReport } from './pulse-disk.js';
 import { RecordSaver } from './record-saver.js';
 import { describe, flat } from './sentences.js';
+import { StartRulings } from './start-rulings.js';
 import type { AgentEvent } from './status-report.js';
 import { SupplyWatch } from './supply-watch.js';
 
@@ -66,6 +68,8 @@ export interface AgentPorts {
   readonly guestNetworks?: GuestNetworks;
   /** Returns what was last found, without blocking. Absent: nobody looks for shared storage. */
   readonly sharedStorage?: () => readonly SharedStorage[];
+  /** Absent: nothing keeps other programs from starting a resource here. */
+  readonly startGuard?: StartGuard;
   readonly log: AgentLog;
   /** Stores durably why this node may be reset soon. */
   readonly lastWords: () => Promise<void>;
@@ -108,6 +112,7 @@ export class Agent {
   #tickAtMs = Number.POSITIVE_INFINITY;
   /** Null if this node has no watchdog. */
   readonly #watchdogCommands: WatchdogCommands | null;
+  readonly #startRulings: StartRulings | undefined;
   readonly #history = new EventHistory();
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   #lastLoadMs = Number.NEGATIVE_INFINITY;
@@ -139,6 +144,7 @@ export class Agent {
     this.node = newNode(options, record);
     this.#measuredIndex = record.commitIndex;
     this.#onFailure = onFailure;
+    this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     this.checks = new Checks(ports.drivers, (command) => this.request(command));
     this.#definitions = new Definitions({
       node: this.node,
@@ -216,7 +222,9 @@ export class Agent {
     const { clock } = this.#ports;
     try {
       const now = { bootMs: Math.floor(clock.bootMs()), wallMs: clock.wallMs() };
-      for (const effect of step(this.node, event, now)) this.#carryOut(effect);
+      const effects = step(this.node, event, now);
+      this.#startRulings?.follow(this.node, effects, now.bootMs);
+      for (const effect of effects) this.#carryOut(effect);
       const tickAtMs = now.bootMs + nextTickMs(this.node, now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);
     } catch (error) {

@@ -33,6 +33,8 @@ export interface Facts extends CorosyncFacts {
   readonly moveProblems: readonly Line[];
   /** Sentences about the pulse disk of this node, see host/storage-problems.ts. */
   readonly diskProblems: readonly string[];
+  /** See doctor-start-guard.ts. Null if there are no VMs or containers to guard. */
+  readonly startGuardProblems: readonly string[] | null;
 }
 
 export interface FileFacts {
@@ -55,7 +57,7 @@ export interface Finding {
 type Line = readonly [Warning['level'], string];
 
 interface Check {
-  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep';
+  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'start-guard';
   /** Returns false if there is nothing to check, so that nothing is to be said. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
@@ -159,6 +161,12 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: () => 'all run that should, and none starts by itself or runs twice',
       unknown: withoutCorosync,
       look: lookAtServices,
+    },
+    {
+      name: 'start-guard',
+      isNeeded: ({ startGuardProblems }) => startGuardProblems !== null,
+      good: () => 'this node refuses to start the VMs and containers that it does not own',
+      look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((text) => ['warning', text]),
     },
     {
       name: 'moves',

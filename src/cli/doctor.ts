@@ -1,8 +1,10 @@
 /** `holdfast doctor`: collects facts about this node and its cluster, has them checked, and prints the findings. */
 
+import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
+import { typeOf } from '../core/names.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../host/config.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
@@ -13,6 +15,7 @@ import { deviceKey } from '../host/watchdog/devices.js';
 import { AgentClient } from './agent-client.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
 import { checks, diagnose, type Facts, type FileFacts, type Finding } from './doctor-checks.js';
+import { startGuardProblems } from './doctor-start-guard.js';
 import {
   type ExitCode,
   exitCodes,
@@ -79,6 +82,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
     sleepModes: await allowedSleepModes(),
     moveProblems: await moveProblems(agent.status, config.migrateUri),
     diskProblems: await diskProblems(agent.status, corosync),
+    startGuardProblems: await guardProblems(agent.status),
   };
 }
 
@@ -89,6 +93,13 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
   const settings = { migrateUri, nodes: nodes.map(({ name }) => name), sids: here.map(({ sid }) => sid) };
   const bus = new Bus();
   return findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
+}
+
+async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
+  const types = status?.services.map(({ sid }) => typeOf(sid)).filter((type) => type === 'vm' || type === 'ct') ?? [];
+  // The override is for the time when the agent does not answer.
+  if (status === null && existsSync('/var/lib/holdfast/start-guard')) return startGuardProblems(['vm']);
+  return types.length === 0 ? null : startGuardProblems(types);
 }
 
 async function diskProblems(status: StatusReport | null, corosync: CorosyncFacts): Promise<readonly string[]> {

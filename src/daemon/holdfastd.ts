@@ -50,6 +50,7 @@ import { sandboxProblem } from '../host/pulse-disk-problems.js';
 import { PulseSocket } from '../host/pulse-socket.js';
 import { isService, reportToSystemd } from '../host/service.js';
 import { followSharedStorage } from '../host/shared-storage.js';
+import { HostStartGuard } from '../host/start-guard.js';
 import { HostStorageWatch } from '../host/storage-watch.js';
 import { UserNames } from '../host/user-names.js';
 import { IncidentBook } from '../incidents/book.js';
@@ -118,7 +119,8 @@ async function main(argv: readonly string[]): Promise<void> {
   const store = new FileStore(config.stateDir);
   const corosync = new HostCorosyncService(config.corosync, config.stateDir);
   const record = await loadRecord(store, config.stateDir, log);
-  const { drivers, run } = createDrivers(config, log);
+  const startGuard = createStartGuard(config, log);
+  const { drivers, run } = createDrivers(config, startGuard, log);
 
   // The agent, and the notes from which the next boot learns why this one ended.
   const memory = { aside: await corosync.recall(), lastView: await loadLastView(config.stateDir), lastNotes };
@@ -153,6 +155,7 @@ async function main(argv: readonly string[]): Promise<void> {
         },
       }),
       sharedStorage: followSharedStorage(),
+      startGuard,
       log,
       lastWords: async (): Promise<void> => notes.look(),
     },
@@ -261,7 +264,7 @@ interface Drivers {
 }
 
 /** The connection to D-Bus is made when a resource or a command needs it. */
-function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, log: Logger): Drivers {
+function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, guard: HostStartGuard, log: Logger): Drivers {
   const bus = new Bus();
   const systemd = new Systemd(bus);
   // As a service of systemd, this agent runs in a sandbox.
@@ -273,7 +276,7 @@ function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, log: L
     new OcfDriver({ ocfRoot, ...operations, onLeftover: (text) => log.warn({}, text) }),
     new UnitDriver(systemd),
     new ContainerDriver(systemd, bus),
-    new VmDriver(new Libvirt(bus), {
+    new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
       migrateUri,
       run,
       notesDirectory: operationsDirectory,
@@ -284,6 +287,15 @@ function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, log: L
   ];
   const tell = (text: string) => log.warn({}, text);
   return { drivers: new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, tell)])), run };
+}
+
+/** The guard's script cannot read the configuration, and looks in the directories of the unit. */
+function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartGuard {
+  return new HostStartGuard({
+    runtimeDirectory: process.env.RUNTIME_DIRECTORY ?? dirname(socket),
+    stateDirectory: process.env.STATE_DIRECTORY ?? stateDir,
+    onProblem: (problem) => log.warn({}, problem),
+  });
 }
 
 function createPulseDisk(config: Config, clock: Clock, log: Logger): HostPulseDisk | null {

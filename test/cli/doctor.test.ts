@@ -92,6 +92,7 @@ const healthy: Facts = {
   sleepModes: [],
   moveProblems: [],
   diskProblems: [],
+  startGuardProblems: [],
 };
 
 const warned = (...warnings: readonly Warning[]): Partial<Facts> => ({ status: { ...status, warnings } });

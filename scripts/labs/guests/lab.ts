@@ -339,6 +339,11 @@ export class GuestLab extends Agents {
     for (const name of helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`])) {
       write(`${units}/${name}`, readFileSync(join(root, 'src/package', name), 'utf8'));
     }
+    const packaged = (name: string) => readFileSync(join(root, 'src/package', name));
+    for (const kind of ['daemon', 'qemu']) {
+      write(`/etc/libvirt/hooks/${kind}.d/holdfast`, packaged('start-guard-hook'), 0o755);
+    }
+    write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
     const wanted = ['holdfast.service', ...helpers.map((name) => `${name}.socket`)];
     write(`${units}/multi-user.target.d/lab.conf`, `[Unit]\nWants=${wanted.join(' ')}\n`);
   }

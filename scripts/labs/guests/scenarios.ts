@@ -11,6 +11,7 @@ import type { GuestLab } from './lab.js';
 import { many } from './many.js';
 import { operations, shutdown } from './operations.js';
 import { removedPrograms } from './removed-programs.js';
+import { startGuard } from './start-guard.js';
 import { uefi } from './uefi.js';
 import { falseAlarms, uselessNodes } from './useless-nodes.js';
 
@@ -43,6 +44,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
+  { name: 'start-guard', isQuick: true, run: startGuard },
 ];
 
 /** A busy computer may need this long for what usually takes some seconds. */

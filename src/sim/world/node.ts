@@ -13,7 +13,7 @@ import { SimCluster, type SimCodec } from './cluster.js';
 import { type CorosyncConf, type CorosyncTimes, SimCorosync } from './corosync.js';
 import type { SimBmcs } from './fence-devices.js';
 import type { SimNetwork } from './network.js';
-import type { LogLine, Reset, SimNodeOptions, TruthChange } from './options.js';
+import type { LogLine, Reset, SimNodeOptions, TruthChange, WorldOptions } from './options.js';
 import { SimDiskPort, SimDiskProcess, type SimPulseDisk } from './pulse-disk.js';
 import { SimPulses, simCorosyncService } from './pulses.js';
 import {
@@ -49,6 +49,7 @@ export interface Surroundings {
   readonly bmcs: SimBmcs;
   readonly supplies: SimSupplies;
   readonly watchesSupplies: boolean;
+  readonly startGuardOf: WorldOptions['startGuardOf'];
   /** The nodes whose agents run. */
   readonly beaconSenders: () => readonly number[];
   readonly nodeByName: (name: string) => SimNode | undefined;
@@ -503,6 +504,7 @@ export class SimNode implements Witness {
         storageWatch: supplies.storageWatch(viewer),
         guestNetworks: supplies.guestNetworks(viewer),
       }),
+      ...(this.#world.startGuardOf && { startGuard: this.#world.startGuardOf(this) }),
       clock: inLoop,
       cluster,
       pulses,

@@ -5,6 +5,7 @@ import type { DurableRecord } from '../../core/log/log.js';
 import type { Entry, Message } from '../../core/log/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
+import type { StartGuard } from '../../ports/start-guard.js';
 import type { Violation } from '../invariants/invariants.js';
 import type { SimShot } from './fence-devices.js';
 import type { Capacity, ResourceBehaviour } from './resources.js';
@@ -13,6 +14,8 @@ import type { Range } from './time.js';
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: readonly SimNodeOptions[];
+  /** Returns the start guard for a new agent of a node. Absent: the nodes have none. */
+  readonly startGuardOf?: (node: { readonly nodeId: number; readonly bootId: string }) => StartGuard;
   /** Default 60 000. */
   readonly fenceBoundMs?: number;
   /** Default 1 000. */

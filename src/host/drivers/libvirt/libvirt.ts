@@ -40,6 +40,8 @@ export interface MoveProgress {
 }
 
 export interface LibvirtOptions {
+  /** True if the start guard saw the VM with this UUID stop during a migration. Default: never. */
+  readonly hasMigrated?: (uuid: string) => boolean;
   /** The object of one driver of libvirt. Default `/org/libvirt/QEMU`. */
   readonly connection?: string;
   /** libvirt has answered within 30 ms. When its daemon was restarted, it took up to 4 s. Default 20 000. */
@@ -82,8 +84,10 @@ export class Libvirt {
   readonly #bus: Pick<Bus, 'call' | 'watch'>;
   readonly #connection: string;
   readonly #answerMs: number;
+  readonly #hasMigrated: (uuid: string) => boolean;
 
-  constructor(bus: Pick<Bus, 'call' | 'watch'>, { connection, answerMs }: LibvirtOptions = {}) {
+  constructor(bus: Pick<Bus, 'call' | 'watch'>, { connection, answerMs, hasMigrated }: LibvirtOptions = {}) {
+    this.#hasMigrated = hasMigrated ?? (() => false);
     this.#bus = bus;
     this.#connection = connection ?? '/org/libvirt/QEMU';
     this.#answerMs = answerMs ?? 20_000;
@@ -179,7 +183,9 @@ export class Libvirt {
   async statusOf(path: string): Promise<DomainStatus> {
     const [numbers] = await this.#ask(domainMethod(path, 'GetState', 'u', 0));
     const [state = 0, reason = 0] = numbers as number[];
-    return { state: states[state] ?? 'unknown', reason };
+    // A start that the guard refuses overwrites the reason, and a migrated VM would seem to have crashed.
+    const isRefused = states[state] === 'off' && reason === offBy.failure && this.#hasMigrated(uuidIn(path));
+    return { state: states[state] ?? 'unknown', reason: isRefused ? offBy.migration : reason };
   }
 
   /** Returns true while a machine that runs moves to another node, whoever has asked for that. */
@@ -297,6 +303,10 @@ export class Libvirt {
 
 export function isPathOf(path: string, uuid: string): boolean {
   return path.endsWith(`/_${uuid.replaceAll('-', '_')}`);
+}
+
+function uuidIn(path: string): string {
+  return path.slice(path.lastIndexOf('/_') + 2).replaceAll('_', '-');
 }
 
 function domainMethod(path: string, member: string, signature = '', ...body: readonly unknown[]): Method {

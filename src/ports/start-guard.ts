@@ -1,0 +1,22 @@
+/** Keeps other programs, such as virsh, from starting a managed resource on a node that does not own it. */
+
+export interface StartRuling {
+  readonly sid: string;
+  /** See core/state/settings.ts. */
+  readonly definition: string;
+  /**
+   * `keep`: this node owns the resource, and nothing shows whether it has run here since it got it. An earlier `allow` of this
+   * boot still holds, also that of an earlier agent.
+   */
+  readonly verdict: 'allow' | 'keep' | 'refuse';
+  /** For whoever is refused: the cause, and after the last colon the remedy. */
+  readonly refusal: string;
+}
+
+/** Both methods have taken effect when they return. They never throw, and never wait for a disk. */
+export interface StartGuard {
+  /** Replaces all rulings. A resource without one is not guarded. */
+  enforce(rulings: readonly StartRuling[]): void;
+  /** The agent is about to start the resource, even if it has last left this node by migration. */
+  admitOwnStart(sid: string): void;
+}
