@@ -50,7 +50,7 @@
     {
       "target_name": "holdfast-beacon",
       "type": "executable",
-      "sources": ["native/beacon/main.cc", "native/beacon/session.cc"]
+      "sources": ["native/beacon/main.cc", "native/beacon/port.cc", "native/beacon/session.cc"]
     },
     {
       "target_name": "holdfast-probe",

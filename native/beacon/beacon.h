@@ -1,8 +1,9 @@
-// The content of a beacon, which is the same for every node except for `nodeId`. All guests on the bridge get it too.
+// The content of a beacon. The guests of other nodes get it too, and may repeat it.
 #pragma once
 
 #include <net/if.h>
 
+#include <cstddef>
 #include <cstdint>
 
 namespace holdfast::beacon {
@@ -20,7 +21,18 @@ struct Beacon {
   char cluster[kClusterBytes];
   // A cable in the wrong socket may connect bridges with different names. Guests of one do not belong on the other.
   char bridge[IFNAMSIZ];
+
+  // Agents of protocol 2 send nothing from here on, and ignore it. So `kVersion` has stayed the same.
+  // The VLAN of the guests, or 0.
+  uint32_t vlan;
+  // Counts up within a session. A node's clock may be set back, so it cannot tell which beacon is newer.
+  uint32_t sequence;
+  // Random, for each process.
+  uint64_t session;
+  // SipHash of all that comes before.
+  uint64_t signature;
 };
-static_assert(sizeof(Beacon) == 56, "the layout of a beacon must not depend on the compiler");
+constexpr size_t kUnsignedBytes = offsetof(Beacon, vlan);
+static_assert(kUnsignedBytes == 56 && sizeof(Beacon) == 80, "the layout of a beacon must not depend on the compiler");
 
 }  // namespace holdfast::beacon

@@ -1,4 +1,4 @@
-// holdfast-beacon: broadcasts beacons on the bridges of the guests, and tells the agent which other nodes it hears there. Only
+// holdfast-beacon: broadcasts beacons in the networks of the guests, and tells the agent which other nodes it hears there. Only
 // this program may send raw packets, and it can do nothing else.
 #include <sys/socket.h>
 

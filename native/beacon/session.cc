@@ -1,10 +1,9 @@
 #include "session.h"
 
 #include <arpa/inet.h>
-#include <linux/if_packet.h>
-#include <net/ethernet.h>
+#include <endian.h>
 #include <poll.h>
-#include <sys/ioctl.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -20,24 +19,30 @@ constexpr int64_t kIntervalNs = kNsPerSecond;
 // Each beacon wakes every guest on the bridge. With more nodes than this, each sends fewer, so that there are never more than
 // this many in a second.
 constexpr size_t kBeaconsPerInterval = 8;
-// More nodes than any cluster has. A guest can send beacons in any name, and must not flood the agent with them.
+// More nodes than any cluster has. Without a secret, a guest can send beacons in any name. It must not flood the agent with
+// them, or fill the memory.
 constexpr size_t kMaxNodes = 64;
-constexpr size_t kMaxLineBytes = 65536;
+constexpr size_t kMaxSequences = 65536;
+constexpr size_t kMaxLineBytes = 1 << 20;
 
 }  // namespace
 
 bool Session::Run() {
-  // Not bound to an interface, it goes on when a bridge vanishes and comes back.
-  packets_ = Descriptor(socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, htons(kEtherType)));
-  if (!packets_.IsOpen()) return false;
+  if (!Descriptor(socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0)).IsOpen()) return false;
+  if (getrandom(&own_.session, sizeof own_.session, 0) < 0) return false;
   Tell("ready");
   for (;;) {
     const int64_t leftMs = std::max<int64_t>(0, (dueNs_ - BootNs() + kNsPerMs - 1) / kNsPerMs);
-    pollfd polled[] = {{agent_.get(), POLLIN, 0}, {packets_.get(), POLLIN, 0}};
-    if (poll(polled, 2, bridges_.empty() ? -1 : static_cast<int>(leftMs)) < 0) continue;
+    std::vector<pollfd> polled = {{agent_.get(), POLLIN, 0}};
+    for (const auto& [name, port] : ports_) polled.push_back({port.descriptor(), POLLIN, 0});
+    if (poll(polled.data(), polled.size(), lanes_.empty() ? -1 : static_cast<int>(leftMs)) < 0) continue;
+    size_t i = 0;
+    for (const auto& [name, port] : ports_) {
+      if (polled[++i].revents == 0) continue;
+      if (const auto frame = port.Receive()) Hear(name, *frame);
+    }
     if (polled[0].revents != 0 && !ReadLines()) return true;
-    if (polled[1].revents != 0) Hear();
-    if (!bridges_.empty() && BootNs() >= dueNs_) Send();
+    if (!lanes_.empty() && BootNs() >= dueNs_) Send();
   }
 }
 
@@ -56,66 +61,94 @@ bool Session::Take(const std::string& line) {
   std::istringstream words(line);
   std::string word;
   if (own_.version == 0) {
-    if (!(words >> own_.nodeId >> word) || word.size() > kClusterBytes) return false;
+    if (!(words >> own_.nodeId >> word >> std::hex >> key_.low >> key_.high) || word.size() > kClusterBytes) return false;
     own_.version = htonl(kVersion);
     own_.nodeId = htonl(own_.nodeId);
-    std::memcpy(own_.cluster, word.data(), word.size());
+    word.copy(own_.cluster, kClusterBytes);
     return true;
   }
-  bridges_.clear();
-  while (words >> word) {
+  words >> word;
+  if (word == "lanes") return TakeLanes(words);
+  unsignedNodes_.clear();
+  for (uint32_t nodeId = 0; words >> nodeId;) unsignedNodes_.insert(nodeId);
+  return word == "unsigned";
+}
+
+bool Session::TakeLanes(std::istream& words) {
+  lanes_.clear();
+  std::map<std::string, Port> ports;
+  for (Lane lane{}; words >> lane.bridge;) {
+    uint64_t address = 0;
+    words >> lane.vlan >> lane.port >> std::hex >> address >> std::dec;
+    if (!(words >> lane.sentTag >> lane.heardTags[0] >> lane.heardTags[1])) return false;
     // No interface has a longer name.
-    if (word.size() < IFNAMSIZ) bridges_[word];
+    if (lane.bridge.size() >= IFNAMSIZ || lane.port.size() >= IFNAMSIZ) continue;
+    for (size_t i = 0; i < ETH_ALEN; i++) lane.source[i] = address >> 8 * (ETH_ALEN - 1 - i);
+    lanes_.push_back(lane);
+    ports.try_emplace(lane.port, std::move(ports_[lane.port]));
   }
+  ports_ = std::move(ports);
   dueNs_ = 0;
   return true;
 }
 
-void Session::Send() {
-  size_t nodes = 1;
-  for (auto& [name, heard] : bridges_) {
-    nodes = std::max(nodes, heard.size() + 1);
-    heard.clear();
-    Beacon beacon = own_;
-    std::memcpy(beacon.bridge, name.data(), name.size());
-    ifreq interface{};
-    std::memcpy(interface.ifr_name, name.data(), name.size());
-    if (ioctl(packets_.get(), SIOCGIFINDEX, &interface) != 0) continue;
-    sockaddr_ll everybody{};
-    everybody.sll_family = AF_PACKET;
-    everybody.sll_protocol = htons(kEtherType);
-    everybody.sll_ifindex = interface.ifr_ifindex;
-    everybody.sll_halen = ETH_ALEN;
-    std::memset(everybody.sll_addr, 0xff, ETH_ALEN);
-    // It fails while the bridge is down. Then nobody hears this node, which is the truth.
-    sendto(packets_.get(), &beacon, sizeof beacon, MSG_DONTWAIT, reinterpret_cast<const sockaddr*>(&everybody),
-           sizeof everybody);
-  }
-  dueNs_ = BootNs() + kIntervalNs * std::max(nodes, kBeaconsPerInterval) / kBeaconsPerInterval;
+Beacon Session::BeaconFor(const Lane& lane) const {
+  Beacon beacon = own_;
+  lane.bridge.copy(beacon.bridge, IFNAMSIZ);
+  beacon.vlan = htonl(lane.vlan);
+  return beacon;
 }
 
-void Session::Hear() {
-  Beacon beacon{};
-  sockaddr_ll sender{};
-  socklen_t senderBytes = sizeof sender;
-  const ssize_t bytes = recvfrom(packets_.get(), &beacon, sizeof beacon, MSG_DONTWAIT,
-                                 reinterpret_cast<sockaddr*>(&sender), &senderBytes);
-  // A packet of a VLAN that does not end here has another type.
-  if (bytes != sizeof beacon || sender.sll_pkttype != PACKET_BROADCAST) return;
-  ifreq interface{};
-  interface.ifr_ifindex = sender.sll_ifindex;
-  if (ioctl(packets_.get(), SIOCGIFNAME, &interface) != 0) return;
-  const auto bridge = bridges_.find(interface.ifr_name);
-  if (bridge == bridges_.end()) return;
+uint64_t Session::SignatureOf(const Beacon& beacon) const {
+  return htole64(SipHash(key_, &beacon, offsetof(Beacon, signature)));
+}
 
-  Beacon expected = own_;
+void Session::Send() {
+  size_t nodes = kBeaconsPerInterval;
+  for (const auto& [network, counts] : heard_) nodes = std::max(nodes, counts.size() + 1);
+  heard_.clear();
+  sequence_++;
+  for (auto& [name, port] : ports_) port.Attach(name);
+  for (const Lane& lane : lanes_) {
+    Beacon beacon = BeaconFor(lane);
+    beacon.sequence = htonl(sequence_);
+    beacon.signature = SignatureOf(beacon);
+    ports_[lane.port].Send(beacon, lane.source, lane.sentTag);
+  }
+  dueNs_ = BootNs() + kIntervalNs * nodes / kBeaconsPerInterval;
+}
+
+void Session::Hear(const std::string& port, const Frame& frame) {
+  for (const Lane& lane : lanes_) {
+    const bool isOnLane = lane.port == port && (frame.tag == lane.heardTags[0] || frame.tag == lane.heardTags[1]);
+    if (!isOnLane || !IsNews(lane, frame)) continue;
+    const std::string network = lane.bridge + ' ' + std::to_string(lane.vlan);
+    const uint32_t nodeId = ntohl(frame.beacon.nodeId);
+    std::map<uint32_t, int>& counts = heard_[network];
+    // The beacons of two nodes are not in step, so two of the other may come between two of this one.
+    if (counts.size() >= kMaxNodes || ++counts[nodeId] > 2) continue;
+    Tell(network + ' ' + std::to_string(nodeId) + ' ' + std::to_string(BootNs() / kNsPerMs));
+  }
+}
+
+bool Session::IsNews(const Lane& lane, const Frame& frame) {
+  const Beacon& beacon = frame.beacon;
+  Beacon expected = BeaconFor(lane);
   expected.nodeId = beacon.nodeId;
-  std::memcpy(expected.bridge, bridge->first.data(), bridge->first.size());
-  if (beacon.nodeId == own_.nodeId || std::memcmp(&beacon, &expected, sizeof beacon) != 0) return;
-  std::map<uint32_t, int>& heard = bridge->second;
-  // The beacons of two nodes are not in step, so two of the other may come between two of this one.
-  if (heard.size() >= kMaxNodes || ++heard[beacon.nodeId] > 2) return;
-  Tell(bridge->first + ' ' + std::to_string(ntohl(beacon.nodeId)) + ' ' + std::to_string(BootNs() / kNsPerMs));
+  if (frame.bytes < kUnsignedBytes || beacon.nodeId == own_.nodeId) return false;
+  if (std::memcmp(&beacon, &expected, kUnsignedBytes) != 0) return false;
+  if (frame.bytes < sizeof beacon) return lane.vlan == 0 && unsignedNodes_.count(ntohl(beacon.nodeId)) > 0;
+  if (beacon.vlan != expected.vlan || beacon.signature != SignatureOf(beacon)) return false;
+
+  if (sequences_.size() >= kMaxSequences) sequences_.clear();
+  const uint32_t sequence = ntohl(beacon.sequence);
+  // The first beacon of a session may be of any age, so it does not count.
+  uint32_t& last = sequences_.try_emplace({lane.bridge, lane.vlan, beacon.nodeId, beacon.session}, sequence).first->second;
+  // Without a secret, a forged beacon with a high number would make all real ones look old.
+  const bool hasSecret = (key_.low | key_.high) != 0;
+  if (hasSecret ? sequence <= last : sequence == last) return false;
+  last = sequence;
+  return true;
 }
 
 void Session::Tell(const std::string& line) {

@@ -2,20 +2,28 @@
 #pragma once
 
 #include <cstdint>
+#include <istream>
 #include <map>
+#include <set>
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "../descriptor.h"
 #include "beacon.h"
+#include "port.h"
+#include "siphash.h"
 
 namespace holdfast::beacon {
 
 // src/host/beacon-client.ts has the other end of the connection. The agent writes these lines:
-//   NODE-ID CLUSTER    first, and only once; CLUSTER has no blanks, and at most 32 bytes
-//   BRIDGE BRIDGE...   all bridges, whenever they have changed; none is an empty line
+//   NODE-ID CLUSTER KEY KEY   first, and only once. CLUSTER has no blanks, and at most 32 bytes. The two halves of the key
+//                             are hexadecimal, and 0 if the cluster has no secret.
+//   lanes LANE...             all lanes, whenever they have changed. Each is BRIDGE VLAN PORT ADDRESS TAG TAG TAG, see `Lane`.
+//   unsigned NODE-ID...       the nodes whose beacons count without a signature
 // It gets these:
-//   ready              when beacons can be sent and heard
-//   BRIDGE NODE-ID MS  for each beacon, with the time by CLOCK_BOOTTIME, because the agent may read it late
+//   ready                     when beacons can be sent and heard
+//   BRIDGE VLAN NODE-ID MS    for each beacon, with the time by CLOCK_BOOTTIME, because the agent may read it late
 class Session {
  public:
   explicit Session(Descriptor agent) : agent_(std::move(agent)) {}
@@ -23,22 +31,44 @@ class Session {
   bool Run();
 
  private:
+  // The way of one network through one uplink. A VLAN or a tag of 0 is none.
+  struct Lane {
+    std::string bridge;
+    uint32_t vlan;
+    std::string port;
+    Address source;
+    uint16_t sentTag;
+    // A port may take a VLAN both with and without its tag.
+    uint16_t heardTags[2];
+  };
+
   // Returns false when the agent has gone, or writes something else.
   bool ReadLines();
   bool Take(const std::string& line);
-  // Sends a beacon to each bridge that exists.
+  bool TakeLanes(std::istream& words);
+  // Returns this node's beacon for the lane, without sequence and signature.
+  Beacon BeaconFor(const Lane& lane) const;
+  uint64_t SignatureOf(const Beacon& beacon) const;
   void Send();
-  void Hear();
+  void Hear(const std::string& port, const Frame& frame);
+  // True if another node has sent the frame for this lane, and it is no replay.
+  bool IsNews(const Lane& lane, const Frame& frame);
   // Never waits. If the agent does not read, it misses lines.
   void Tell(const std::string& line);
 
   Descriptor agent_;
-  Descriptor packets_;
   std::string received_;
   // The beacon of this node, without a bridge. Its version is 0 before the agent has said who it is.
   Beacon own_{};
-  // For each bridge, how many beacons of each node were heard there since the last own one.
-  std::map<std::string, std::map<uint32_t, int>> bridges_;
+  SipKey key_;
+  uint32_t sequence_ = 0;
+  std::vector<Lane> lanes_;
+  std::map<std::string, Port> ports_;
+  std::set<uint32_t> unsignedNodes_;
+  // For each network, how many beacons of each node were heard there since the last own one.
+  std::map<std::string, std::map<uint32_t, int>> heard_;
+  // The last sequence number by bridge, VLAN, node and session.
+  std::map<std::tuple<std::string, uint32_t, uint32_t, uint64_t>, uint32_t> sequences_;
   int64_t dueNs_ = 0;
 };
 

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/fsuid.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -51,7 +52,9 @@ std::string ReadFile(const std::string& path, int flags) {
   const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC | flags));
   if (!file.IsOpen()) return ErrorName();
   const off_t size = lseek(file.get(), 0, SEEK_END);
-  for (const off_t place : {SomeBlock(size / kBlockBytes), off_t{0}}) {
+  for (const off_t from : {SomeBlock(size / kBlockBytes), off_t{0}}) {
+    // Skips the holes of a sparse file, where the file system knows them.
+    const off_t place = std::max(from, lseek(file.get(), from, SEEK_DATA)) / kBlockBytes * kBlockBytes;
     alignas(kBlockBytes) static char block[kBlockBytes];
     // Forgets what the kernel has read before, also for file systems that keep to their cache in spite of O_DIRECT.
     posix_fadvise(file.get(), place, kBlockBytes, POSIX_FADV_DONTNEED);
@@ -90,13 +93,31 @@ std::string Read(const std::string& path) {
   return result == "EINVAL" ? ReadFile(path, 0) : result;
 }
 
+// NFS with root_squash refuses root, but not QEMU. So this reads as the owner of the file, or of the last directory above it
+// that root may see.
+std::string ReadAsOwner(const std::string& path) {
+  struct stat status{};
+  for (std::string above = path; stat(above.c_str(), &status) != 0; above.erase(above.rfind('/'))) {
+    if (above.find('/') == std::string::npos) return "EACCES";
+  }
+  const gid_t group = setfsgid(status.st_gid);
+  const uid_t user = setfsuid(status.st_uid);
+  const std::string result = Read(path);
+  setfsuid(user);
+  setfsgid(group);
+  return result;
+}
+
 }  // namespace
 
 std::string Ask(const std::string& path) {
+  // The kernel would cut the path there, and take it for another one.
+  if (path.find('\0') != std::string::npos) return "EINVAL";
   const std::string target = BehindLink(path);
   if (!target.empty()) return "link " + target;
   const int64_t startNs = BootNs();
-  const std::string result = Read(path);
+  std::string result = Read(path);
+  if (result == "EACCES") result = ReadAsOwner(path);
   const bool isError = result[0] == 'E';
   return isError ? result : result + " " + std::to_string((BootNs() - startNs) / kNsPerMs);
 }

@@ -16,6 +16,7 @@ import {
 import { managerInput } from '../core/node/manager-turn.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
+import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { Cluster, ClusterEvent } from '../ports/cluster.js';
@@ -325,7 +326,11 @@ export class Agent {
     if (this.#connected && cluster !== null) {
       this.checks.goOn(log.committed, cluster.selfId, this.#ports.clock.bootMs());
       this.#definitions.tick();
-      this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs());
+      this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
+        nodeName: nodeName(cluster.electorate, cluster.selfId),
+        rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
+        peers: cluster.peers,
+      }));
     }
     this.dispatch({ type: 'tick' });
     this.forecast.goOn(this.node, this.#ports.clock.bootMs());

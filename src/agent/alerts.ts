@@ -366,7 +366,7 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
     // Only its own report counts: the trouble does not end when other nodes leave, or when corosync delivers nothing.
     isOver: () => {
       const own = self();
-      return own?.load != null && supplyTroubles(new Map([[own.nodeId, own.load]])).length === 0;
+      return own?.load != null && supplyTroubles(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
     },
     end: () => ({ title: `${name} has the storage and the networks of its virtual machines again`, more: '' }),
   };

@@ -219,6 +219,7 @@ export class LocalControl implements AgentControl {
     // Once it is added, the other nodes report this.
     const located = known === undefined ? await this.#agent.checks.locateDisks(resource).catch(() => null) : null;
     if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
+    warnings.push(...((await driver.remarks?.(resource).catch(() => [])) ?? []));
     const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
     const lacks = this.#lacksOf(cluster?.selfId ?? 0, sid);
     const own = await this.#agent.checks.of(resource).then(

@@ -2,11 +2,18 @@
 
 import { loadsOf } from '../core/log/membership.js';
 import type { LoadReport, Obstacle, SupplyReport } from '../core/log/messages.js';
-import { type SupplyTrouble, supplyTroubles, troublesToTell, wordsForLack } from '../core/manager/supplies.js';
+import {
+  readOnlyError,
+  type SupplyTrouble,
+  supplyTroubles,
+  troublesToTell,
+  wordsForLack,
+} from '../core/manager/supplies.js';
 import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
+import { parseNetworkName } from '../ports/guest-networks.js';
 import type { LostSupply } from './status-report.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
@@ -31,16 +38,20 @@ function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string):
   const node = nameOf(trouble.nodeId);
   const better = list(trouble.better.map(nameOf));
   const time = lastsS === null ? '' : ` (for ${duration(lastsS)}${error === null ? '' : `, ${error}`})`;
+  const { device, vlan } = parseNetworkName(name);
+  const network = vlan === null ? `the bridge ${name}` : `VLAN ${vlan} of the bridge ${device}`;
   switch (kind) {
     case 'storage':
+      if (error === readOnlyError)
+        return `${node} cannot write to ${name}${time}, which is read-only there: see the kernel's log, and mount it again`;
       if (better !== '')
         return `${node} cannot read ${name}${time}, while ${better} can: check the way from ${node} to it`;
       return `${node} cannot read ${name}${time}${isShared ? ', and no other node can either' : ''}: repair the storage`;
     case 'uplink':
-      return `the bridge ${name} of ${node} has no uplink${time}: check its cable and its port on the switch`;
+      return `${network} of ${node} has no uplink${time}: check its cable and its port on the switch`;
     case 'silence':
-      if (better === '') return `${node} hears no other node on the bridge ${name}${time}: check the switch`;
-      return `${node} hears no other node on the bridge ${name}${time}, while ${better} hear each other: check its port on the switch`;
+      if (better === '') return `${node} hears no other node on ${network}${time}: check the switch`;
+      return `${node} hears no other node on ${network}${time}, while ${better} hear each other: check its port on the switch`;
   }
 }
 

@@ -3,13 +3,18 @@
  * A node can have quorum and still be of no use to its guests. The load reports tell the others, and `supplies.ts` compares them.
  */
 
+import { loadsOf, type Peers } from '../core/log/membership.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../core/log/messages.js';
 import { lastingS } from '../core/manager/supplies.js';
 import { compareText, typeOf } from '../core/names.js';
+import type { CompiledRules } from '../core/placement/rules.js';
 import { type ClusterState, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../ports/guest-networks.js';
+import type { BeaconIdentity, GuestNetworks } from '../ports/guest-networks.js';
 import type { OperationResult, ResourceDriver, Supplies } from '../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../ports/storage-watch.js';
+import { storageLimits } from '../wire/codec.js';
+import { NetworkWatch } from './network-watch.js';
+import { awaitsProvider, mayRunOn, runsOn } from './supply-needs.js';
 
 const gapMs = 5_000;
 /** Definitions that are read at a time, since each takes up to a millisecond. */
@@ -18,10 +23,6 @@ const readAtOnce = 50;
 const readAgainMs = 600_000;
 /** Storage is asked every ten seconds, and may be slow. */
 const silentAfterMs = 20_000;
-/** Beacons come every second. */
-const deafAfterMs = 5_000;
-/** A new agent reports a silent bridge after this time. It has to do so before the manager trusts its storage, after 25 s. */
-const listenMs = 10_000;
 /** Machines wait at most this long for a new agent's first look. That is enough to read a thousand definitions. */
 const firstLookMs = 120_000;
 const lastingMs = lastingS * 1_000;
@@ -44,17 +45,34 @@ export interface SupplyPorts {
   readonly guestNetworks?: GuestNetworks;
 }
 
+/** What the agent knows about its node's place in the cluster. */
+export interface Surroundings {
+  readonly nodeName: string;
+  readonly rules: CompiledRules;
+  readonly peers: Peers;
+}
+
+/** A disk that this node has tried, with the resources that use it. */
+interface Tried {
+  readonly condition: StorageCondition;
+  readonly sids: readonly string[];
+}
+
 export class SupplyWatch {
   readonly #ports: SupplyPorts;
   readonly #known = new Map<string, Known>();
-  /** Since when no uplink of the bridge has had a carrier. */
-  readonly #downSinceMs = new Map<string, number>();
-  /** Since when this agent has listened on each bridge. */
-  readonly #listeningSinceMs = new Map<string, number>();
+  readonly #networks = new NetworkWatch();
   /** The time at which each storage and each bridge was last seen to be lost. */
   readonly #badMs = new Map<string, number>();
   /** The resources here that are paused, each with the reason. */
   readonly #paused = new Map<string, Pause>();
+  /** The storages that some node has been able to read. */
+  readonly #readable = new Set<string>();
+  /** By resource, the last time at which it waited for another one to provide its disks here; infinite while it does. */
+  readonly #awaitedMs = new Map<string, number>();
+  /** The resources that a strict rule keeps off this node. */
+  #forbidden: ReadonlySet<string> = new Set();
+  #services: ClusterState['services'] = {};
   #isReading = false;
   #hasReadAll = false;
   /** True once the storage and the bridges of all definitions have been handed to the ports. */
@@ -67,19 +85,61 @@ export class SupplyWatch {
     this.#ports = ports;
   }
 
-  /** Looks at the next definitions, and watches what they need. */
-  goOn({ services }: ClusterState, identity: BeaconIdentity, nowMs: number): void {
+  /**
+   * Looks at the next definitions, and watches what they need.
+   * @param surroundings called only every few seconds
+   */
+  goOn({ services }: ClusterState, identity: BeaconIdentity, nowMs: number, surroundings?: () => Surroundings): void {
     const { storageWatch, guestNetworks } = this.#ports;
+    this.#services = services;
     if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
-    for (const sid of this.#known.keys()) if (services[sid] === undefined) this.#known.delete(sid);
+    for (const bySid of [this.#known, this.#awaitedMs]) {
+      for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
+    }
     for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
     if (!this.#isReading) this.#read(services, nowMs);
     this.#watchesAll = this.#hasReadAll;
-    storageWatch?.watch(this.#needed('disks'));
+    const around = surroundings?.();
+    if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
+    this.#watchDisks(identity.localNodeId);
+    // Only released agents do not say which protocol they speak.
+    const older = [...(around?.peers.values() ?? [])].filter(({ heartbeat }) => heartbeat && !heartbeat.protocol);
     guestNetworks?.configure(identity);
-    guestNetworks?.watch(this.#needed('bridges'));
-    for (const condition of guestNetworks?.conditions() ?? []) this.#noteCarrier(condition, nowMs);
+    guestNetworks?.watch(
+      this.#needed('bridges'),
+      older.map(({ nodeId }) => nodeId),
+    );
+    this.#networks.note(guestNetworks?.conditions() ?? [], nowMs);
+  }
+
+  #takeIn({ nodeName: name, rules, peers }: Surroundings, nodeId: number, nowMs: number): void {
+    const forbidden = new Set<string>();
+    for (const [sid, { supplies }] of this.#known) {
+      const service = this.#services[sid];
+      if (service === undefined || supplies.disks.length + supplies.bridges.length === 0) continue;
+      if (!mayRunOn(service, { nodeId, name }, rules)) forbidden.add(sid);
+      if (awaitsProvider(service, nodeId, this.#services)) this.#awaitedMs.set(sid, Number.POSITIVE_INFINITY);
+      else if ((this.#awaitedMs.get(sid) ?? 0) > nowMs) this.#awaitedMs.set(sid, nowMs);
+    }
+    this.#forbidden = forbidden;
+    const watched = new Set([...(this.#ports.storageWatch?.conditions().values() ?? [])].map(({ place }) => place));
+    for (const { supplies } of loadsOf(peers, nowMs).values()) {
+      for (const { place, isRead } of supplies?.storage ?? []) if (isRead) this.#readable.add(place);
+    }
+    for (const place of this.#readable) if (!watched.has(place)) this.#readable.delete(place);
+  }
+
+  #watchDisks(selfId: number): void {
+    const users = this.#usersBy('disks');
+    const runsHere = (sid: string): boolean => {
+      const service = this.#services[sid];
+      return service !== undefined && runsOn(service, selfId);
+    };
+    // This is asked before each read, so it has to go by the latest state.
+    const isInUse = (disk: string): boolean => users.get(disk)?.some(runsHere) ?? false;
+    const disks = this.#needed('disks');
+    this.#ports.storageWatch?.watch([...disks.filter(isInUse), ...disks.filter((disk) => !isInUse(disk))], isInUse);
   }
 
   async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
@@ -101,11 +161,13 @@ export class SupplyWatch {
     return sorted([...this.#known.values()].flatMap(({ supplies }) => supplies[kind]));
   }
 
-  #noteCarrier({ bridge, uplinks }: BridgeCondition, nowMs: number): void {
-    if (!this.#listeningSinceMs.has(bridge)) this.#listeningSinceMs.set(bridge, nowMs);
-    const isDown = !uplinks.some(({ hasCarrier }) => hasCarrier);
-    if (!isDown) this.#downSinceMs.delete(bridge);
-    else if (!this.#downSinceMs.has(bridge)) this.#downSinceMs.set(bridge, nowMs);
+  /** Returns the resources that use each disk, or each bridge. */
+  #usersBy(kind: keyof Supplies): ReadonlyMap<string, readonly string[]> {
+    const users = new Map<string, string[]>();
+    for (const [sid, { supplies }] of this.#known) {
+      for (const name of supplies[kind]) if (!users.get(name)?.push(sid)) users.set(name, [sid]);
+    }
+    return users;
   }
 
   /** Notes after each operation whether the resource is paused here. */
@@ -118,32 +180,28 @@ export class SupplyWatch {
   report(nowMs: number): { readonly supplies?: SupplyReport } {
     const { storageWatch, guestNetworks } = this.#ports;
     if ((storageWatch ?? guestNetworks) === undefined) return {};
-    const storage = this.#storage(nowMs).slice(0, limits.supplies);
-    const bridges = this.#bridges(nowMs).slice(0, limits.supplies);
+    const storage = faultsFirst(this.#storage(nowMs));
+    const bridges = faultsFirst(this.#bridges(nowMs));
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
     const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
-    return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(storage, nowMs) && { isLooking: true }) } };
+    return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(nowMs) && { isLooking: true }) } };
   }
 
   /** True until this agent knows for the first time whether each storage and each bridge works. */
-  #isLooking(reported: readonly StorageSupply[], nowMs: number): boolean {
+  #isLooking(nowMs: number): boolean {
     this.#firstLookEndMs ??= nowMs + firstLookMs;
     if (nowMs >= this.#firstLookEndMs) return false;
     const { storageWatch, guestNetworks } = this.#ports;
     const [disks, bridges] = [storageWatch?.conditions(), guestNetworks?.conditions()];
-    const isDiskKnown = (path: string): boolean =>
-      disks === undefined || reported.some(({ place }) => place === disks.get(path)?.place);
+    const leftOut = new Set(storageWatch?.leftOut);
+    const isDiskKnown = (disk: string): boolean =>
+      disks === undefined || leftOut.has(disk) || isTried(disks.get(disk), nowMs);
     const isBridgeKnown = (name: string): boolean =>
-      bridges?.some((each) => each.bridge === name && !this.#hasJustBegun(each, nowMs)) ?? true;
+      bridges?.some((each) => each.bridge === name && !this.#networks.hasJustBegun(each, nowMs)) ?? true;
     const isDone =
       this.#watchesAll && this.#needed('disks').every(isDiskKnown) && this.#needed('bridges').every(isBridgeKnown);
     if (isDone) this.#firstLookEndMs = nowMs;
     return !isDone;
-  }
-
-  /** True if this agent has not listened on the bridge for long enough to say that nobody is heard. */
-  #hasJustBegun({ bridge, heardMs }: BridgeCondition, nowMs: number): boolean {
-    return heardMs.size === 0 && nowMs - (this.#listeningSinceMs.get(bridge) ?? nowMs) < listenMs;
   }
 
   #pausedBy(reason: Pause): string[] {
@@ -151,54 +209,74 @@ export class SupplyWatch {
   }
 
   #storage(nowMs: number): StorageSupply[] {
-    const places = new Map<string, StorageCondition>();
-    const pathsOf = new Map<string, Set<string>>();
-    for (const [path, condition] of this.#ports.storageWatch?.conditions() ?? []) {
-      places.set(condition.place, condition);
-      pathsOf.set(condition.place, (pathsOf.get(condition.place) ?? new Set()).add(path));
+    const users = this.#usersBy('disks');
+    // The volumes of a group may lie on different disks, so one place can have several conditions.
+    const places = new Map<string, Tried[]>();
+    for (const [disk, condition] of this.#ports.storageWatch?.conditions() ?? []) {
+      if (!isTried(condition, nowMs)) continue;
+      const tried = { condition, sids: users.get(disk) ?? [] };
+      if (!places.get(condition.place)?.push(tried)) places.set(condition.place, [tried]);
     }
-    return [...places.values()].flatMap((condition): StorageSupply[] => {
-      const silentMs = silenceOf(condition, nowMs);
-      if (silentMs === null) return [];
-      const { place, error, answeredMs } = condition;
-      const isSilent = silentMs >= silentAfterMs;
-      // This agent has only begun to ask.
-      if (answeredMs === null && !isSilent) return [];
-      const paths = pathsOf.get(place);
-      const users = this.#usersOf(place, silentMs >= lastingMs, isSilent, nowMs, ({ disks }) =>
-        disks.some((disk) => paths?.has(disk)),
+    return [...places].flatMap(([place, disks]) => this.#storageAt(place, disks, nowMs) ?? []);
+  }
+
+  /** Returns null if the storage is not known to work here, and is not at fault either. */
+  #storageAt(place: string, disks: readonly Tried[], nowMs: number): StorageSupply | null {
+    const faults = disks.flatMap(({ condition, sids }) =>
+      sids.flatMap((sid) => {
+        const silentMs = this.#faultMs(condition, sid, nowMs);
+        const isSilent = silentMs >= silentAfterMs;
+        return isSilent ? { sid, silentMs, error: condition.error } : [];
+      }),
+    );
+    const name = place.slice(0, storageLimits.pathCharacters);
+    const [worst] = [...faults].sort((a, b) => b.silentMs - a.silentMs);
+    if (worst !== undefined) {
+      const users = this.#usersOf(
+        place,
+        worst.silentMs >= lastingMs,
+        true,
+        nowMs,
+        faults.map(({ sid }) => sid),
       );
-      return [{ place, silentS: isSilent ? seconds(silentMs) : 0, error: isSilent ? error : null, ...users }];
-    });
+      return { place: name, silentS: seconds(worst.silentMs), error: worst.error, ...users };
+    }
+    if (!disks.some(({ condition }) => works(condition, nowMs))) return null;
+    const users = this.#usersOf(
+      place,
+      false,
+      false,
+      nowMs,
+      disks.flatMap(({ sids }) => sids),
+    );
+    return { place: name, silentS: 0, error: null, isRead: true, ...users };
+  }
+
+  /** Returns for how long the storage has been at fault, as far as the resource is concerned. */
+  #faultMs(condition: StorageCondition, sid: string, nowMs: number): number {
+    if (condition.refusal !== undefined && !this.#readable.has(condition.place)) return 0;
+    const silentMs = silenceOf(condition, nowMs) ?? 0;
+    // A volume that is not activated gives errors, but never hangs.
+    const awaitedMs = condition.error === null ? undefined : this.#awaitedMs.get(sid);
+    return awaitedMs === undefined ? silentMs : Math.min(silentMs, nowMs - awaitedMs);
   }
 
   #bridges(nowMs: number): BridgeSupply[] {
+    const users = this.#usersBy('bridges');
     return (this.#ports.guestNetworks?.conditions() ?? []).flatMap((condition): BridgeSupply[] => {
-      const { bridge, uplinks, heardMs } = condition;
-      // A private bridge has no uplink. If others were heard on it, it has lost its card.
-      if (uplinks.length === 0 && heardMs.size === 0) return [];
-      if (this.#hasJustBegun(condition, nowMs)) return [];
-      const heardAgoMs = heardMs.size === 0 ? null : Math.max(0, nowMs - Math.max(...heardMs.values()));
-      const downS = this.#downS(condition, nowMs);
-      const deafS = heardAgoMs === null ? null : heardAgoMs < deafAfterMs ? 0 : seconds(heardAgoMs);
-      const isBad = Math.max(downS, deafS ?? 0) * 1_000 >= lastingMs;
-      const isWell = downS === 0 && deafS === 0;
-      const users = this.#usersOf(bridge, isBad, !isWell, nowMs, ({ bridges }) => bridges.includes(bridge));
-      return [{ bridge, downS, deafS, ...users }];
+      const state = this.#networks.stateOf(condition, nowMs);
+      if (state === null) return [];
+      const { bridge } = condition;
+      const { downS, deafS, isSettling } = state;
+      const isBad = Math.max(downS, isSettling ? 0 : (deafS ?? 0)) >= lastingS;
+      const isLost = downS > 0 || deafS !== 0;
+      return [{ bridge, ...state, ...this.#usersOf(bridge, isBad, isLost, nowMs, users.get(bridge) ?? []) }];
     });
   }
 
-  /** Returns for how long the bridge has had no uplink. Carriers are read only now and then, but each beacon proves an uplink. */
-  #downS({ bridge, uplinks, heardMs }: BridgeCondition, nowMs: number): number {
-    const sinceMs = this.#downSinceMs.get(bridge);
-    if (sinceMs === undefined || uplinks.some(({ hasCarrier }) => hasCarrier)) return 0;
-    const workedMs = Math.max(sinceMs, ...heardMs.values());
-    const isBack = workedMs > sinceMs && nowMs - workedMs < deafAfterMs;
-    return isBack ? 0 : Math.max(1, seconds(nowMs - workedMs));
-  }
-
   /**
-   * Returns the resources that need a storage or a bridge, unless it has been well for a while.
+   * Returns the resources that need a storage or a bridge, unless it has been well for a while. Those that may not run here are
+   * among them, because a change of the rules can send them here at once.
    * @param isBad the trouble has lasted for so long that the next one may follow soon
    */
   #usersOf(
@@ -206,28 +284,36 @@ export class SupplyWatch {
     isBad: boolean,
     isLost: boolean,
     nowMs: number,
-    uses: (supplies: Supplies) => boolean,
-  ): Pick<StorageSupply, 'sids' | 'isSuspect'> {
+    users: readonly string[],
+  ): Pick<StorageSupply, 'sids' | 'isSuspect' | 'isUnused'> {
     if (isBad) this.#badMs.set(name, nowMs);
     const badMs = this.#badMs.get(name);
     const isSuspect = badMs !== undefined && nowMs - badMs < suspectMs;
     if (!isLost && !isSuspect) return { sids: [] };
-    const sids = [...this.#known].flatMap(([sid, { supplies }]) => (uses(supplies) ? sid : []));
-    return isLost ? { sids } : { sids, isSuspect: true };
+    const sids = [...new Set(users)];
+    if (!isLost) return { sids, isSuspect: true };
+    return sids.every((sid) => this.#forbidden.has(sid)) ? { sids, isUnused: true } : { sids };
   }
 
   /** Says as a sentence what is not watched; null if all is. */
   get problem(): string | null {
     const { storageWatch } = this.#ports;
     if (storageWatch === undefined) return null;
-    const isUnreachable = [...storageWatch.conditions().values()].some(({ error }) => error?.startsWith('connect '));
-    if (isUnreachable) {
+    const conditions = [...storageWatch.conditions()];
+    if (conditions.some(([, { error }]) => error?.startsWith('connect '))) {
       return "nobody sees whether the storage of guests hangs, because holdfast-probe does not run: run 'systemctl enable --now holdfast-probe.socket'";
     }
-    const { length } = storageWatch.leftOut;
-    return length === 0
-      ? null
-      : `nobody sees whether ${length} disks of guests hang, because they are on too many devices: watch them in another way`;
+    const users = this.#usersBy('disks');
+    const isNeeded = (disk: string): boolean =>
+      users.get(disk)?.some((sid) => !this.#forbidden.has(sid) && (this.#awaitedMs.get(sid) ?? 0) <= this.#lastMs) ??
+      false;
+    for (const [disk, { place, refusal }] of conditions) {
+      if (refusal === undefined || this.#readable.has(place) || !isNeeded(disk)) continue;
+      return `the storage ${place} is not monitored, because no node has been able to read it (${refusal}): check the storage and its permissions`;
+    }
+    const { length } = storageWatch.leftOut.filter(isNeeded);
+    if (length === 0) return null;
+    return `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages: put disks together in volume groups or file systems`;
   }
 
   close(): void {
@@ -244,6 +330,25 @@ function isLookedAt(service: ServiceRecord | undefined): boolean {
 /** Returns for how long the storage has not answered; null if nobody has asked it. */
 function silenceOf({ answeredMs, watchedMs }: StorageCondition, nowMs: number): number | null {
   return watchedMs === null ? null : Math.max(0, nowMs - Math.max(answeredMs ?? 0, watchedMs));
+}
+
+/** False while this agent has only begun to ask. */
+function isTried(condition: StorageCondition | undefined, nowMs: number): boolean {
+  if (condition === undefined) return false;
+  const { answeredMs, isAbsent, refusal } = condition;
+  const silentMs = silenceOf(condition, nowMs);
+  if (silentMs === null) return isAbsent === true;
+  return silentMs >= silentAfterMs || (answeredMs !== null && refusal === undefined);
+}
+
+function works(condition: StorageCondition, nowMs: number): boolean {
+  return !condition.isAbsent && (silenceOf(condition, nowMs) ?? silentAfterMs) < silentAfterMs;
+}
+
+/** Cuts a list down to what a report has room for. */
+function faultsFirst<Supply extends StorageSupply | BridgeSupply>(supplies: readonly Supply[]): readonly Supply[] {
+  if (supplies.length <= limits.supplies) return supplies;
+  return [...supplies].sort((a, b) => b.sids.length - a.sids.length).slice(0, limits.supplies);
 }
 
 function seconds(ms: number): number {

@@ -147,9 +147,9 @@ async function main(argv: readonly string[]): Promise<void> {
       fenceDevices: new HostFenceDevices(),
       loads: new HostLoadMeter(drivers),
       incidents,
-      storageWatch: new HostStorageWatch({ socket: '/run/holdfast-probe/socket', clock }),
+      storageWatch: new HostStorageWatch({ socket: '/run/holdfast-probe/socket', clock, run }),
       guestNetworks: new HostGuestNetworks({
-        socket: '/run/holdfast-beacon/socket',
+        socket: config.beacons ? '/run/holdfast-beacon/socket' : null,
         onProblem: (problem) => {
           if (problem !== null) log.warn({}, problem);
         },

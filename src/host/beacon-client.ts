@@ -1,6 +1,7 @@
-/** The connection with holdfast-beacon (native/beacon), the program that sends and hears beacons on the guests' bridges. */
+/** The connection with holdfast-beacon (native/beacon), the program that sends and hears beacons in the guests' networks. */
 
 import { createConnection, type Socket } from 'node:net';
+import { networkName } from '../ports/guest-networks.js';
 
 const retryMs = 5_000;
 
@@ -8,11 +9,25 @@ export interface BeaconSender {
   readonly nodeId: number;
   /** At most 32 bytes without blanks. */
   readonly cluster: string;
+  /** The 16 bytes with which beacons are signed; null if the cluster has no secret. */
+  readonly key: Buffer | null;
+}
+
+/** The way of one network through one uplink. A tag of 0 is none. */
+export interface Lane {
+  readonly bridge: string;
+  readonly vlan: number | null;
+  readonly port: string;
+  /** The MAC address that beacons come from. */
+  readonly source: string;
+  readonly sentTag: number;
+  /** The tags with which frames of the network arrive. They may be the same. */
+  readonly heardTags: readonly [number, number];
 }
 
 export interface BeaconAnswers {
   /** `heardMs` is by CLOCK_BOOTTIME. */
-  readonly onBeacon: (bridge: string, nodeId: number, heardMs: number) => void;
+  readonly onBeacon: (network: string, nodeId: number, heardMs: number) => void;
   /** Called after each attempt to reach the program: with a sentence if it has failed, else with null. */
   readonly onProblem: (problem: string | null) => void;
 }
@@ -22,7 +37,7 @@ export class BeaconClient {
   readonly #socketPath: string;
   readonly #sender: BeaconSender;
   readonly #answers: BeaconAnswers;
-  #bridges = '';
+  #settings = '';
   #socket: Socket;
   #retryTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -34,12 +49,16 @@ export class BeaconClient {
     this.#socket = this.#connect();
   }
 
-  /** Takes all bridges on which beacons are sent and heard. */
-  watch(bridges: readonly string[]): void {
-    const text = bridges.join(' ');
-    if (text === this.#bridges) return;
-    this.#bridges = text;
-    this.#socket.write(`${text}\n`);
+  /** Takes all lanes on which beacons are sent and heard, and the nodes that do not sign theirs. */
+  watch(lanes: readonly Lane[], unsignedNodeIds: readonly number[]): void {
+    const words = lanes.flatMap(({ bridge, vlan, port, source, sentTag, heardTags }) => [
+      ...[bridge, vlan ?? 0, port, source.replaceAll(':', '')],
+      ...[sentTag, ...heardTags],
+    ]);
+    const text = `${['unsigned', ...unsignedNodeIds].join(' ')}\n${['lanes', ...words].join(' ')}\n`;
+    if (text === this.#settings) return;
+    this.#settings = text;
+    this.#socket.write(text);
   }
 
   close(): void {
@@ -65,18 +84,22 @@ export class BeaconClient {
     });
     socket.on('close', () => {
       if (this.#isClosed) return;
-      this.#answers.onProblem(`the networks of the guests are not watched, because holdfast-beacon ${problem}`);
+      this.#answers.onProblem(
+        `only the carrier of the guests' networks is monitored, because holdfast-beacon ${problem}`,
+      );
       this.#retryTimer = setTimeout(() => {
         this.#socket = this.#connect();
       }, retryMs).unref();
     });
-    socket.write(`${this.#sender.nodeId} ${this.#sender.cluster}\n${this.#bridges}\n`);
+    const { nodeId, cluster, key } = this.#sender;
+    const halves = [0, 8].map((at) => (key?.readBigUInt64LE(at) ?? 0n).toString(16));
+    socket.write(`${nodeId} ${cluster} ${halves.join(' ')}\n${this.#settings}`);
     return socket;
   }
 
   #take(line: string): void {
-    const [bridge = '', nodeId, heardMs] = line.split(' ');
+    const [bridge = '', vlan, nodeId, heardMs] = line.split(' ');
     if (line === 'ready') this.#answers.onProblem(null);
-    else this.#answers.onBeacon(bridge, Number(nodeId), Number(heardMs));
+    else this.#answers.onBeacon(networkName(bridge, Number(vlan) || null), Number(nodeId), Number(heardMs));
   }
 }

@@ -31,6 +31,8 @@ export interface Config {
   readonly migrateUri: string;
   /** The file that gets the metrics, for the textfile collector of node_exporter; null: none. */
   readonly metricsFile: string | null;
+  /** False: this node sends no beacons on the networks of its VMs, and monitors only the carrier of their uplinks. */
+  readonly beacons: boolean;
   readonly corosync: CorosyncCommands;
   readonly notify: NotifyConfig;
   readonly watchdog: WatchdogConfig;
@@ -161,6 +163,7 @@ const configTable = z.strictObject({
     .default('qemu+ssh://{node}/system')
     .describe('a URI of libvirt with {node} in it, such as "qemu+ssh://{node}/system"'),
   metricsFile: filePath.endsWith('.prom').nullable().default(null).describe(`${filePathRule} that ends in ".prom"`),
+  beacons: z.boolean().default(true).describe('true or false'),
   corosync: corosyncTable.optional().describe('a table: [corosync]'),
   notify: notifyTable.optional().describe('a table: [notify]'),
   watchdog: watchdogTable.optional().describe('a table: [watchdog]'),

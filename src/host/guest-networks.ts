@@ -1,22 +1,22 @@
 /** The networks of the guests, by /sys and through the program holdfast-beacon. */
 
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { BeaconIdentity, BridgeCondition, GuestNetworks, Uplink } from '../ports/guest-networks.js';
+import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../ports/guest-networks.js';
 import { BeaconClient, type BeaconSender } from './beacon-client.js';
-import { uplinksOf } from './bridges.js';
+import { type Network, type NetworkHost, readNetworks, thisHost } from './beacon-lanes.js';
 import { secretOf } from './corosync/secret.js';
 
-/** More than any cluster has. A guest can send beacons in any name, and must not fill the memory with them. */
+/** More than any cluster has. Without a secret, a guest can send beacons in any name, and must not fill the memory with them. */
 const maxNodes = 128;
 
 export interface GuestNetworksOptions {
-  /** The Unix socket of holdfast-beacon. */
-  readonly socket: string;
+  /** The Unix socket of holdfast-beacon; null turns beacons off. */
+  readonly socket: string | null;
   /** Called with a sentence when beacons can no longer be sent and heard, and with null when they can again. */
   readonly onProblem: (problem: string | null) => void;
-  /** The directory of sysfs, for tests. */
-  readonly sys?: string;
+  /** For tests. */
+  readonly host?: NetworkHost;
 }
 
 export class HostGuestNetworks implements GuestNetworks {
@@ -28,9 +28,10 @@ export class HostGuestNetworks implements GuestNetworks {
   #client: BeaconClient | null = null;
   #problem: string | null = null;
   #isLooking = false;
-  /** By bridge; null if it does not exist. */
-  #uplinks: ReadonlyMap<string, readonly Uplink[] | null> = new Map();
-  /** By bridge and node id. */
+  /** By name; null if it does not exist. */
+  #networks: ReadonlyMap<string, Network | null> = new Map();
+  #unsignedNodeIds: readonly number[] = [];
+  /** By network and node id. */
   readonly #heard = new Map<string, Map<number, number>>();
 
   constructor(options: GuestNetworksOptions) {
@@ -53,20 +54,25 @@ export class HostGuestNetworks implements GuestNetworks {
     if (this.#identity !== identity) return;
     // Other clusters and guests need not read the name, and it may be too long.
     const cluster = createHash('sha256').update(`${clusterName}\0`).update(secret).digest('hex').slice(0, 32);
-    this.#sender = { nodeId: localNodeId, cluster };
+    const key =
+      secret.length === 0 ? null : createHmac('sha256', secret).update('holdfast beacon').digest().subarray(0, 16);
+    this.#sender = { nodeId: localNodeId, cluster, key };
     this.#send();
   }
 
-  watch(bridges: readonly string[]): void {
+  watch(bridges: readonly string[], unsignedNodeIds: readonly number[] = []): void {
+    this.#unsignedNodeIds = unsignedNodeIds;
     if (!this.#isLooking) this.#look(bridges);
   }
 
   conditions(): BridgeCondition[] {
-    return [...this.#uplinks].map(([bridge, uplinks]) => ({
+    const hasBeacons = this.#options.socket !== null && this.#problem === null;
+    return [...this.#networks].map(([bridge, network]) => ({
       bridge,
-      exists: uplinks !== null,
-      uplinks: uplinks ?? [],
+      exists: network !== null,
+      uplinks: network?.uplinks ?? [],
       heardMs: new Map(this.#heard.get(bridge)),
+      ...((!hasBeacons || network?.lanes === null) && { isCarrierOnly: true }),
     }));
   }
 
@@ -79,27 +85,27 @@ export class HostGuestNetworks implements GuestNetworks {
 
   async #look(bridges: readonly string[]): Promise<void> {
     this.#isLooking = true;
-    const found = new Map<string, readonly Uplink[] | null>();
-    for (const bridge of bridges) found.set(bridge, await uplinksOf(bridge, this.#options.sys));
+    this.#networks = await readNetworks(bridges, this.#options.host ?? thisHost);
     this.#isLooking = false;
-    this.#uplinks = found;
+    // If a network is needed again one day, the time since its last beacon is no outage.
+    for (const name of this.#heard.keys()) if (!this.#networks.has(name)) this.#heard.delete(name);
     this.#send();
   }
 
-  /** Lets beacons be sent on all bridges with uplinks. On a private bridge, they would only disturb the guests. */
   #send(): void {
-    const bridges = [...this.#uplinks].flatMap(([bridge, uplinks]) => (uplinks?.length ? [bridge] : [])).sort();
-    if (this.#sender === null || bridges.length === 0) {
+    const { socket } = this.#options;
+    const lanes = [...this.#networks.keys()].sort().flatMap((name) => this.#networks.get(name)?.lanes ?? []);
+    if (this.#sender === null || socket === null || lanes.length === 0) {
       this.#client?.close();
       this.#client = null;
       this.#tell(null);
       return;
     }
-    this.#client ??= new BeaconClient(this.#options.socket, this.#sender, {
-      onBeacon: (bridge, nodeId, heardMs) => this.#hear(bridge, nodeId, heardMs),
+    this.#client ??= new BeaconClient(socket, this.#sender, {
+      onBeacon: (network, nodeId, heardMs) => this.#hear(network, nodeId, heardMs),
       onProblem: (problem) => this.#tell(problem),
     });
-    this.#client.watch(bridges);
+    this.#client.watch(lanes, this.#unsignedNodeIds);
   }
 
   #hear(bridge: string, nodeId: number, heardMs: number): void {
@@ -115,6 +121,8 @@ export class HostGuestNetworks implements GuestNetworks {
   #tell(problem: string | null): void {
     if (problem === this.#problem) return;
     this.#problem = problem;
+    // The time without the program is no outage of a network.
+    if (problem !== null) this.#heard.clear();
     this.#options.onProblem(problem);
   }
 }

@@ -46,3 +46,8 @@ export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefin
     undefined,
   );
 }
+
+/** After an error, ext4 on newer kernels refuses writes but stays `rw`, and adds `emergency_ro`. */
+export function isReadOnly({ options }: Mount): boolean {
+  return options.includes('ro') || options.includes('emergency_ro');
+}

@@ -1,35 +1,48 @@
 /**
- * The connection with a process of holdfast-probe (native/storage_probe), which asks one storage whether it answers. It may
- * hang for ever, so nothing here waits for it, and nobody else is asked before it has answered: they would hang, too.
+ * Asks one storage about its disks, and draws a conclusion from the answers. A question may hang for ever, so nothing here waits
+ * for it, and no other is asked before it has ended: that would hang, too.
  */
 
-import { createConnection, type Socket } from 'node:net';
-import { resolve } from 'node:path';
 import type { Clock } from '../ports/clock.js';
 import type { StorageCondition } from '../ports/storage-watch.js';
 
-export class StorageProbe {
-  readonly #socketPath: string;
-  readonly #clock: Pick<Clock, 'bootMs'>;
-  #socket: Socket | null = null;
-  #received = '';
-  #condition: Omit<StorageCondition, 'place'> = { answeredMs: null, watchedMs: null, isCached: false, error: null };
-  #paths: readonly string[] = [];
-  /** Counts the questions, so that each path has its turn. */
-  #turn = 0;
-  /** The path at which the storage last answered, unless that has failed since. */
-  #goodPath: string | undefined;
-  /** The number of paths that may still be asked about now. */
-  #left = 0;
-  /** The last error since `ask` was called, empty if there was none; null once the storage has answered. */
-  #failure: string | null = '';
-  /** The path of the question that is open. */
-  #asked: string | null = null;
-  /** For each path that was asked about, where its first symbolic link leads; null if it has none. */
-  readonly #targets = new Map<string, string | null>();
+export type Answer =
+  /** `cached` may have come from this node's memory. `missing` says nothing about the storage. */
+  | { readonly kind: 'read' | 'cached' | 'missing' }
+  /** The path leads through a symbolic link, perhaps to other storage. */
+  | { readonly kind: 'link'; readonly target: string }
+  /** `error` is null after a timeout. With `refusal`, the cause may be the reader's lack of rights or of configuration. */
+  | { readonly kind: 'failed'; readonly error: string | null; readonly refusal?: string };
 
-  constructor(socketPath: string, clock: Pick<Clock, 'bootMs'>) {
-    this.#socketPath = socketPath;
+type Failure = Extract<Answer, { kind: 'failed' }>;
+
+export interface StorageReader {
+  /**
+   * Resolves once `read` can be called. Both reject with an error whose message is for `StorageCondition.error`.
+   * @param onEnd gets such an error if the reader has to be opened again
+   */
+  open(onEnd: (error: Error) => void): Promise<void>;
+  read(disk: string): Promise<Answer>;
+  close(): void;
+}
+
+/** Asks about a disk by way of `read`, and may overrule its answer. */
+export type Question = (read: () => Promise<Answer>) => Promise<Answer>;
+
+export class StorageProbe {
+  readonly #reader: StorageReader;
+  readonly #clock: Pick<Clock, 'bootMs'>;
+  #condition: Omit<StorageCondition, 'place'> = { answeredMs: null, watchedMs: null, error: null };
+  #questions: ReadonlyMap<string, Question> = new Map();
+  /** The last answer about each disk. */
+  readonly #answers = new Map<string, Answer>();
+  /** Counts the rounds, so that each disk has its turn. */
+  #turn = 0;
+  #hasWorked = false;
+  #isWaiting = false;
+
+  constructor(reader: StorageReader, clock: Pick<Clock, 'bootMs'>) {
+    this.#reader = reader;
     this.#clock = clock;
   }
 
@@ -38,83 +51,92 @@ export class StorageProbe {
   }
 
   get isWaiting(): boolean {
-    return this.#asked !== null;
+    return this.#isWaiting;
   }
 
   /** Returns where the first symbolic link in a path leads; undefined if there is none, or if it is not known yet. */
   targetOf(path: string): string | undefined {
-    return this.#targets.get(path) ?? undefined;
+    const answer = this.#answers.get(path);
+    return answer?.kind === 'link' ? answer.target : undefined;
   }
 
-  /**
-   * Asks again, unless the last question is still open. Each call takes the next path, then the last good one, and goes on
-   * to others until the storage has answered and all paths are known. Connects first if there is no connection.
-   */
-  ask(paths: ReadonlySet<string>): void {
-    this.#paths = [...paths];
-    for (const path of this.#targets.keys()) if (!paths.has(path)) this.#targets.delete(path);
-    if (this.#goodPath !== undefined && !paths.has(this.#goodPath)) this.#goodPath = undefined;
-    this.#left = paths.size;
-    this.#failure = '';
-    if (this.#socket === null) this.#socket = this.#connect();
-    else if (this.#condition.watchedMs !== null) this.#askNext();
+  /** Begins a round of questions, by disk, unless the last one has not ended. */
+  ask(questions: ReadonlyMap<string, Question>): void {
+    this.#questions = questions;
+    for (const disk of this.#answers.keys()) if (!questions.has(disk)) this.#answers.delete(disk);
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    this.#round()
+      .catch((error: Error) => this.#noteEnd(error))
+      .finally(() => {
+        this.#isWaiting = false;
+      });
   }
 
   close(): void {
-    this.#socket?.destroy();
+    this.#questions = new Map();
+    this.#reader.close();
   }
 
-  #connect(): Socket {
-    const socket = createConnection(this.#socketPath).setEncoding('utf8').unref();
-    let problem = 'closed';
-    socket.on('error', ({ code = problem }: NodeJS.ErrnoException) => {
-      problem = code;
-    });
-    socket.on('close', () => {
-      this.#socket = null;
-      this.#asked = null;
-      this.#received = '';
-      this.#condition = { ...this.#condition, watchedMs: null, error: `connect ${problem}` };
-    });
-    socket.on('data', (data: string) => {
-      const lines = `${this.#received}${data}`.split('\n');
-      this.#received = lines.pop() ?? '';
-      for (const line of lines) this.#take(line);
-    });
-    return socket;
-  }
-
-  #askNext(): void {
-    if (this.#asked !== null || this.#left === 0) return;
-    const isFirst = this.#left === this.#paths.length;
-    this.#left -= 1;
-    let path = isFirst || this.#failure === null ? undefined : this.#goodPath;
-    if (path === undefined) path = this.#paths[this.#turn++ % this.#paths.length] ?? '';
-    else this.#goodPath = undefined;
-    this.#asked = path;
-    this.#socket?.write(`${path}\n`);
-  }
-
-  /** Takes a line of holdfast-probe. The first one only says that it runs. */
-  #take(line: string): void {
-    const nowMs = this.#clock.bootMs();
-    const path = this.#asked;
-    this.#asked = null;
-    const [word = '', ...rest] = line.split(' ');
-    const isRead = word === 'read' || word === 'cached';
-    if (path === null) {
-      this.#condition = { ...this.#condition, watchedMs: nowMs, error: null };
-    } else if (isRead || word === 'EACCES') {
-      const error = isRead ? null : word;
-      this.#condition = { ...this.#condition, answeredMs: nowMs, isCached: word === 'cached', error };
-      this.#failure = null;
-      this.#goodPath = path;
-    } else if (word !== 'link' && this.#failure !== null) {
-      this.#failure = word;
+  /** One real read proves the storage. Without one, all disks are asked, and a failure outweighs what a cache has answered. */
+  async #round(): Promise<void> {
+    await this.#reader.open((error) => this.#noteEnd(error));
+    if (this.#condition.watchedMs === null) {
+      this.#condition = { ...this.#condition, watchedMs: this.#clock.bootMs(), error: null };
     }
-    if (path !== null) this.#targets.set(path, word === 'link' ? resolve(rest.join(' ')) : null);
-    if (this.#failure !== null || this.#paths.some((each) => !this.#targets.has(each))) this.#askNext();
-    // Another path may have worked.
-    if (this.#asked === null && this.#failure) this.#condition = { ...this.#condition, error: this.#failure };
+    let failure: Failure | null = null;
+    let best: 'read' | 'cached' | null = null;
+    for (const disk of this.#order()) {
+      if (best === 'read' && this.#answers.has(disk)) continue;
+      const answer = await this.#questions.get(disk)?.(() => this.#reader.read(disk));
+      if (answer === undefined) continue;
+      const wasRead = this.#wasRead(disk);
+      this.#answers.set(disk, answer);
+      if (answer.kind === 'read') {
+        best = 'read';
+        this.#noteAnswer(true);
+      } else if (answer.kind === 'cached') {
+        best ??= 'cached';
+      } else if (answer.kind === 'failed' && best !== 'read') {
+        if (failure === null || failure.refusal !== undefined) failure = answer;
+        // The other disks may take long to fail, which would look like a hang.
+        if (wasRead) this.#noteFailure(answer);
+        if (answer.error === null) break;
+      }
+    }
+    if (best === 'read') return;
+    if (failure !== null) this.#noteFailure(failure);
+    else this.#noteAnswer(best === 'cached');
+  }
+
+  /** Returns the next disk in turn, then those that could be read last time, then the others. */
+  #order(): string[] {
+    const disks = [...this.#questions.keys()];
+    const next = disks.splice(this.#turn++ % disks.length, 1);
+    return [...next, ...disks.filter((disk) => this.#wasRead(disk)), ...disks.filter((disk) => !this.#wasRead(disk))];
+  }
+
+  #wasRead(disk: string): boolean {
+    return this.#answers.get(disk)?.kind === 'read';
+  }
+
+  #noteAnswer(hasDisks: boolean): void {
+    this.#hasWorked ||= hasDisks;
+    const { watchedMs } = this.#condition;
+    this.#condition = {
+      answeredMs: this.#clock.bootMs(),
+      watchedMs,
+      error: null,
+      ...(!hasDisks && { isAbsent: true }),
+    };
+  }
+
+  #noteEnd({ message }: Error): void {
+    this.#condition = { answeredMs: this.#condition.answeredMs, watchedMs: null, error: message };
+  }
+
+  #noteFailure({ error, refusal }: Failure): void {
+    const { answeredMs, watchedMs } = this.#condition;
+    this.#condition = { answeredMs, watchedMs, error, ...(refusal !== undefined && !this.#hasWorked && { refusal }) };
   }
 }

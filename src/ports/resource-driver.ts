@@ -156,8 +156,9 @@ export type Judgement = Outcome & {
 
 /** The storage and the networks that a resource needs from its node while it runs, by its definition. */
 export interface Supplies {
-  /** The files and block devices behind its disks. */
+  /** The files and block devices behind its disks, and the disks on a network under names that only `StorageWatch` reads. */
   readonly disks: readonly string[];
+  /** Bridges, their VLANs, and the NICs below macvtap devices. See `networkName`. */
   readonly bridges: readonly string[];
 }
 

@@ -108,17 +108,27 @@ const storageReport = z.object({
   shared: z.array(z.object({ id: path, path, mayBeLocal: z.boolean(), against: remark })).max(storageLimits.shared),
 });
 
-const users = { sids: z.array(sid).max(limits.services), isSuspect: z.exactOptional(z.literal(true)) };
+const flag = z.exactOptional(z.literal(true));
+const users = { sids: z.array(sid).max(limits.services), isSuspect: flag, isUnused: flag };
 const supplyReport = z.object({
   storage: z
-    .array(z.object({ place: path, silentS: count, error: shortText.nullable(), ...users }))
+    .array(z.object({ place: path, silentS: count, error: shortText.nullable(), isRead: flag, ...users }))
     .max(limits.supplies),
   bridges: z
-    .array(z.object({ bridge: shortText, downS: count, deafS: count.nullable(), ...users }))
+    .array(
+      z.object({
+        bridge: shortText,
+        downS: count,
+        deafS: count.nullable(),
+        isCarrierOnly: flag,
+        isSettling: flag,
+        ...users,
+      }),
+    )
     .max(limits.supplies),
   paused: z.exactOptional(z.array(sid).max(limits.services)),
   halted: z.exactOptional(z.array(sid).max(limits.services)),
-  isLooking: z.exactOptional(z.literal(true)),
+  isLooking: flag,
 });
 
 const loadReport = z.object({

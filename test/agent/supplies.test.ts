@@ -82,3 +82,21 @@ t.test('lost storage prevents a move to a node, and a lost network only speaks a
 t.test('the switch is not blamed if no other node could be heard', async (t) => {
   t.same(told(bridge({ deafS: 60 }), null), []);
 });
+
+t.test('a read-only file system and a VLAN are named as such', async (t) => {
+  t.match(told(storage({ silentS: 40, error: 'EROFS' }), storage()), [/^node1 cannot write to \/srv\/nas .*read-only/]);
+  t.match(told(bridge({ bridge: 'br0:5', downS: 40 })), [/^VLAN 5 of the bridge br0 of node1 has no uplink/]);
+});
+
+t.test('nodes without beacons are no witnesses of silence', async (t) => {
+  const quiet = bridge({ isCarrierOnly: true });
+  t.same(told(bridge({ deafS: 100 }), quiet, quiet), []);
+  t.same(told(bridge({ deafS: null }), quiet, quiet), []);
+});
+
+t.test('silence is put down to spanning tree only on the link that has come up', async (t) => {
+  const [deaf, settling] = [bridge({ deafS: 36 }), bridge({ deafS: 36, isSettling: true })];
+  t.same(told(settling, deaf), [], 'of two nodes, neither hears the other');
+  t.same(told(bridge({ deafS: null, isSettling: true }), bridge(), bridge()), [], 'it has just booted');
+  t.match(told(deaf, settling, bridge(), bridge()), [/^node1 hears no other node/]);
+});

@@ -1,5 +1,10 @@
 import t from 'tap';
+import { ruleInput } from '../../src/agent/planned-change.js';
 import { SupplyWatch } from '../../src/agent/supply-watch.js';
+import type { Peer, Peers } from '../../src/core/log/membership.js';
+import { supplyTroubles, troublesToTell } from '../../src/core/manager/supplies.js';
+import { compileRules } from '../../src/core/placement/compiled-rules.js';
+import type { Rule, ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../src/ports/guest-networks.js';
 import type { ResourceDriver, Supplies } from '../../src/ports/resource-driver.js';
 import type { StorageCondition } from '../../src/ports/storage-watch.js';
@@ -18,27 +23,39 @@ function world() {
   const storage = new Map<string, StorageCondition>();
   const bridges: BridgeCondition[] = [];
   const watched: (readonly string[])[] = [];
+  const asked = { isInUse: (_disk: string): boolean => false, unsigned: [] as readonly number[] };
+  const peers: Peers = new Map();
   const driver: Pick<ResourceDriver, 'suppliesOf'> = {
     suppliesOf: async ({ sid }) => supplies[sid] ?? Promise.reject(new Error('no definition')),
   };
   const watch = new SupplyWatch({
     drivers: new Map([['vm', driver as ResourceDriver]]),
     storageWatch: {
-      watch: (paths) => void watched.push(paths),
+      watch: (paths, isInUse) => {
+        watched.push(paths);
+        if (isInUse !== undefined) asked.isInUse = isInUse;
+      },
       conditions: () => storage,
       leftOut: [],
       close: () => undefined,
     },
     guestNetworks: {
       configure: () => undefined,
-      watch: (names) => void watched.push(names),
+      watch: (names, unsigned = []) => {
+        watched.push(names);
+        asked.unsigned = unsigned;
+      },
       conditions: () => bridges,
       close: () => undefined,
     },
   });
   const configuration = { localNodeId: 1, clusterName: 'c' };
   const goOn = async (nowMs: number): Promise<void> => {
-    watch.goOn(cluster.state, configuration, nowMs);
+    watch.goOn(cluster.state, configuration, nowMs, () => ({
+      nodeName: 'node1',
+      rules: compileRules(ruleInput(cluster.state, ['node1', 'node2'])),
+      peers,
+    }));
     await new Promise(setImmediate);
   };
   return {
@@ -46,10 +63,28 @@ function world() {
     storage,
     bridges,
     watched,
+    asked,
+    peers,
+    /** What people are told, if only this node reports. */
+    told: (nowMs: number) => troublesToTell(new Map([[1, watch.report(nowMs)]])).map(({ name }) => name),
     goOn,
     report: (nowMs: number) => watch.report(nowMs),
     problem: () => watch.problem,
   };
+}
+
+/** Changes the record of a service, as the log would. */
+function set({ state }: ManagerWorld, sid: string, change: Partial<ServiceRecord>): void {
+  const service = state.services[sid];
+  if (service !== undefined) state.services[sid] = { ...service, ...change };
+}
+
+function runsOn(nodeId: number): Partial<ServiceRecord> {
+  return { state: 'started', running: true, nodeId };
+}
+
+function peerWith(parts: object): Peer {
+  return { nodeId: 2, incarnation: null, heartbeat: null, load: null, loadMs: 0, heardMs: 0, ...parts };
 }
 
 t.test('the storage and bridges of all machines are watched, and those of removed ones no more', async (t) => {
@@ -70,10 +105,10 @@ t.test('the storage and bridges of all machines are watched, and those of remove
 t.test('silent storage is reported with the machines that need it', async (t) => {
   const { storage, goOn, report } = world();
   await goOn(0);
-  const condition = { watchedMs: 0, answeredMs: 60_000, isCached: false, error: null };
+  const condition = { watchedMs: 0, answeredMs: 60_000, error: null };
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas' });
   storage.set('/dev/vg/c', { ...condition, place: '/dev/vg/c', error: 'EIO' });
-  const ok = { silentS: 0, error: null, sids: [] };
+  const ok = { silentS: 0, error: null, isRead: true, sids: [] };
   const all = [
     { place: '/srv/nas', ...ok },
     { place: '/dev/vg/c', ...ok },
@@ -90,7 +125,7 @@ t.test('silent storage is reported with the machines that need it', async (t) =>
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas', answeredMs: 91_000 });
   t.same(
     report(100_000).supplies?.storage[0],
-    { place: '/srv/nas', silentS: 0, error: null, sids: ['vm:1'], isSuspect: true },
+    { place: '/srv/nas', silentS: 0, error: null, isRead: true, sids: ['vm:1'], isSuspect: true },
     'it may fail again',
   );
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas', answeredMs: 690_000 });
@@ -102,14 +137,14 @@ t.test('silent storage is reported with the machines that need it', async (t) =>
 t.test('storage that nobody watches is told', async (t) => {
   const { storage, problem } = world();
   t.equal(problem(), null);
-  const condition = { place: '/srv/nas', watchedMs: null, answeredMs: null, isCached: false, error: 'connect ENOENT' };
+  const condition = { place: '/srv/nas', watchedMs: null, answeredMs: null, error: 'connect ENOENT' };
   storage.set('/srv/nas/a.img', condition);
   t.match(problem(), /holdfast-probe does not run: run 'systemctl/);
 });
 
 t.test('a bridge that has lost its uplink is told apart from a private one', async (t) => {
   const { bridges, goOn, report } = world();
-  const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier }];
+  const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier, linkUps: 0 }];
   bridges.push({ bridge: 'br0', exists: true, uplinks: uplink(true), heardMs: new Map([[2, 9_000]]) });
   bridges.push({ bridge: 'private', exists: true, uplinks: [], heardMs: new Map() });
   await goOn(10_000);
@@ -126,23 +161,158 @@ t.test('a bridge that has lost its uplink is told apart from a private one', asy
   t.match(report(50_000).supplies?.bridges, [{ bridge: 'br0', downS: 30 }], 'its card has gone');
 });
 
-t.test('a beacon ends the outage of an uplink, even if nobody has seen its carrier', async (t) => {
+t.test('an uplink without a carrier is down, whatever is heard', async (t) => {
   const { bridges, goOn, report } = world();
   const heardMs = new Map([[2, 9_000]]);
-  bridges.push({ bridge: 'br0', exists: true, uplinks: [{ name: 'eth1', hasCarrier: false }], heardMs });
+  const uplink = { name: 'eth1', hasCarrier: false, linkUps: 0 };
+  bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs });
   await goOn(10_000);
-  await goOn(35_000);
   heardMs.set(2, 38_000);
-  t.same(report(40_000).supplies?.bridges, [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }]);
+  await goOn(39_000);
+  t.match(report(40_000).supplies?.bridges, [{ downS: 30 }]);
+  uplink.linkUps = 1;
   await goOn(45_000);
-  t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'the next outage counts from that beacon');
+  t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'unless it has been up between two looks');
+});
+
+t.test('a short loss of the link raises no alarm while spanning tree blocks the port', async (t) => {
+  const hearing = { supplies: { storage: [], bridges: [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }] } };
+  /** Returns after how many seconds of silence it counts. */
+  const countsAfterS = async (linkUpsAfter: (silentS: number) => number): Promise<number | null> => {
+    const { bridges, goOn, report } = world();
+    const uplink = { name: 'eth1', hasCarrier: true, linkUps: 0 };
+    bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map([[2, 100_000]]) });
+    await goOn(0);
+    for (let silentS = 0; silentS < 200; silentS += 5) {
+      const nowMs = 100_000 + silentS * 1_000;
+      uplink.linkUps = linkUpsAfter(silentS);
+      await goOn(nowMs);
+      const loads = [report(nowMs), hearing, hearing];
+      if (supplyTroubles(new Map(loads.entries())).length > 0) return silentS;
+    }
+    return null;
+  };
+  t.equal(await countsAfterS(() => 0), 30);
+  t.equal(await countsAfterS((silentS) => (silentS < 5 ? 0 : 1)), 45, 'spanning tree is done after 36 s');
+  t.equal(await countsAfterS((silentS) => silentS), 65, 'a link that keeps flapping');
+});
+
+t.test('a node without beacons reports only its carrier', async (t) => {
+  const { bridges, goOn, report } = world();
+  const uplink = { name: 'eth1', hasCarrier: true, linkUps: 0 };
+  bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map(), isCarrierOnly: true });
+  await goOn(0);
+  t.same(report(60_000).supplies?.bridges, [{ bridge: 'br0', downS: 0, deafS: 0, isCarrierOnly: true, sids: [] }]);
+  uplink.hasCarrier = false;
+  await goOn(60_000);
+  t.match(report(90_000).supplies?.bridges, [{ downS: 30 }]);
+});
+
+t.test('only released agents may send unsigned beacons', async (t) => {
+  const { peers, asked, goOn } = world();
+  peers.set(2, peerWith({ heartbeat: {} }));
+  peers.set(3, peerWith({ nodeId: 3, heartbeat: { protocol: 3 } }));
+  peers.set(4, peerWith({ nodeId: 4 }));
+  await goOn(0);
+  t.same(asked.unsigned, [2]);
 });
 
 t.test('an uplink that has its carrier again is not reported as lost', async (t) => {
   const { bridges, goOn, report } = world();
-  const uplink = { name: 'eth1', hasCarrier: false };
+  const uplink = { name: 'eth1', hasCarrier: false, linkUps: 0 };
   bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map([[2, 9_000]]) });
   await goOn(10_000);
   uplink.hasCarrier = true;
   t.match(report(40_000).supplies?.bridges, [{ downS: 0 }]);
+});
+
+const failing = { place: '/dev/vg', watchedMs: 0, answeredMs: null, error: 'EIO' };
+
+t.test('what only VMs need that may not run here is no cause for alarm', async (t) => {
+  const { cluster, storage, goOn, report, told } = world();
+  storage.set('/dev/vg/c', failing);
+  set(cluster, 'vm:2', runsOn(2));
+  await goOn(0);
+  await goOn(5_000);
+  t.same(told(60_000), ['/dev/vg']);
+  const nodes = [{ name: 'node2', priority: 0 }];
+  const rule: Rule = {
+    id: 'home',
+    type: 'node-affinity',
+    affinity: 'positive',
+    resources: ['vm:2'],
+    nodes,
+    strict: true,
+    disabled: false,
+    comment: '',
+  };
+  cluster.run({ type: 'rule-set', mode: 'add', rule });
+  await goOn(60_000);
+  t.same(told(60_000), []);
+  t.match(report(60_000).supplies?.storage, [{ sids: ['vm:2'] }], 'the manager knows it if the rule is removed');
+  set(cluster, 'vm:2', runsOn(1));
+  await goOn(65_000);
+  t.same(told(65_000), ['/dev/vg'], 'it is here all the same');
+});
+
+t.test('a volume that another resource activates counts only where that runs', async (t) => {
+  const { cluster, storage, goOn, report, told } = world();
+  cluster.run(add('ocf:volume'));
+  set(cluster, 'ocf:volume', runsOn(2));
+  set(cluster, 'vm:2', { ...runsOn(2), requires: ['ocf:volume'] });
+  storage.set('/dev/vg/c', failing);
+  await goOn(0);
+  await goOn(5_000);
+  t.same(report(60_000).supplies?.storage, [], 'it is neither lost nor healthy');
+  storage.set('/dev/vg/c', { ...failing, error: null });
+  t.same(told(60_000), ['/dev/vg'], 'a hang is never by design');
+  storage.set('/dev/vg/c', failing);
+  set(cluster, 'ocf:volume', runsOn(1));
+  await goOn(60_000);
+  t.same(report(70_000).supplies?.storage, [], 'the errors are older than the activation');
+  t.same(told(90_000), ['/dev/vg']);
+});
+
+t.test('storage without any of the disks is not reported', async (t) => {
+  const { storage, goOn, report } = world();
+  await goOn(0);
+  storage.set('/srv/nas/a.img', { place: '/', watchedMs: 0, answeredMs: 55_000, error: null, isAbsent: true });
+  storage.set('/dev/vg/c', { place: '/dev/vg/c', watchedMs: null, answeredMs: null, error: null, isAbsent: true });
+  t.same(report(60_000).supplies?.storage, []);
+});
+
+t.test('a refusal from the start is a fault once another node has read the storage', async (t) => {
+  const { storage, peers, goOn, report, told, problem } = world();
+  storage.set('/dev/vg/c', { ...failing, error: 'EACCES', refusal: 'permission denied' });
+  const hear = (nowMs: number, more: object) => {
+    const supplies = { storage: [{ place: '/dev/vg', silentS: 0, error: null, sids: [], ...more }], bridges: [] };
+    peers.set(2, peerWith({ load: { supplies }, loadMs: nowMs }));
+    return goOn(nowMs);
+  };
+  await hear(60_000, {});
+  t.same(report(60_000).supplies?.storage, [], 'a released agent says the same if it is refused');
+  t.match(problem(), /^the storage \/dev\/vg is not monitored, .*\(permission denied\)/);
+  await hear(65_000, { isRead: true });
+  t.same([told(65_000), problem()], [['/dev/vg'], null]);
+  await hear(70_000, { silentS: 40 });
+  t.same(told(70_000), ['/dev/vg'], 'it does not get better when the other node loses it too');
+});
+
+t.test('of a volume group, only the VMs on the failed disk are affected', async (t) => {
+  const { storage, goOn, report } = world();
+  await goOn(0);
+  storage.set('/dev/vg/c', failing);
+  storage.set('/srv/nas/a.img', { ...failing, answeredMs: 60_000, error: null });
+  t.same(report(60_000).supplies?.storage, [{ place: '/dev/vg', silentS: 60, error: 'EIO', sids: ['vm:2'] }]);
+});
+
+t.test('a disk is no longer in use here as soon as its VM begins to migrate', async (t) => {
+  const { cluster, asked, watched, goOn } = world();
+  set(cluster, 'vm:1', runsOn(1));
+  await goOn(0);
+  await goOn(5_000);
+  t.same(watched.at(-2), ['/srv/nas/a.img', '/srv/nas/b.img', '/dev/vg/c'], 'those in use come first');
+  t.same([asked.isInUse('/srv/nas/a.img'), asked.isInUse('/dev/vg/c')], [true, false]);
+  set(cluster, 'vm:1', { state: 'migrate' });
+  t.equal(asked.isInUse('/srv/nas/a.img'), false);
 });

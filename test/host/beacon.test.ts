@@ -63,7 +63,7 @@ t.test('nodes hear each other until a cable or the switch fails', needsRoot, asy
   t.strictSame(await heardPairs(nodes), ['2<3', '3<2'], 'the switch forwards nothing from and to one port');
   hub.run('ip link set port1 master br0 && for i in 1 2 3; do ip link set port$i type bridge_slave isolated on; done');
   t.strictSame(await heardPairs(nodes), [], 'the switch forwards nothing at all');
-  for (const node of nodes) t.strictSame(node.look()?.uplinks, uplinks(true), 'but all carriers are up');
+  for (const node of nodes) t.match(node.look()?.uplinks, uplinks(true), 'but all carriers are up');
   hub.run('for i in 1 2 3; do ip link set port$i type bridge_slave isolated off; done');
   t.ok(await hearEachOther(nodes));
 
@@ -95,6 +95,7 @@ function hashOf(clusterName: string): string {
   return createHash('sha256').update(`${clusterName}\0`).digest('hex').slice(0, 32);
 }
 
+/** Returns a beacon of a released agent. */
 function packetOf({ nodeId, clusterName = 'office', version = 0x48464201, bridge = 'br0', to, tag }: Packet): Buffer {
   const numbers = Buffer.alloc(8);
   numbers.writeUInt32BE(version);
@@ -107,6 +108,7 @@ t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN 
   const hub = await Switch.start(t);
   const one = await GuestNode.start(t, 1, hub);
   const stranger = await GuestNode.start(t, 2, hub, 'home');
+  one.unsignedNodeIds = stranger.unsignedNodeIds = [1, 11, 12, 13, 14, 15, 16, 17, 18, 99];
   one.look();
   stranger.look();
   const packets = [
@@ -119,6 +121,8 @@ t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN 
     packetOf({ nodeId: 16, to: '020000000002' }),
     packetOf({ nodeId: 17 }).subarray(0, -1),
     packetOf({ nodeId: 18 }).subarray(0, 20),
+    // Its agent is not known to be an old one.
+    packetOf({ nodeId: 19 }),
     packetOf({ nodeId: 99 }),
   ];
   const heardBy = (node: GuestNode) => [...(node.look()?.heardMs.keys() ?? [])].sort();
@@ -140,7 +144,7 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
   two.networks.close();
   const client = new BeaconClient(
     two.socket,
-    { nodeId: 2, cluster: hashOf('office') },
+    { nodeId: 2, cluster: hashOf('office'), key: null },
     {
       onProblem: () => undefined,
       onBeacon: (_bridge, nodeId, heardMs) => {
@@ -150,7 +154,11 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
     },
   );
   t.teardown(() => client.close());
-  client.watch(['br0']);
+  const ids = Array.from({ length: 6_000 }, (_, i) => i);
+  const lane = { bridge: 'br0', vlan: null, port: 'uplink', source: two.addressOf('uplink'), sentTag: 0 };
+  client.watch([{ ...lane, heardTags: [0, 0] }], ids);
+  one.unsignedNodeIds = ids;
+  one.look();
   t.ok(await until(() => times.size > 0));
   const crowd = Array.from({ length: 50 }, (_, i) => packetOf({ nodeId: 100 + i }));
   await hub.send(crowd, 2);

@@ -19,6 +19,7 @@ const defaults: Config = {
   pulseDiskSocket: '/run/holdfast-disk/socket',
   migrateUri: 'qemu+ssh://{node}/system',
   metricsFile: null,
+  beacons: true,
   corosync: { stop: ['systemctl', 'stop', 'corosync'], start: null },
   notify: { command: null, webhook: null },
   watchdog: { kind: 'kernel', device: 'auto', kappa: null, allowUnvalidated: false },
@@ -43,6 +44,7 @@ t.test('every key is read', async (t) => {
     pulseDiskSocket = "/run/disk.sock"
     migrateUri = "qemu+tls://{node}.lan/system"
     metricsFile = "/srv/holdfast.prom"
+    beacons = false
     [corosync]
     stop = ["/bin/stop"]
     start = ["/bin/start", "now"]
@@ -64,6 +66,7 @@ t.test('every key is read', async (t) => {
     pulseDiskSocket: '/run/disk.sock',
     migrateUri: 'qemu+tls://{node}.lan/system',
     metricsFile: '/srv/holdfast.prom',
+    beacons: false,
     corosync: { stop: ['/bin/stop'], start: ['/bin/start', 'now'] },
     notify: { command: ['/bin/tell', 'all'], webhook: 'https://chat.example.org/hooks/k3y' },
   };
@@ -100,7 +103,7 @@ t.test('each mistake has its own error message', async (t) => {
     ['kappa = 1', "unknown key 'kappa' in F: did you mean 'watchdog.kappa', which belongs below [watchdog]?"],
     [
       '"__proto__" = 1',
-      "unknown key '__proto__' in F: valid keys are fenceBoundMs, stateDir, socket, adminGroup, logLevel, ocfRoot, pulsePort, pulseDisk, pulseDiskSocket, migrateUri, metricsFile, corosync, notify, watchdog",
+      "unknown key '__proto__' in F: valid keys are fenceBoundMs, stateDir, socket, adminGroup, logLevel, ocfRoot, pulsePort, pulseDisk, pulseDiskSocket, migrateUri, metricsFile, beacons, corosync, notify, watchdog",
     ],
     [
       '[watchdog]\n"constructor" = 1',

@@ -1,11 +1,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { createHostClock } from '../../src/host/machine.js';
 import { loadNative } from '../../src/host/native.js';
+import { networkDiskName } from '../../src/host/network-disks.js';
+import type { CommandRunner, ProcessEnd } from '../../src/host/process.js';
 import { HostStorageWatch, type StorageWatchOptions } from '../../src/host/storage-watch.js';
 import { HangingStorage, needsFuse } from '../fixtures/hanging-storage.js';
 import { needsRoot } from '../fixtures/needs-root.js';
@@ -51,6 +53,36 @@ t.test('a file and a directory with one show that their storage answers', async 
     [/^cached \d+$/, /^cached \d+$/, /^cached \d+$/],
     'nobody has to read a disk for this',
   );
+});
+
+t.test('the data in a sparse file is found', async (t) => {
+  const file = join(diskDirectory(t), 'sparse');
+  execFileSync('dd', [
+    'if=/dev/urandom',
+    `of=${file}`,
+    'bs=4096',
+    'count=1',
+    'seek=1000000',
+    'conv=fsync',
+    'status=none',
+  ]);
+  t.match(ask(file), [/^read /]);
+});
+
+t.test('a path with a zero byte is refused', async (t) => {
+  const directory = diskDirectory(t);
+  writeFileSync(join(directory, 'a'), 'data');
+  t.strictSame(ask(`${directory}\0x`), ['EINVAL']);
+});
+
+t.test('where root is refused, the disk is read as its owner', needsRoot, async (t) => {
+  const directory = diskDirectory(t);
+  const script = 'chmod 755 .; mkdir -m 700 qemu; echo data >qemu/disk; chmod 600 qemu/disk; chown -R 4711 qemu';
+  execFileSync('sh', ['-ec', script], { cwd: directory });
+  const askWith = (capabilities: string) =>
+    execFileSync('setpriv', [`--bounding-set=${capabilities}`, probeProgram], { input: `${directory}/qemu/disk\n` });
+  t.match(String(askWith('-all')), /\nEACCES\n/);
+  t.match(String(askWith('-all,+setuid,+setgid')), /\nread /);
 });
 
 t.test('a path that leads elsewhere, or to no storage, is not opened', async (t) => {
@@ -146,6 +178,21 @@ class FakeProgram {
     writeFileSync(join(this.root, 'proc/self/mountinfo'), text);
   }
 
+  /** Adds a block device with attributes in sysfs, and a link to it. */
+  device(name: string, attributes: Readonly<Record<string, string>> = {}, link?: string): void {
+    const write = (path: string, text: string) => {
+      mkdirSync(dirname(join(this.root, path)), { recursive: true });
+      writeFileSync(join(this.root, path), text);
+    };
+    write(`dev/${name}`, '');
+    for (const [path, text] of Object.entries({ dev: '8:0', ...attributes })) {
+      write(path.startsWith('/') ? path : `sys/class/block/${name}/${path}`, text);
+    }
+    if (link === undefined) return;
+    mkdirSync(dirname(join(this.root, link)), { recursive: true });
+    symlinkSync(join(this.root, 'dev', name), join(this.root, link));
+  }
+
   disconnect(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -177,6 +224,7 @@ class FakeProgram {
 t.test('paths on the same mount share a process, and each device has its own', async (t) => {
   const program = new FakeProgram(t);
   const { watch, answers } = watchOf(t, program);
+  for (const name of ['sda', 'sdb']) program.device(name);
   const groups = [
     ['/srv/disks/a', '/srv//disks/b/', '/srv/disks'],
     ['/srv/disks/the fast ones/a', '/srv/disks/the fast ones/b'],
@@ -231,27 +279,124 @@ t.test('a file that is gone says nothing about the others', async (t) => {
   t.ok(await answers('/var/a'));
   t.ok(questions() < before + others.length / 2, 'the file that worked is asked about before all that may be gone');
   t.strictSame([...errors].filter(Boolean), [], 'nor is there an error in between');
-  t.ok(await until(() => of('/srv/disks/gone')?.error === 'ENOENT'));
-  t.match(of('/srv/disks/gone'), { answeredMs: null, watchedMs: Number });
+  t.ok(await until(() => of('/srv/disks/gone')?.isAbsent === true));
+  t.equal(of('/srv/disks/gone')?.error, null, 'nor is it a fault of its storage');
   t.ok(await answers('/var/gone'));
 });
 
-t.test('errors are told, and only a refusal shows that the storage is alive', async (t) => {
+t.test('storage that fails, refuses this node or is read-only does not count as working', async (t) => {
   const program = new FakeProgram(t);
   const { watch, of, answers } = watchOf(t, program);
-  watch.watch(['/var/a']);
+  watch.watch(['/var/a', '/var/blank']);
+  const fails = async (error: string, answer: FakeProgram['answer']): Promise<void> => {
+    program.answer = answer;
+    t.ok(await until(() => of('/var/a')?.error === error), error);
+    const { answeredMs } = of('/var/a') ?? {};
+    const questions = program.asked.flat().length;
+    t.ok(await until(() => program.asked.flat().length > questions + 6));
+    t.strictSame({ ...of('/var/a'), watchedMs: 0 }, { place: '/', answeredMs, watchedMs: 0, error });
+  };
   t.ok(await answers('/var/a'));
-  program.answer = () => 'EIO';
-  t.ok(await until(() => of('/var/a')?.error === 'EIO'));
-  const { answeredMs } = of('/var/a') ?? {};
-  await sleep(3 * intervalMs);
-  t.equal(of('/var/a')?.answeredMs, answeredMs);
+  await fails('EIO', () => 'EIO');
+  await fails('EACCES', () => 'EACCES');
+  await fails('ESTALE', (path) => (path === '/var/blank' ? 'cached 0' : 'ESTALE'));
+  for (const options of ['ro', 'rw,emergency_ro']) {
+    program.mount(mountinfo);
+    program.answer = () => 'cached 1';
+    t.ok(await answers('/var/a'), 'a cache is enough if nothing fails');
+    program.mount(mountinfo.replace('/dev/vda rw', `/dev/vda ${options}`));
+    await fails('EROFS', () => 'read 1');
+  }
+});
+
+t.test('a refusal from the start may be the fault of the probe', async (t) => {
+  const program = new FakeProgram(t);
+  const { watch, of } = watchOf(t, program);
   program.answer = () => 'EACCES';
-  t.ok(await answers('/var/a'));
-  t.match(of('/var/a'), { error: 'EACCES', isCached: false });
-  program.answer = () => 'cached 1';
-  t.ok(await until(() => of('/var/a')?.isCached === true));
-  t.equal(of('/var/a')?.error, null);
+  watch.watch(['/var/a']);
+  t.ok(await until(() => of('/var/a')?.refusal !== undefined));
+  t.match(of('/var/a'), { answeredMs: null, error: 'EACCES' });
+});
+
+function volume(program: FakeProgram, i: number, disk: string): string {
+  const path = `/dev/my-san/vm-${i}`;
+  program.device(`dm-${i}`, { 'dm/uuid': `LVM-${i}`, 'dm/name': `my--san-vm--${i}`, [`slaves/${disk}`]: '' }, path);
+  return path;
+}
+
+t.test('logical volumes on the same disks share a process', async (t) => {
+  const program = new FakeProgram(t);
+  const { watch, of, answers } = watchOf(t, program);
+  const paths = Array.from({ length: 100 }, (_, i) => volume(program, i, i === 99 ? 'sdb' : 'sda'));
+  program.answer = (path) => (path === paths[99] ? '' : 'read 1');
+  watch.watch([...paths, '/dev/my-san/not-activated']);
+  t.ok((await answers('/dev/my-san/vm-98')) && (await answers('/dev/my-san/vm-98')), 'the other disk hangs alone');
+  t.strictSame([watch.leftOut, program.connections], [[], 2]);
+  t.match(of('/dev/my-san/vm-99'), { place: '/dev/my-san', answeredMs: null });
+  t.match(of('/dev/my-san/not-activated'), { isAbsent: true });
+});
+
+t.test('a device that vanishes is a fault only where a VM uses it', async (t) => {
+  const program = new FakeProgram(t);
+  const { watch, of, answers } = watchOf(t, program);
+  const path = volume(program, 1, 'sda');
+  let isInUse = true;
+  watch.watch([path], () => isInUse);
+  t.ok(await answers(path));
+  rmSync(join(program.root, path));
+  program.answer = () => 'ENOENT';
+  t.ok(await until(() => of(path)?.error === 'ENOENT'));
+  t.equal(of(path)?.place, '/dev/my-san');
+  isInUse = false;
+  t.ok(await until(() => of(path)?.isAbsent === true));
+});
+
+t.test('an RBD image with an exclusive lock, and DRBD, are read only where their VM runs', async (t) => {
+  const program = new FakeProgram(t);
+  const { watch, of, answers } = watchOf(t, program);
+  program.device('rbd0', { '/sys/bus/rbd/devices/0/features': '0x000000000000003d' }, '/dev/rbd/vms/locked');
+  program.device('rbd1', { '/sys/bus/rbd/devices/1/features': '0x0000000000000001' }, '/dev/rbd/vms/shared');
+  program.device('drbd0');
+  const exclusive = ['/dev/rbd/vms/locked', '/dev/drbd0', volume(program, 1, 'rbd0')];
+  let isInUse = false;
+  watch.watch([...exclusive, '/dev/rbd/vms/shared'], () => isInUse);
+  t.ok((await answers('/dev/rbd/vms/shared')) && (await answers('/dev/rbd/vms/shared')));
+  t.strictSame([...new Set(program.asked.flat())], ['/dev/rbd/vms/shared']);
+  isInUse = true;
+  t.ok(await until(() => exclusive.every((path) => program.asked.flat().includes(path))));
+
+  program.answer = (path) => (path === '/dev/drbd0' ? '' : 'read 1');
+  const reads = () => program.asked.flat().filter((path) => path === '/dev/drbd0').length;
+  const before = reads();
+  t.ok(await until(() => reads() > before));
+  isInUse = false;
+  t.ok(await until(() => of('/dev/rbd/vms/locked')?.isAbsent === true));
+  t.equal(of('/dev/drbd0')?.isAbsent, undefined, 'a read that hangs still counts while the VM is being stopped');
+});
+
+t.test('disks on a network are opened by qemu-io, one at a time for each pool', async (t) => {
+  const program = new FakeProgram(t);
+  const output = { stdout: '', stderr: 'qemu-io: no way\n', truncated: false };
+  let end: ProcessEnd = { kind: 'exit', status: 1 };
+  const calls: (readonly string[])[] = [];
+  const run: CommandRunner = async (_, { args }) => {
+    calls.push(args);
+    return { ...end, ...output };
+  };
+  const { watch, of, answers } = watchOf(t, { socket: program.socket, root: program.root, run });
+  const disk = networkDiskName({ place: 'rbd://mon/vms', options: { image: 'a' }, secretFile: '/k', mayRead: false });
+  watch.watch([disk]);
+  t.ok(await until(() => of(disk)?.refusal === 'qemu-io: no way'));
+  const image = 'json:{"driver":"raw","file":{"image":"a"}}';
+  t.strictSame(calls[0], ['--object', 'secret,id=secret0,format=base64,file=/k', '-r', '-c', 'length', image]);
+  end = { kind: 'exit', status: 0 };
+  t.ok(await answers(disk));
+  end = { kind: 'exit', status: 1 };
+  t.ok(await until(() => of(disk)?.error === 'EIO'));
+  t.equal(of(disk)?.refusal, undefined, 'it has worked before');
+  end = { kind: 'timeout', survivors: [] };
+  t.ok(await until(() => of(disk)?.error === null));
+  t.ok((of(disk)?.answeredMs ?? 0) < clock.bootMs() - intervalMs / 2, 'it hangs');
 });
 
 t.test('a connection that has ended is made again after a pause', async (t) => {
@@ -293,6 +438,7 @@ t.test('there is a limit, and what is beyond it is told', async (t) => {
   const program = new FakeProgram(t);
   const { watch, answers } = watchOf(t, program);
   const paths = Array.from({ length: 70 }, (_, i) => `/dev/sd${i}`);
+  for (const path of paths) program.device(path.slice('/dev/'.length));
   watch.watch(paths);
   t.ok(await answers('/dev/sd63'));
   t.strictSame(watch.leftOut, paths.slice(64));

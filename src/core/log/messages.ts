@@ -209,7 +209,7 @@ export interface SupplyReport {
 }
 
 export interface StorageSupply {
-  /** A device, or the point where a file system is mounted. */
+  /** A mount point, a device, a volume group, a pool or an iSCSI target. */
   readonly place: string;
   /** For so many seconds, it has not answered; 0 if it does. */
   readonly silentS: number;
@@ -219,17 +219,27 @@ export interface StorageSupply {
   readonly sids: readonly string[];
   /** It is well, but was not within the last ten minutes. Absent if not. */
   readonly isSuspect?: true;
+  /** It is lost, but strict rules keep all its users off the node, so that is no cause for alarm. Absent if not. */
+  readonly isUnused?: true;
+  /** It can be read. Released agents never say so, and their `silentS` is 0 even for storage that refuses them. */
+  readonly isRead?: true;
 }
 
 export interface BridgeSupply {
+  /** A bridge, `BRIDGE:VLAN`, or the NIC below a macvtap device. */
   readonly bridge: string;
   /** For so many seconds, none of its uplinks has had a carrier; 0 if one has. */
   readonly downS: number;
   /** For so many seconds, no other node was heard on it; 0 if one is; null if none ever was. */
   readonly deafS: number | null;
-  /** As with `StorageSupply`, and so is the next one. */
+  /** The node takes no part in the beacons there, so its `deafS` of 0 means nothing. Absent if it does. */
+  readonly isCarrierOnly?: true;
+  /** Its link has just come up, and spanning tree may be the cause of the silence. Absent if not. */
+  readonly isSettling?: true;
+  /** As with `StorageSupply`, and so are the next ones. */
   readonly sids: readonly string[];
   readonly isSuspect?: true;
+  readonly isUnused?: true;
 }
 
 /** The storage that a node may share with the others. The core passes it on and does not read it. */

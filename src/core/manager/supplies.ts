@@ -8,11 +8,14 @@ import type { BridgeSupply, LoadReport, StorageSupply } from '../log/messages.js
 /** Seconds after which a trouble counts. A switch that restarts, or a cable that is changed, is back before that. */
 export const lastingS = 30;
 
+/** The error of storage that can still be read. */
+export const readOnlyError = 'EROFS';
+
 /** Something that a node cannot use. It counts only after `lastingS`. */
 export interface SupplyTrouble {
   /** `uplink`: the bridge has lost its uplink. `silence`: it has one, but no other node is heard there. */
   readonly kind: 'storage' | 'uplink' | 'silence';
-  /** The device, the point where a file system is mounted, or the bridge. */
+  /** The `place` of the storage, or the `bridge`. */
   readonly name: string;
   readonly nodeId: number;
   /** Seconds so far; null if nobody knows. */
@@ -23,6 +26,8 @@ export interface SupplyTrouble {
   readonly better: readonly number[];
   /** Other nodes watch it, too. */
   readonly isShared: boolean;
+  /** Nothing that needs it may run on the node. */
+  readonly isUnused: boolean;
   /** All resources of the cluster that need it. */
   readonly sids: readonly string[];
 }
@@ -53,7 +58,7 @@ export function supplyTroubles(loads: Loads, forS = lastingS): SupplyTrouble[] {
 
 /** Returns the troubles that people are told about. A node hears nobody while the others are off, and its network may be fine. */
 export function troublesToTell(loads: Loads): SupplyTrouble[] {
-  return supplyTroubles(loads).filter(({ kind, isShared }) => kind !== 'silence' || isShared);
+  return supplyTroubles(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
 }
 
 /** Returns what may fail again soon, as far as other nodes give no cause for that. */
@@ -75,10 +80,11 @@ export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: stri
 }
 
 /** Returns the cause and the remedy, to follow "its". */
-export function wordsForLack({ kind, name }: Pick<SupplyTrouble, 'kind' | 'name'>): string {
-  return kind === 'storage'
-    ? `storage ${name} does not answer: check the way to it`
-    : `network ${name} is cut off: check the cable and the switch`;
+export function wordsForLack({ kind, name, error }: Pick<SupplyTrouble, 'kind' | 'name' | 'error'>): string {
+  if (kind !== 'storage') return `network ${name} is cut off: check the cable and the switch`;
+  return error === readOnlyError
+    ? `storage ${name} is read-only: see the kernel's log, and mount it again`
+    : `storage ${name} does not answer: check the way to it`;
 }
 
 type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];
@@ -109,24 +115,28 @@ function byName<Supply>(
 function storageTroubles(name: string, seen: readonly Seen<StorageSupply>[]): SupplyTrouble[] {
   const better = seen.flatMap(({ nodeId, supply }) => (supply.silentS === 0 ? nodeId : []));
   const isShared = seen.length > 1;
-  return seen.flatMap(({ nodeId, supply: { silentS, error, sids } }): SupplyTrouble[] =>
-    silentS === 0 ? [] : [{ kind: 'storage', name, nodeId, lastsS: silentS, error, better, isShared, sids }],
+  return seen.flatMap(({ nodeId, supply: { silentS, error, sids, isUnused = false } }): SupplyTrouble[] =>
+    silentS === 0 ? [] : [{ kind: 'storage', name, nodeId, lastsS: silentS, error, better, isShared, isUnused, sids }],
   );
 }
 
 function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): SupplyTrouble[] {
-  const linked = seen.filter(({ supply }) => supply.downS === 0);
+  const beaconing = seen.filter(({ supply }) => !supply.isCarrierOnly);
+  const linked = beaconing.filter(({ supply }) => supply.downS === 0);
   const hearing = linked.filter(({ supply }) => supply.deafS === 0).map(({ nodeId }) => nodeId);
-  const better = hearing.length === 0 ? lastLinked(linked, seen) : hearing;
-  const isShared = seen.length > 1;
-  return seen.flatMap(({ nodeId, supply: { downS, deafS, sids } }): SupplyTrouble[] => {
-    const common = { name, nodeId, error: null, isShared, sids };
-    if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better }];
-    // Two nodes that do not hear each other cannot tell on which side the fault is. Where nobody was ever heard, the bridges
-    // may belong to separate networks.
-    const isCutOff = hearing.length > 1;
+  const withCarrier = seen.flatMap(({ nodeId, supply }) => (supply.isCarrierOnly && supply.downS === 0 ? nodeId : []));
+  const better = [...(hearing.length === 0 ? lastLinked(linked, beaconing) : hearing), ...withCarrier];
+  // Two nodes that do not hear each other cannot tell on which side the fault is.
+  const isCutOff = hearing.length > 1;
+  const isAnySettling = linked.some(({ supply }) => supply.isSettling);
+  return seen.flatMap(({ nodeId, supply }): SupplyTrouble[] => {
+    const { downS, deafS, sids, isSettling, isUnused = false } = supply;
+    const common = { name, nodeId, error: null, isUnused, sids };
+    if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better, isShared: seen.length > 1 }];
+    // Where nobody was ever heard, the bridges may belong to separate networks.
     if (deafS === 0 || (deafS === null && !isCutOff)) return [];
-    return [{ ...common, kind: 'silence', lastsS: deafS, better: isCutOff ? hearing : [] }];
+    const lastsS = (isCutOff ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
+    return [{ ...common, kind: 'silence', lastsS, better: isCutOff ? hearing : [], isShared: beaconing.length > 1 }];
   });
 }
 

@@ -16,13 +16,13 @@ type Loads = ReadonlyMap<number, LoadReport>;
 /** Returns the bars by node id. A node that lacks nothing is left out. */
 export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, SupplyBars> {
   const all = new Map<number, SupplyBars>();
-  for (const { kind, name, nodeId, better, sids, lastsS } of supplyTroubles(loads)) {
+  for (const { kind, name, nodeId, better, sids, lastsS, error } of supplyTroubles(loads)) {
     const isElsewhere = better.length > 0 && lastsS !== null;
     // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
     if (!isElsewhere && kind !== 'storage') continue;
     const bars = all.get(nodeId) ?? { barred: new Map(), lacking: new Map() };
     all.set(nodeId, bars);
-    const trouble = wordsForLack({ kind, name });
+    const trouble = wordsForLack({ kind, name, error });
     for (const sid of sids) {
       bars.barred.set(sid, `its ${trouble}`);
       if (!isElsewhere) continue;

@@ -46,6 +46,7 @@ export class SimSupplies {
   readonly #timeline: Timeline;
   readonly #storage = new Map<string, Since<StorageState>>();
   readonly #uplinks = new Map<number, Since<UplinkState>>();
+  readonly #linkUps = new Map<number, number>();
   /** Machines that have arrived paused, and whose node has not let them go on yet. */
   readonly suspended = new Map<string, Arrival>();
   /** The storages that have ever kept a guest from being killed. */
@@ -63,7 +64,9 @@ export class SimSupplies {
 
   setUplink(nodeId: number, state: UplinkState): void {
     const before = this.uplink(nodeId);
-    if (before.state !== state) this.#uplinks.set(nodeId, this.#next(before, state));
+    if (before.state === state) return;
+    this.#uplinks.set(nodeId, this.#next(before, state));
+    if (before.state === 'unplugged') this.#linkUps.set(nodeId, (this.#linkUps.get(nodeId) ?? 0) + 1);
   }
 
   #next<State extends string>({ badSinceMs }: Since<State>, state: State): Since<State> {
@@ -116,7 +119,7 @@ export class SimSupplies {
       const lastMs = badSinceMs === null ? nowMs : nowMs - (this.#timeline.nowMs - badSinceMs);
       // Nobody has asked before this agent began.
       const answeredMs = lastMs < beganMs ? null : lastMs;
-      return { place, answeredMs, watchedMs: beganMs, isCached: false, error: state === 'fails' ? 'EIO' : null };
+      return { place, answeredMs, watchedMs: beganMs, error: state === 'fails' ? 'EIO' : null };
     };
     return {
       watch: () => undefined,
@@ -144,7 +147,14 @@ export class SimSupplies {
           const atMs = lastHeardMs(other);
           if (other !== nodeId && atMs > (heardMs.get(other) ?? beganMs)) heardMs.set(other, atMs);
         }
-        return [{ bridge, exists: true, uplinks: [{ name: 'eth1', hasCarrier }], heardMs }];
+        return [
+          {
+            bridge,
+            exists: true,
+            uplinks: [{ name: 'eth1', hasCarrier, linkUps: this.#linkUps.get(nodeId) ?? 0 }],
+            heardMs,
+          },
+        ];
       },
       close: () => undefined,
     };

@@ -10,6 +10,7 @@ import { type Disk, type Domain, type Image, readDomain } from './domain.js';
 import type { Libvirt } from './libvirt.js';
 import { hasBlockJob, mayUse } from './qemu-process.js';
 import type { Requirements } from './requirements.js';
+import { unmonitoredDevices } from './supplies.js';
 
 /** Why a VM must not start, with the remedy; or the drives whose optional media do not answer, and are left out of this run. */
 export type StartPlan = { readonly refusal: string } | { readonly emptyDrives: readonly string[] };
@@ -59,6 +60,7 @@ export class Preflight {
         'the state of its TPM stays on this node, so elsewhere its system may ask for the recovery key of its disk: keep that key at hand',
       lacksVariables &&
         'its UEFI variables cannot be kept in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
+      ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),
     ];
     return remarks.filter((remark) => remark !== false);
   }

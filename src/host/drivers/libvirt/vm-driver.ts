@@ -314,7 +314,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   async suppliesOf({ definition }: ResourceDefinition): Promise<Supplies> {
-    return suppliesOf(definition, this.#requirements);
+    return suppliesOf(definition, this.#requirements, this.#root);
   }
 
   async countGuests(): Promise<number> {
