@@ -18,6 +18,7 @@ interface History {
   /** Since when no uplink has had a carrier; null if one has. */
   downSinceMs: number | null;
   linkUps: number;
+  hadUplink: boolean;
   /** Until then, spanning tree may be the cause of silence. */
   settlesMs: number;
 }
@@ -35,7 +36,13 @@ export class NetworkWatch {
   #advanced(condition: BridgeCondition, nowMs: number): History {
     const linkUps = condition.uplinks.reduce((sum, each) => sum + each.linkUps, 0);
     // The node may have just booted.
-    const first = { listeningSinceMs: nowMs, downSinceMs: null, linkUps, settlesMs: nowMs + settleMs };
+    const first = {
+      listeningSinceMs: nowMs,
+      downSinceMs: null,
+      linkUps,
+      hadUplink: false,
+      settlesMs: nowMs + settleMs,
+    };
     const history: History = this.#histories.get(condition.bridge) ?? first;
     if (condition.isCarrierOnly) history.listeningSinceMs = nowMs;
     const heardMs = lastHeardMs(condition);
@@ -46,6 +53,7 @@ export class NetworkWatch {
       if (history.downSinceMs !== null) history.downSinceMs = Math.max(history.downSinceMs, heardMs ?? 0);
     }
     history.linkUps = linkUps;
+    history.hadUplink ||= condition.uplinks.length > 0;
     history.downSinceMs = hasCarrier(condition) ? null : (history.downSinceMs ?? nowMs);
     return history;
   }
@@ -60,9 +68,8 @@ export class NetworkWatch {
   stateOf(condition: BridgeCondition, nowMs: number): NetworkState | null {
     const history = this.#histories.get(condition.bridge);
     const heardMs = lastHeardMs(condition);
-    // A private bridge has no uplink. If others were heard on it, it has lost its NIC.
-    if (condition.uplinks.length === 0 && heardMs === null) return null;
-    if (history === undefined || this.hasJustBegun(condition, nowMs)) return null;
+    // A private bridge has never had an uplink. Any other one has lost its NIC.
+    if (!history?.hadUplink || this.hasJustBegun(condition, nowMs)) return null;
     const { downSinceMs, settlesMs } = history;
     const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, seconds(nowMs - downSinceMs));
     if (condition.isCarrierOnly) return { downS, deafS: 0, isCarrierOnly: true };

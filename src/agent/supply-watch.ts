@@ -307,8 +307,12 @@ export class SupplyWatch {
     const isNeeded = (disk: string): boolean =>
       users.get(disk)?.some((sid) => !this.#forbidden.has(sid) && (this.#awaitedMs.get(sid) ?? 0) <= this.#lastMs) ??
       false;
-    for (const [disk, { place, refusal }] of conditions) {
-      if (refusal === undefined || this.#readable.has(place) || !isNeeded(disk)) continue;
+    for (const [disk, { place, refusal, watchedMs, error }] of conditions) {
+      if (!isNeeded(disk)) continue;
+      if (watchedMs === null && error !== null) {
+        return `the storage ${place} is not monitored on this node (${error}): install the package qemu-utils`;
+      }
+      if (refusal === undefined || this.#readable.has(place)) continue;
       return `the storage ${place} is not monitored, because no node has been able to read it (${refusal}): check the storage and its permissions`;
     }
     const { length } = storageWatch.leftOut.filter(isNeeded);

@@ -58,8 +58,9 @@ export class NetworkDiskReader implements StorageReader {
       keepBytes: 1_024,
     });
     if (end.kind === 'exit' && end.status === 0) return { kind: 'read' };
-    // This node is short of something, which says nothing about the storage.
-    if (end.kind === 'unstartable') throw new Error(`qemu-io ${end.code}`);
+    // This says nothing about the storage. A service of systemd runs the program through a shell, which exits with 127.
+    const isMissing = end.kind === 'exit' && end.status === 127;
+    if (end.kind === 'unstartable' || isMissing) throw new Error('qemu-io cannot be run');
     // A missing module or a wrong key looks like an outage, so each failure may be the reader's own.
     if (end.kind === 'timeout')
       return { kind: 'failed', error: null, refusal: `no answer within ${answerMs / 1_000} s` };

@@ -23,7 +23,7 @@ export interface StorageCondition {
   readonly watchedMs: number | null;
   /**
    * The last error, such as `EIO`, or `EROFS` for a read-only file system; null: there was none, or the storage has worked since.
-   * `connect ERROR` means that holdfast-probe cannot be reached.
+   * While nobody asks, it says why. `connect ERROR` means that holdfast-probe cannot be reached.
    */
   readonly error: string | null;
   /**

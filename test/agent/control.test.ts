@@ -441,6 +441,9 @@ t.test('what may harm a resource is mended on its node, and in the cluster', asy
   const fix = { sid: 'web', fix: true };
   const advice = "it may break: run 'holdfast check --fix ocf:web'";
 
+  Object.assign(driver, { remarks: async () => ['its disk is not monitored'] });
+  t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice, 'its disk is not monitored']);
+  Object.assign(driver, { remarks: undefined });
   t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice], 'before it is added');
   const added: Mutation = { type: 'add', sid: 'ocf:web', options: { agent } };
   t.same((await control.preview({ ...added, fix: true })).warnings, ['to be mended: it may break']);

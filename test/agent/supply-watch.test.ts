@@ -135,11 +135,14 @@ t.test('silent storage is reported with the machines that need it', async (t) =>
 });
 
 t.test('storage that nobody watches is told', async (t) => {
-  const { storage, problem } = world();
+  const { storage, goOn, problem } = world();
+  await goOn(0);
   t.equal(problem(), null);
   const condition = { place: '/srv/nas', watchedMs: null, answeredMs: null, error: 'connect ENOENT' };
   storage.set('/srv/nas/a.img', condition);
   t.match(problem(), /holdfast-probe does not run: run 'systemctl/);
+  storage.set('/srv/nas/a.img', { ...condition, error: 'qemu-io cannot be run' });
+  t.match(problem(), /is not monitored on this node \(qemu-io cannot be run\): install/);
 });
 
 t.test('a bridge that has lost its uplink is told apart from a private one', async (t) => {
@@ -206,6 +209,9 @@ t.test('a node without beacons reports only its carrier', async (t) => {
   uplink.hasCarrier = false;
   await goOn(60_000);
   t.match(report(90_000).supplies?.bridges, [{ downS: 30 }]);
+  bridges[0] = { bridge: 'br0', exists: false, uplinks: [], heardMs: new Map(), isCarrierOnly: true };
+  await goOn(90_000);
+  t.match(report(100_000).supplies?.bridges, [{ downS: 40 }], 'its NIC has gone');
 });
 
 t.test('only released agents may send unsigned beacons', async (t) => {

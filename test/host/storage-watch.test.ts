@@ -397,6 +397,8 @@ t.test('disks on a network are opened by qemu-io, one at a time for each pool', 
   end = { kind: 'timeout', survivors: [] };
   t.ok(await until(() => of(disk)?.error === null));
   t.ok((of(disk)?.answeredMs ?? 0) < clock.bootMs() - intervalMs / 2, 'it hangs');
+  end = { kind: 'exit', status: 127 };
+  t.ok(await until(() => of(disk)?.watchedMs === null), 'without qemu-io, nobody can tell');
 });
 
 t.test('a connection that has ended is made again after a pause', async (t) => {
