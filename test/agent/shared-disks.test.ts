@@ -17,7 +17,7 @@ import { noFenceDevices } from '../fixtures/no-fence-devices.js';
 
 const sid = 'vm:books';
 const path = '/images/books.img';
-const onRoot: DiskLocation = { path, kind: 'root', storage: 'its root file system', id: '', inode: '7' };
+const onRoot: DiskLocation = { path, kind: 'root', storage: 'the root file system', id: '', inode: '7' };
 const onNas: DiskLocation = { path, kind: 'network', storage: 'nas:/vms', id: 'export:nas:/vms', inode: '9' };
 const onDrbd: DiskLocation = { path, kind: 'unknown', storage: 'the device drbd0', id: '', inode: '' };
 const onLun: DiskLocation = { path, kind: 'local', storage: 'xfs', id: 'directory:128 1.5', inode: '128' };
@@ -129,7 +129,7 @@ t.test('the record follows the data', async (t) => {
   t.equal(cluster.index, index, 'a move on shared storage writes nothing');
   cluster.change({ state: 'stopped', running: false, nodeId: 2 });
   cluster.disks = [onNas, onRoot];
-  t.match(await cluster.reports(70), [nothing, /^no: .*on nas:\/vms, and here it is on its root/], 'a lost mount');
+  t.match(await cluster.reports(70), [nothing, /^no: .*on nas:\/vms, and here it is on the root/], 'a lost mount');
 });
 
 t.test('a VM of an earlier version gets a warning, and can still fail over', async (t) => {

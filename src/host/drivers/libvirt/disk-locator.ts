@@ -76,7 +76,7 @@ export class DiskLocator {
     }
     if (!localTypes.includes(type)) return unknown;
     if (number === mountOf('/', mounts)?.number)
-      return { kind: 'root', storage: 'its root file system', id: '', inode };
+      return { kind: 'root', storage: 'the root file system', id: '', inode };
     const storage = `the local ${type} file system ${point}`;
     // A file system keeps both when another node mounts it. A copy has another birth time.
     const directory = `${inode} ${birth}`;

@@ -129,7 +129,7 @@ t.test('no other node starts a VM from its own file of that name', async (t) => 
   const guarded = { ...vm, diskLocations, unsharedDisks: 'refuse' } as const;
   t.match(await driver.run('start', { ...guarded, nodeId: 2 }), {
     outcome: 'unable',
-    detail: /vm\.img is not shared \(node1 has it on its root file system.*--unshared-disks replicated/,
+    detail: /vm\.img is not shared \(node1 has it on the root file system.*--unshared-disks replicated/,
   });
   t.notOk(libvirt.calls.includes('Create 100'));
   const allowed = [
