@@ -117,7 +117,9 @@ export function controlWatchdog(control: WatchdogControl, need: WatchdogNeed, ef
   }
   // The manager gives a node with a failed watchdog nothing to run. So the device is tried again although nothing needs
   // it: otherwise nobody would ever find out that it works again.
-  const wanted = need.needed || (control.state === 'failed' && !need.disarmed);
+  const isRetried = control.state === 'failed' && !need.disarmed;
+  // An unattended watchdog that cannot be released yet has to be petted: a probe of a resource may hang with its storage.
+  const wanted = need.needed || isRetried || control.state === 'unattended';
   // A lease that is about to end is not worth arming on. The next heartbeats extend it, or it ends.
   const leaseLasts = leaseDeadlineMs - nowMs > need.effectiveMs;
   if (!wanted || !need.mayArm || !leaseLasts || nowMs < control.retryMs) return;

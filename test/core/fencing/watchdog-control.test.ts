@@ -47,7 +47,12 @@ t.test('in a disarmed cluster it is released at once', async (t) => {
 t.test('a watchdog that an earlier agent left counting is released at once if nothing needs it', async (t) => {
   t.strictSame(asked('unattended', [100]), ['100 watchdog-release'], 'nobody pets it, so there is no time to wait');
   t.strictSame(asked('unattended', [100], { disarmed: true }), ['100 watchdog-release']);
-  t.strictSame(asked('unattended', [100], { certain: false }), [], 'not before everything committed is known');
+  t.strictSame(
+    asked('unattended', [100], { certain: false }),
+    ['100 watchdog-arm'],
+    'it is petted until that is known',
+  );
+  t.strictSame(asked('unattended', [100], { certain: false, leaseDeadlineMs: 0 }), [], 'but only with a lease');
   t.strictSame(
     asked('unattended', [100], { needed: true }),
     ['100 watchdog-arm'],
