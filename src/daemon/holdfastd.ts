@@ -59,6 +59,7 @@ import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
+import { exit } from './exit.js';
 import { createReports, ownResets } from './reports.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
@@ -74,6 +75,7 @@ const socketRetryMs = 5_000;
 const metricsIntervalMs = 15_000;
 /** The daemon waits this long for the watchdog and for corosync when it stops. */
 const stopMs = 4_000;
+const handOverMs = 2_000;
 
 const usage = `usage: holdfastd [--config FILE] [--check] [--trust-store]
 
@@ -483,11 +485,11 @@ function stopper(
     if (isStopping) return;
     isStopping = true;
     log[code === 0 ? 'info' : 'error']({}, why);
-    stopInOrder(agent, server, notes, watchdog, log, code).then(
-      () => process.exit(code),
+    stopInOrder(agent, server, notes, watchdog, log).then(
+      () => exit(code),
       (error: Error) => {
         log.error({ err: error }, `holdfastd did not stop cleanly: ${error.message}`);
-        process.exit(exitFailed);
+        return exit(exitFailed);
       },
     );
   };
@@ -500,18 +502,23 @@ async function stopInOrder(
   notes: NotesWriter,
   watchdog: LocalWatchdog,
   log: Logger,
-  code: number,
 ): Promise<void> {
   const ending = await endingUnderWay((why) => log.error({}, `${why}: the services here are left as they are`));
   if (ending === 'stop') await leaveServices(agent);
   else if (ending !== null) {
     await agent.prepareShutdown(ending).catch((error: Error) => log.error({ err: error }, error.message));
   }
-  setTimeout(() => process.exit(code), stopMs).unref();
-  await Promise.all([agent.stop(), server.close()]);
-  if (ending === 'stop') await warnOfParked(watchdog, log);
-  await notes.end(ending === 'stop' ? null : ending);
-  await agent.handOver();
+  const close = async (): Promise<void> => {
+    await Promise.all([agent.stop(), server.close()]);
+    if (ending === 'stop') await warnOfParked(watchdog, log);
+    await notes.end(ending === 'stop' ? null : ending);
+  };
+  try {
+    await Promise.race([close(), sleep(stopMs)]);
+  } finally {
+    // A node that is too slow to close in time is the one whose next agent needs the longer timeout.
+    await Promise.race([agent.handOver(), sleep(handOverMs)]);
+  }
 }
 
 /** Lets what runs here go on without an agent. The core decides in time whether that is possible. */

@@ -1,6 +1,6 @@
 /** A daemon without corosync and without a watchdog, and what stops it. */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,12 +51,24 @@ async function stopped(child: ChildProcess): Promise<unknown> {
   return Promise.race([ended, sleep(endLimitMs, 'still running', { ref: false })]);
 }
 
+t.setTimeout(120_000);
+
 t.test('SIGHUP is ignored and logged', async (t) => {
   const { child, said } = start(t);
   t.ok(await until(startLimitMs, () => said.some((line) => line.includes('holdfastd') && line.includes('starts'))));
   child.kill('SIGHUP');
   t.ok(await until(startLimitMs, () => said.some((line) => line.includes('SIGHUP is ignored'))));
   t.equal(await stopped(child), 0, 'SIGTERM stops it');
+});
+
+t.test('the daemon ends although a write never returns', async (t) => {
+  const { child, stateDir } = start(t);
+  const notes = join(stateDir, 'resets', 'boot.json');
+  t.ok(await until(startLimitMs, () => existsSync(notes)));
+  // Opening a FIFO waits for a reader.
+  while (spawnSync('mkfifo', [`${notes}.new`]).status !== 0) await sleep(20);
+  await stopped(child);
+  t.equal(child.signalCode, 'SIGTERM');
 });
 
 t.test('the daemon survives the end of its terminal', async (t) => {

@@ -1,0 +1,18 @@
+/** Ends the daemon even if a file system hangs. systemd starts the next agent only then, and the watchdog is counting. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const patienceMs = 1_000;
+const pollMs = 20;
+
+/**
+ * process.exit() joins the threads that do file I/O, and one that waits for a dead NFS server never returns. A fatal signal
+ * needs no such thing, and systemd counts SIGTERM as a clean exit.
+ */
+export async function exit(code: number): Promise<void> {
+  const isBusy = () => process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'));
+  for (const endMs = performance.now() + patienceMs; isBusy() && performance.now() < endMs; ) await sleep(pollMs);
+  if (!isBusy()) process.exit(code);
+  process.removeAllListeners('SIGTERM');
+  process.kill(process.pid, 'SIGTERM');
+}
