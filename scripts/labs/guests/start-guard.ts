@@ -220,6 +220,8 @@ async function containers(trial: Trial, step: Step): Promise<void> {
     await trial.untilOn(1, container);
     const explained = 'machinectl start guarded || { journalctl --sync; journalctl -u systemd-nspawn@guarded; false; }';
     for (const node of [2, 3]) await trial.refused(node, explained, `assigned ${container} to node1`);
+    // The agents must not take a refused start for a second copy.
+    for (const node of [2, 3]) await trial.sh(node, '! journalctl -u systemd-nspawn@guarded | grep code=killed');
     await trial.request('remove', {}, container);
     await trial.untilState(undefined, container);
     await trial.sh(2, 'machinectl start guarded; machinectl terminate guarded');

@@ -54,6 +54,12 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
       const isSame = sids.every((sid, i) => guests.place(sid).name === before[i]);
       if (!isSame) throw new Error('a guest was restarted');
     });
+    await isolated('the start guard of the package refuses a second copy', async () => {
+      for (const node of lab.machines.filter((each) => each !== guests.place('vm:beat').node)) {
+        await lab.run(node, 'sh', '-c', "virsh create /shared/beat.xml 2>&1 | grep 'Holdfast has assigned vm:beat'");
+        await lab.run(node, 'sh', '-c', "holdfast doctor | grep 'good .*start-guard'");
+      }
+    });
     await pulseDisk(guests, isolated, step);
     await isolated('a fault in holdfast.conf does not end the agent', async () => {
       const file = '/etc/holdfast/holdfast.conf';

@@ -7,7 +7,7 @@ import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { Bus } from '../dbus/bus.js';
 import { DBusError } from '../dbus/messages.js';
 import { nameOf } from '../judgement.js';
-import type { Systemd } from './systemd.js';
+import type { Systemd, UnitState } from './systemd.js';
 import { UnitDriver, type UnitDriverOptions } from './unit-driver.js';
 
 const machined = 'org.freedesktop.machine1';
@@ -61,6 +61,10 @@ export class ContainerDriver extends UnitDriver {
       // systemd-machined may be missing. The start will show whether that matters.
     }
     return null;
+  }
+
+  protected override isBeingGuarded({ sub }: UnitState): boolean {
+    return sub === 'start-pre';
   }
 
   /**

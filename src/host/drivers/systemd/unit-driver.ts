@@ -165,6 +165,11 @@ export class UnitDriver implements ResourceDriver {
     return null;
   }
 
+  /** True while the start guard decides whether the unit may start. Nothing of the resource runs yet. */
+  protected isBeingGuarded(_state: UnitState): boolean {
+    return false;
+  }
+
   /** Asks a unit that is still running to stop, for the second time or more. */
   protected async urge(_definition: ResourceDefinition): Promise<void> {}
 
@@ -179,7 +184,8 @@ export class UnitDriver implements ResourceDriver {
 
   async #monitor(unit: string, sid: string, timeoutMs: number = monitorMs): Promise<Judgement> {
     const isSettled = (state: UnitState) => runs(state) || (!state.hasJob && state.active !== 'deactivating');
-    let state = await this.systemd.waitFor(unit, isSettled, performance.now() + timeoutMs);
+    const isDecided = (state: UnitState) => isSettled(state) && !this.isBeingGuarded(state);
+    let state = await this.systemd.waitFor(unit, isDecided, performance.now() + timeoutMs);
     if (state.sub === 'auto-restart') {
       state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', performance.now() + restartMs);
     }

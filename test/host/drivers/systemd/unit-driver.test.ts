@@ -394,6 +394,15 @@ t.test('a container starts and stops', async (t) => {
   t.equal(fake.count('KillMachine'), 0);
 });
 
+t.test('a container whose start the guard refuses is no second copy', async (t) => {
+  const { fake, containers } = await start(t);
+  fake.add(webUnit, { active: 'activating', sub: 'start-pre' });
+  const result = containers.run('monitor', web);
+  await sleep(200);
+  fake.change(webUnit, 'inactive');
+  t.match(await result, { outcome: 'stopped' });
+});
+
 t.test('a stop that the init of a container has not heard is repeated', async (t) => {
   const { fake, containers } = await start(t);
   fake.add(webUnit, { active: 'active', sub: 'running', onStop: 'lost' });
