@@ -7,6 +7,7 @@ import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Step } from '../steps.js';
 import { obstacles, trouble, troubles } from './faults.js';
+import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
 import { operations, shutdown } from './operations.js';
@@ -42,6 +43,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'obstacles', run: obstacles },
   { name: 'useless-nodes', run: uselessNodes },
   { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
+  { name: 'hung-restart', run: hungRestart },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
   { name: 'start-guard', isQuick: true, run: startGuard },
