@@ -379,3 +379,25 @@ t.test('second copies that are found together share one alert, which lasts until
     ['problem', 'solved'],
   );
 });
+
+t.test('a resource whose state stays unknown is an incident', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.setBehaviour('vm:1', { fault: () => ({ kind: 'unbegun' }) });
+  await world.runFor(50_000);
+  t.same(sent, [], 'a restart of libvirtd is no news');
+  await world.runFor(30_000);
+  t.match(sent, [{ event: 'resource-unknown', status: 'problem', node: 'node1', resources: ['vm:1'] }]);
+  t.ok(beginnings.has(sent[0]?.id ?? ''));
+  world.setBehaviour('vm:1', null);
+  await world.runFor(10_000);
+  t.match(sent[1], { status: 'solved', id: sent[0]?.id });
+});
+
+t.test('a VM that is adopted on another node is no second copy', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.node(1).setRunning('vm:1', false);
+  world.node(3).setRunning('vm:1', true);
+  await world.runFor(60_000);
+  t.equal(world.state.services['vm:1']?.nodeId, 3);
+  t.same(sent, []);
+});

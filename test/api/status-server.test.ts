@@ -153,9 +153,9 @@ t.test('the resource agents of the node, for those who may add resources', async
   t.same((await ask(fixture, 'GET', '/v1/agents/ocf:test:ip')).body, installed);
   t.match(await ask(fixture, 'GET', '/v1/agents/ocf:test:ipp'), { status: 404 });
   t.match(await ask(fixture, 'GET', '/v1/agents/..%2Fetc'), { status: 400 });
-  // The programs of resource agents run as root.
+  // The programs of resource agents run as root, and a definition may contain passwords.
   fixture.client = { pid: process.pid, uid: 1_000, gid: 1_000 };
-  for (const path of ['/v1/agents', '/v1/agents/ocf:test:ip']) {
+  for (const path of ['/v1/agents', '/v1/agents/ocf:test:ip', '/v1/resources/vm:1/definition']) {
     t.match(await ask(fixture, 'GET', path), { status: 403, body: { error: { code: 'HF_FORBIDDEN' } } }, path);
   }
   t.equal((await ask(fixture, 'GET', '/v1/resources')).status, 200);

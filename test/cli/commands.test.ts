@@ -74,6 +74,9 @@ t.test('changes', async (t) => {
   });
   t.match((await run(['config', 'ocf:web'])).stdout, /^ocf:web\n\tagent ocf:heartbeat:IPaddr2\n.*\tparam opts=a=b\n/s);
   t.match(JSON.parse((await run(['config', 'ocf:web', '--json'])).stdout), { sid: 'ocf:web', ...options });
+  t.equal((await run(['config', 'ocf:web', '--definition'])).stdout, '<domain>\n  <name>ocf:web</name>\n</domain>\n');
+  t.match(JSON.parse((await run(['config', 'ocf:web', '--definition', '--json'])).stdout), { owner: 'node1' });
+  t.match(await run(['config', '--definition']), { stderr: /needs a VM.*HF_ARGUMENT/ });
 
   t.match(await run(['set', 'ocf:web', 'ip=10.0.0.8', '--unset', 'x', '--unset', 'max-restart']), { exitCode: 0 });
   const set = { options: { parameters: { ip: '10.0.0.8' } }, unset: ['x', 'max-restart'] };

@@ -85,10 +85,16 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
   for (const [sid, stray] of duplicates.strays) followStray(lrm, state, sid, stray, nowMs, effects);
   for (const sid of duplicates.changed) {
     const local = lrm.services.get(sid);
-    if (local === undefined || !isElsewhere(lrm, state.services[sid])) duplicates.changed.delete(sid);
+    if (local === undefined || !isForeign(lrm, state.services[sid])) duplicates.changed.delete(sid);
     else if (nowMs >= local.lookedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
   }
   probeInBackground(lrm, state, nowMs, effects);
+}
+
+/** In any state, the manager has to know of a copy here before it has the service started. */
+function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
+  if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
+  return !isMine(lrm, service) && !isIncoming(lrm, service);
 }
 
 /** True if the log assigns the service to another node, which runs it or is lost with it. */
@@ -115,8 +121,8 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
   }
   if (isMine(lrm, service)) forget(lrm, sid, 'assigned', effects);
   if (isMine(lrm, service) || isIncoming(lrm, service) || local.operationId !== null) return;
-  const isForeign = isElsewhere(lrm, service);
-  if (stray.sighting !== null && !(isForeign && isCurrent(stray.sighting, service, nowMs))) {
+  const isHeld = isElsewhere(lrm, service);
+  if (stray.sighting !== null && !(isHeld && isCurrent(stray.sighting, service, nowMs))) {
     stray.sighting = null;
     stray.nextProbeMs = 0;
     noteChange(lrm);
@@ -131,7 +137,7 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
     return;
   }
   const isDue = nowMs >= stray.nextProbeMs || stray.sighting?.phase === 'confirmed';
-  if (isDue && (isForeign || stray.isReported)) probe(lrm, state, sid, effects);
+  if (isDue && (isHeld || stray.isReported)) probe(lrm, state, sid, effects);
 }
 
 function isCurrent({ uid, atMs }: Sighting, service: ServiceRecord, nowMs: number): boolean {

@@ -175,7 +175,8 @@ function holdUp(
   const isRequest = service !== undefined && service.uid === local.uid && isMine(lrm, service);
   const isAwaited = isRequest && !(service.state === 'started' && service.running);
   if (local.isUnanswered && isAwaited) local.failure ??= `${operation} could not begin: ${local.detail}`;
-  if (!isNews) return;
+  // Nobody can tell for a moment in every migration.
+  if (!isNews || isIncoming(lrm, local.service)) return;
   const { sid, detail } = local;
   const text =
     operation === 'monitor'
@@ -231,7 +232,8 @@ function afterMonitor(
   local.condition = conditionAfterMonitor(local, outcome);
   if (local.condition === 'running' && before !== 'running') local.runningSinceMs = nowMs;
   if (local.condition === 'running' && before === 'stopped') local.retryMs = 0;
-  if (before === 'unknown' || (before === 'stopped' && local.condition === 'running')) {
+  const hasArrived = local.condition === 'running' && isIncoming(lrm, local.service);
+  if (!hasArrived && (before === 'unknown' || (before === 'stopped' && local.condition === 'running'))) {
     announceFound(local, ours, outcome, effects);
   }
   if (before !== 'running' || local.condition === 'running' || local.hasVanished) return;

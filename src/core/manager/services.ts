@@ -437,6 +437,11 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
 function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const { state, memory, nowMs, members } = round.input;
   if (state.disarm !== null) return null;
+  const strayOn = round.strays.get(service.sid);
+  // It was migrated just before its node went down. That node must not start it when it is back.
+  if (strayOn !== undefined && provedDead(state, service.nodeId, service.bootId)) {
+    return transition(service, 'recovery', service.nodeId, `it was found running on ${nameOf(round, strayOn)}`);
+  }
   const node = nodeOf(round, service.nodeId);
   const heartbeat = service.nodeId === null ? undefined : members.get(service.nodeId);
   const managesServices =

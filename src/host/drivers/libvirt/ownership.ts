@@ -28,7 +28,7 @@ import { describeChange, withLiveDisks } from './differences.js';
 import { type Domain, readDomain } from './domain.js';
 import { DomainEvents } from './domain-events.js';
 import { digestOf, Ledger } from './ledger.js';
-import { isPathOf, isRefusal, type Libvirt } from './libvirt.js';
+import { isPathOf, isRefusal, type Libvirt, pausedBy } from './libvirt.js';
 import { hasBlockJob } from './qemu-process.js';
 import type { RunNotes } from './run-notes.js';
 import { type Comparison, nextBaseline, type Verdict, verdictOn } from './verdict.js';
@@ -89,6 +89,7 @@ export class Ownership implements DefinitionKeeper {
   /** The end of the last sync of each VM. Syncs of one VM never overlap. */
   readonly #queues = new Map<string, Promise<unknown>>();
   readonly #graceEndsMs = new Map<string, number>();
+  readonly #duringArrival = new Map<string, Copy>();
   /** Stopped VMs of this node that the operator has undefined. */
   readonly #undefined = new Set<string>();
   #listener: (sid: string) => void = () => undefined;
@@ -118,7 +119,14 @@ export class Ownership implements DefinitionKeeper {
   }
 
   retain(sids: ReadonlySet<string>): void {
-    for (const known of [this.#vms, this.#copies, this.#queues, this.#graceEndsMs, this.#undefined]) {
+    for (const known of [
+      this.#vms,
+      this.#copies,
+      this.#queues,
+      this.#graceEndsMs,
+      this.#duringArrival,
+      this.#undefined,
+    ]) {
       for (const sid of known.keys()) if (!sids.has(sid)) known.delete(sid);
     }
     void this.#ledger.retain(sids);
@@ -221,6 +229,7 @@ export class Ownership implements DefinitionKeeper {
     const { sid } = vm.resource;
     const path = await this.find(vm.domain);
     const untouched = { vm, xml: vm.cluster.xml, path };
+    await this.#watchArrival(vm, custody, path);
     if (custody.role === 'unsettled') return untouched;
     const wasUndefined = this.#undefined.delete(sid);
     const tracked =
@@ -231,6 +240,21 @@ export class Ownership implements DefinitionKeeper {
           : await this.#withCopy(vm, custody, purpose, path);
     if (tracked.againMs === undefined) this.#graceEndsMs.delete(sid);
     return { ...untouched, ...tracked, ...(wasUndefined !== this.#undefined.has(sid) && { changesFindings: true }) };
+  }
+
+  /** At the end of an incoming migration, libvirt overwrites what was defined here meanwhile. */
+  async #watchArrival(vm: Vm, custody: Custody, path: string | null): Promise<void> {
+    const { sid } = vm.resource;
+    const seen = this.#duringArrival.get(sid);
+    if (seen === undefined && (custody.role === 'owner' || path === null)) return;
+    const status = path === null ? null : await this.#libvirt.statusOf(path);
+    const isArriving = status?.state === 'paused' && status.reason === pausedBy.migration;
+    if (!isArriving && seen === undefined) return;
+    const copy = path !== null && (await this.#libvirt.isPersistent(path)) ? await this.#read(vm, path) : null;
+    if (seen !== undefined && seen.local !== copy?.local) await this.#archive.keepEdit(sid, seen.raw);
+    this.#duringArrival.delete(sid);
+    if (isArriving && copy !== null && (await this.#judge(vm, copy, custody)) === 'foreign')
+      this.#duringArrival.set(sid, copy);
   }
 
   // ---- the owner ----

@@ -335,8 +335,8 @@ export class VmDriver implements ResourceDriver {
     });
     // The status comes second, so that it shows the end of a move that ends between the two questions.
     const status = await this.#libvirt.statusOf(path);
-    // libvirt refuses the first question if the machine is off.
-    if (unanswered !== null && status.state !== 'off') throw unanswered;
+    // libvirt refuses the first question if the VM is off, or arriving.
+    if (unanswered !== null && status.state !== 'off' && judge(status) !== isMoving) throw unanswered;
     return { status, result: isLeaving && status.state !== 'off' ? isMoving : judge(status) };
   }
 

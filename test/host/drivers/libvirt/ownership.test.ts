@@ -259,6 +259,17 @@ t.test('a VM that arrives brings its definition, or gets that of the cluster', a
   t.equal(node.local, xmlOf({ cpus: 2, disk: 'copied' }), 'the change that waits for its next start is kept');
 });
 
+t.test('an edit that an incoming migration overwrites is reported', async (t) => {
+  const node = new Node(t);
+  node.log({ role: 'unsettled' });
+  const domain = Object.assign(node.libvirt.define(xmlOf({ cpus: 2 })), { state: domainStates.arriving });
+  await node.sync();
+  Object.assign(domain, { definition: xmlOf(), state: domainStates.running });
+  node.log({ role: 'owner' });
+  await node.sync();
+  t.same([node.definition, await node.reported()], [xmlOf(), [xmlOf({ cpus: 2 })]]);
+});
+
 t.test('a running VM that was undefined is defined again when its block job has ended', async (t) => {
   const node = await owner(t);
   await node.driver.run('start', node.resource);
