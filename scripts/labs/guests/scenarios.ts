@@ -11,6 +11,7 @@ import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
 import { operations, shutdown } from './operations.js';
+import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
 import { startGuard } from './start-guard.js';
 import { uefi } from './uefi.js';
@@ -47,6 +48,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
   { name: 'start-guard', isQuick: true, run: startGuard },
+  { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];
 
 /** A busy computer may need this long for what usually takes some seconds. */

@@ -533,6 +533,7 @@ export class SimNode implements Witness {
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       lastWords: async () => undefined,
       codec: codec.forVersion(this.protocol),
+      ...this.options.ports?.({ isAlive, deliver: state.deliver }),
     };
   }
 

@@ -57,9 +57,18 @@ export interface WorldOptions {
   readonly observer?: WorldObserver;
 }
 
+/** The process of one agent, for ports that a test supplies. */
+export interface AgentProcess {
+  readonly isAlive: () => boolean;
+  /** Runs a callback in the agent's event loop, if the agent still lives. */
+  readonly deliver: (run: () => void) => void;
+}
+
 export interface SimNodeOptions {
   readonly nodeId: number;
   readonly name: string;
+  /** Returns ports that replace the simulated ones. Called for each agent that starts. */
+  readonly ports?: (process: AgentProcess) => Partial<AgentPorts>;
   /** The protocol version of its agent. Default: the present one. */
   readonly protocol?: number;
   /** Default 1. */
