@@ -31,8 +31,8 @@ export interface DefinitionsOptions {
 interface Followed {
   service: ServiceRecord;
   dueMs: number;
-  /** Why the last sync failed; null if it did not. */
-  problem: string | null;
+  /** Syncs that have failed in a row. */
+  failures: number;
 }
 
 const backgroundMs = 60_000;
@@ -146,7 +146,7 @@ export class Definitions {
       const service = committed.services[sid];
       if (service === undefined || service.definition === '') continue;
       const known = this.#followed.get(sid);
-      if (known === undefined) this.#followed.set(sid, { service, dueMs: 1, problem: null });
+      if (known === undefined) this.#followed.set(sid, { service, dueMs: 1, failures: 0 });
       else if (known.service !== service) Object.assign(known, { service, dueMs: Math.min(known.dueMs, 1) });
     }
     const gone = [...this.#followed.keys()].filter((sid) => committed.services[sid] === undefined);
@@ -163,20 +163,21 @@ export class Definitions {
     try {
       const resource = resourceOf(node, service);
       const { change, againMs, changesFindings } = (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};
-      followed.problem = null;
+      followed.failures = 0;
       if (againMs !== undefined) this.#syncWithin(followed, againMs);
       // A change that was found under an older record is found again under the new one.
       if (change !== undefined && node.log.committed.services[service.sid] === service) this.store(service, change);
       if (changesFindings) void check(resource).catch(() => undefined);
     } catch (error) {
-      const { message } = error as Error;
-      // A node without libvirt fails every time, and `check` says so.
+      // One failure is often a race with virsh. A node without libvirt fails every time, and `check` says so.
       const isOwner = service.nodeId === node.cluster?.selfId;
-      if (isOwner && followed.problem !== message) {
-        warn(service.sid, `the definition of ${service.sid} cannot be synced with this node: ${message}`);
+      if (++followed.failures === 2 && isOwner) {
+        warn(
+          service.sid,
+          `the definition of ${service.sid} cannot be synced with this node: ${(error as Error).message}`,
+        );
       }
-      if (isOwner || followed.problem === null) this.#syncWithin(followed, retryMs);
-      followed.problem = message;
+      if (isOwner || followed.failures === 1) this.#syncWithin(followed, retryMs);
     }
   }
 

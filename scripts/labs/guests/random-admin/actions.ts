@@ -26,6 +26,8 @@ export interface CommandRow {
   readonly run: Command;
   /** No fault strikes in the same step. */
   readonly isAlone?: true;
+  /** It goes to a VM that is stopped, if there is one. */
+  readonly needsStopped?: true;
 }
 
 export const commands: readonly CommandRow[] = [
@@ -41,8 +43,8 @@ export const commands: readonly CommandRow[] = [
   { name: 'blockcommit', weight: 3, run: blockcommit },
   { name: 'migrate', weight: 7, run: migrate },
   { name: 'undefine', weight: 2, run: undefine },
-  { name: 'domrename', weight: 4, run: rename },
-  { name: 're-create', weight: 3, run: recreate, isAlone: true },
+  { name: 'domrename', weight: 3, run: rename, needsStopped: true },
+  { name: 're-create', weight: 2, run: recreate, isAlone: true, needsStopped: true },
   { name: 'define elsewhere', weight: 4, run: defineElsewhere },
 ];
 

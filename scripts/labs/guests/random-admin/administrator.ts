@@ -50,9 +50,10 @@ async function takeStep(
   note: (name: string, text: string, isDone?: boolean) => void,
 ): Promise<void> {
   const { hosts, random, vms } = given;
-  const vm = chosen(random, vms, () => 1);
-  const other = chosen(random, hosts.nodes, (node) => (node === vm.owner ? 0 : 1));
   const [command, fault] = [chosen(random, commands, weightOf), chosen(random, faults, weightOf)];
+  const stopped = command.needsStopped && vms.find(({ isWanted }) => !isWanted);
+  const vm = stopped ?? chosen(random, vms, () => 1);
+  const other = chosen(random, hosts.nodes, (node) => (node === vm.owner ? 0 : 1));
   const orders = [
     'command',
     'command',
