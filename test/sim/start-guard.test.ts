@@ -122,3 +122,17 @@ t.test(
     await guards.watch(world, 'vm:3', 60_000);
   },
 );
+
+t.test('a node that is cut off also refuses a resource that it had no need to stop', async (t) => {
+  const { guards, world } = await guardedCluster();
+  const node = world.node(3);
+  const pausesLong = () => {
+    if (node.running.has('vm:3') && !node.isBusyWith('vm:3')) node.setRunning('vm:3', false);
+    return (node.agent?.node.cluster?.lrm.services.get('vm:3')?.retryMs ?? 0) > node.clock.bootMs() + 30_000;
+  };
+  t.ok(await world.runUntil(pausesLong, world.nowMs + 600_000), 'it has crashed so often that its restart is delayed');
+  t.same(guards.allowedOn(world, 'vm:3'), [3]);
+  world.partition([[1, 2], [3]]);
+  await guards.watch(world, 'vm:3', 60_000);
+  t.same([world.where('vm:3').length, world.resets], [1, []]);
+});
