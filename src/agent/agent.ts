@@ -566,7 +566,7 @@ export class Agent {
     operate(this.#ports.drivers, effect, resource, this.#nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
-        this.supplies.notePause(service.sid, outcome.outcome === 'running' ? paused : undefined);
+        this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
         this.counts.onOperated(operation, outcome.outcome, resource.isHere === true);
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
         if (definition !== undefined) this.#definitions.store(service, { definition, summary });

@@ -66,6 +66,8 @@ export class SupplyWatch {
   readonly #badMs = new Map<string, number>();
   /** The resources here that are paused, each with the reason. */
   readonly #paused = new Map<string, Pause>();
+  /** The resources that were last seen not to run here. After `virsh migrate`, the log takes a while to say so. */
+  readonly #gone = new Set<string>();
   /** The storages that some node has been able to read. */
   readonly #readable = new Set<string>();
   /** By resource, the last time at which it waited for another one to provide its disks here; infinite while it does. */
@@ -94,7 +96,7 @@ export class SupplyWatch {
     this.#services = services;
     if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
-    for (const bySid of [this.#known, this.#awaitedMs]) {
+    for (const bySid of [this.#known, this.#awaitedMs, this.#gone]) {
       for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
     }
     for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
@@ -134,7 +136,7 @@ export class SupplyWatch {
     const users = this.#usersBy('disks');
     const runsHere = (sid: string): boolean => {
       const service = this.#services[sid];
-      return service !== undefined && runsOn(service, selfId);
+      return service !== undefined && runsOn(service, selfId) && !this.#gone.has(sid);
     };
     // This is asked before each read, so it has to go by the latest state.
     const isInUse = (disk: string): boolean => users.get(disk)?.some(runsHere) ?? false;
@@ -170,10 +172,12 @@ export class SupplyWatch {
     return users;
   }
 
-  /** Notes after each operation whether the resource is paused here. */
-  notePause(sid: string, pause: Pause | undefined): void {
-    if (pause === undefined) this.#paused.delete(sid);
-    else this.#paused.set(sid, pause);
+  /** Notes after each operation whether the resource is paused here, or gone. */
+  noteResult(sid: string, { outcome, paused }: Pick<OperationResult, 'outcome' | 'paused'>): void {
+    if (outcome === 'running' && paused !== undefined) this.#paused.set(sid, paused);
+    else this.#paused.delete(sid);
+    if (outcome === 'stopped' && this.#known.has(sid)) this.#gone.add(sid);
+    else if (outcome === 'running') this.#gone.delete(sid);
   }
 
   /** Returns what the others have to know, for the load report. */

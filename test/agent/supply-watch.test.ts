@@ -59,6 +59,7 @@ function world() {
     await new Promise(setImmediate);
   };
   return {
+    watch,
     cluster,
     storage,
     bridges,
@@ -313,12 +314,16 @@ t.test('of a volume group, only the VMs on the failed disk are affected', async 
 });
 
 t.test('a disk is no longer in use here as soon as its VM begins to migrate', async (t) => {
-  const { cluster, asked, watched, goOn } = world();
+  const { cluster, asked, watched, goOn, watch } = world();
   set(cluster, 'vm:1', runsOn(1));
   await goOn(0);
   await goOn(5_000);
   t.same(watched.at(-2), ['/srv/nas/a.img', '/srv/nas/b.img', '/dev/vg/c'], 'those in use come first');
   t.same([asked.isInUse('/srv/nas/a.img'), asked.isInUse('/dev/vg/c')], [true, false]);
+  watch.noteResult('vm:1', { outcome: 'stopped' });
+  t.equal(asked.isInUse('/srv/nas/a.img'), false, 'it was migrated with virsh');
+  watch.noteResult('vm:1', { outcome: 'running' });
+  t.equal(asked.isInUse('/srv/nas/a.img'), true);
   set(cluster, 'vm:1', { state: 'migrate' });
   t.equal(asked.isInUse('/srv/nas/a.img'), false);
 });

@@ -21,8 +21,6 @@ export interface Domain {
   /** The names of its network filters. */
   readonly filters: readonly string[];
   readonly tuning: Tuning;
-  /** The bridges and the networks of libvirt that it is connected to. */
-  readonly networks: readonly Network[];
   /** What a node must have to run it, besides its disks. */
   readonly needs: readonly Need[];
   /** Devices of the host's USB that it uses, as `vendor:product` in hexadecimal digits. */
@@ -61,9 +59,6 @@ export interface Tuning {
   /** Null if it uses none. Without sizes, it takes those of the host's default size. */
   readonly hugePages: { readonly sizesKiB: readonly number[]; readonly isForAllMemory: boolean } | null;
 }
-
-/** Either the name of a bridge, or that of a network, of which libvirt knows the bridge. */
-export type Network = { readonly bridge: string } | { readonly network: string };
 
 export interface Need {
   /** One of these has to exist. */
@@ -140,7 +135,6 @@ export function readDomain(definition: string): Domain {
     secrets: devices.flatMap(secretsOf),
     filters: devices.map((device) => attributeOf(childOf(device, 'filterref'), 'filter')).filter((name) => name !== ''),
     tuning: readTuning(root),
-    networks: devices.flatMap(networkOf),
     needs: [...firmware.needs, ...devices.flatMap((device) => [...needsOf(device, name, devices), ...romOf(device)])],
     usbDevices: devices.flatMap(usbDevicesOf),
     variablesFile: firmware.variablesFile,
@@ -359,14 +353,6 @@ function needsOfInterface(type: string, from: (name: string) => string): Need[] 
   if (type !== 'network' || network === '') return [];
   const problem = `libvirt's network ${network} is not active: run 'virsh net-start ${network}', or define it first`;
   return [{ files: [`${activeNetworks}/${network}.xml`], problem }];
-}
-
-function networkOf(device: XmlElement): Network[] {
-  const attributes = device.name === 'interface' ? childOf(device, 'source')?.attributes : undefined;
-  const bridge = attributes?.get('bridge');
-  if (bridge !== undefined) return [{ bridge }];
-  const network = attributes?.get('network');
-  return network === undefined ? [] : [{ network }];
 }
 
 /** Returns an address as the kernel writes it, such as 0000:01:00.0; null if it is no address of PCI. */

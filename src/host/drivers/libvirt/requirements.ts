@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type CommandRunner, runChild } from '../../process.js';
 import { parseXml } from '../xml.js';
 import { backingFilesOf } from './backing-files.js';
-import { activeNetworks, activePools, childOf, type Disk, type Domain, type Network } from './domain.js';
+import { activePools, childOf, type Disk, type Domain } from './domain.js';
 import { missingForTuning } from './host-limits.js';
 import { Inspections, isPlainPath } from './inspections.js';
 
@@ -72,17 +72,6 @@ export class Requirements {
       const directory = childOf(childOf(definition, 'target'), 'path')?.text.trim();
       const hasFiles = ['dir', 'fs', 'netfs', 'logical'].includes(definition?.attributes.get('type') ?? '');
       return hasFiles && directory ? join(directory, file) : null;
-    } catch {
-      return null;
-    }
-  }
-
-  /** Returns the name of the bridge; null if the network is not active, or has no bridge. */
-  async bridgeOf(network: Network): Promise<string | null> {
-    if ('bridge' in network) return network.bridge;
-    try {
-      const status = parseXml(await readFile(join(this.#root, activeNetworks, `${network.network}.xml`), 'utf8'));
-      return childOf(childOf(status, 'network'), 'bridge')?.attributes.get('name') ?? null;
     } catch {
       return null;
     }

@@ -68,21 +68,15 @@ t.test('a check sees what libvirt will see', async (t) => {
   t.match(await requirements.missingFor(firmware), [/loader \/no\/OVMF.fd/, /directory \/no\/shared with its UEFI/]);
 });
 
-t.test('the disks and bridges of a machine are known as its node names them', async (t) => {
+t.test('the disks of a VM are known as its node names them', async (t) => {
   const pool = "<poolstate><pool type='dir'><name>nas</name><target><path>/srv/nas</path></target></pool></poolstate>";
-  const lan = "<networkstatus><network><name>lan</name><bridge name='br7'/></network></networkstatus>";
-  const root = t.testdir({ run: { libvirt: { network: { 'lan.xml': lan }, storage: { 'nas.xml': pool } } } });
+  const root = t.testdir({ run: { libvirt: { storage: { 'nas.xml': pool } } } });
   const requirements = new Requirements(runChild, root);
-  const { disks, networks } = domain(`
+  const { disks } = domain(`
     <disk type='volume' device='disk'><source pool='nas' volume='b.img'/><target dev='vda'/></disk>
     <disk type='volume' device='disk'><source pool='gone' volume='b.img'/><target dev='vdb'/></disk>
-    <disk type='block' device='disk'><source dev='/dev/vg/c'/><target dev='vdc'/></disk>
-    <interface type='bridge'><source bridge='br0'/></interface>
-    <interface type='network'><source network='lan'/></interface>
-    <interface type='network'><source network='gone'/></interface>
-    <interface type='user'/>`);
+    <disk type='block' device='disk'><source dev='/dev/vg/c'/><target dev='vdc'/></disk>`);
   t.same(await Promise.all(disks.map((disk) => requirements.fileOf(disk))), ['/srv/nas/b.img', null, '/dev/vg/c']);
-  t.same(await Promise.all(networks.map((network) => requirements.bridgeOf(network))), ['br0', 'br7', null]);
 });
 
 t.test('a check knows what QEMU can emulate here', async (t) => {
