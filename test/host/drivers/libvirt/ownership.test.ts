@@ -315,6 +315,15 @@ t.test('a namesake is removed only if it is the old copy of this VM', async (t) 
   t.match(await node.driver.run('start', node.resource), { outcome: 'unable' });
 });
 
+t.test('a namesake that the operator has defined in the place of an old copy stays', async (t) => {
+  const node = await owner(t);
+  node.libvirt.domains.clear();
+  node.libvirt.define(xmlOf({ id: otherUuid }));
+  node.log({ role: 'other', ranElsewhereIndex: 5 });
+  await node.syncAfterGrace();
+  t.equal(node.local, xmlOf({ id: otherUuid }));
+});
+
 t.test('a renamed VM stays the same resource', async (t) => {
   const node = await owner(t);
   node.libvirt.domains.clear();
