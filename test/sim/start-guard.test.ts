@@ -50,7 +50,10 @@ class Guards {
 
 async function guardedCluster(seed = 1) {
   const guards = new Guards();
-  return { guards, world: await clusterAtHome(seed, 3, { startGuardOf: guards.startGuardOf }) };
+  return {
+    guards,
+    world: await clusterAtHome(seed, 3, { portsOf: (agent) => ({ startGuard: guards.startGuardOf(agent) }) }),
+  };
 }
 
 t.setTimeout(300_000);

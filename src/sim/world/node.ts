@@ -49,7 +49,7 @@ export interface Surroundings {
   readonly bmcs: SimBmcs;
   readonly supplies: SimSupplies;
   readonly watchesSupplies: boolean;
-  readonly startGuardOf: WorldOptions['startGuardOf'];
+  readonly portsOf: WorldOptions['portsOf'];
   /** The nodes whose agents run. */
   readonly beaconSenders: () => readonly number[];
   readonly nodeByName: (name: string) => SimNode | undefined;
@@ -504,7 +504,6 @@ export class SimNode implements Witness {
         storageWatch: supplies.storageWatch(viewer),
         guestNetworks: supplies.guestNetworks(viewer),
       }),
-      ...(this.#world.startGuardOf && { startGuard: this.#world.startGuardOf(this) }),
       clock: inLoop,
       cluster,
       pulses,
@@ -533,7 +532,7 @@ export class SimNode implements Witness {
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       lastWords: async () => undefined,
       codec: codec.forVersion(this.protocol),
-      ...this.options.ports?.({ isAlive, deliver: state.deliver }),
+      ...this.#world.portsOf?.({ nodeId: this.nodeId, bootId: this.bootId, isAlive, deliver: state.deliver }),
     };
   }
 

@@ -5,7 +5,6 @@ import type { DurableRecord } from '../../core/log/log.js';
 import type { Entry, Message } from '../../core/log/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
-import type { StartGuard } from '../../ports/start-guard.js';
 import type { Violation } from '../invariants/invariants.js';
 import type { SimShot } from './fence-devices.js';
 import type { Capacity, ResourceBehaviour } from './resources.js';
@@ -14,8 +13,8 @@ import type { Range } from './time.js';
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: readonly SimNodeOptions[];
-  /** Returns the start guard for a new agent of a node. Absent: the nodes have none. */
-  readonly startGuardOf?: (node: { readonly nodeId: number; readonly bootId: string }) => StartGuard;
+  /** Returns ports that replace the simulated ones, or add to them. Called for each agent that starts. */
+  readonly portsOf?: (process: AgentProcess) => Partial<AgentPorts>;
   /** Default 60 000. */
   readonly fenceBoundMs?: number;
   /** Default 1 000. */
@@ -59,6 +58,8 @@ export interface WorldOptions {
 
 /** The process of one agent, for ports that a test supplies. */
 export interface AgentProcess {
+  readonly nodeId: number;
+  readonly bootId: string;
   readonly isAlive: () => boolean;
   /** Runs a callback in the agent's event loop, if the agent still lives. */
   readonly deliver: (run: () => void) => void;
@@ -67,8 +68,6 @@ export interface AgentProcess {
 export interface SimNodeOptions {
   readonly nodeId: number;
   readonly name: string;
-  /** Returns ports that replace the simulated ones. Called for each agent that starts. */
-  readonly ports?: (process: AgentProcess) => Partial<AgentPorts>;
   /** The protocol version of its agent. Default: the present one. */
   readonly protocol?: number;
   /** Default 1. */

@@ -531,7 +531,7 @@ export class World {
       bmcs: this.bmcs,
       supplies: this.supplies,
       watchesSupplies: this.#options.watchesSupplies ?? false,
-      startGuardOf: this.#options.startGuardOf,
+      portsOf: this.#options.portsOf,
       beaconSenders: () => this.nodes.flatMap(({ nodeId, agent }) => (agent === null ? [] : nodeId)),
       nodeByName: (name) => this.nodes.find((node) => node.name === name),
       nodeById: (nodeId) => this.nodes.find((node) => node.nodeId === nodeId),
