@@ -9,6 +9,7 @@
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { isInquorate } from '../core/log/membership.js';
+import { leads } from '../core/log/replica.js';
 import { unseen } from '../core/lrm/report.js';
 import { isWanted } from '../core/manager/round.js';
 import { lastingS, supplyTroubles } from '../core/manager/supplies.js';
@@ -376,8 +377,14 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
 const unknownMs = 60_000;
 
 function resourcesUnknown(known: Knowledge, name: string): Alert {
-  const sids = (): string[] =>
-    known.node.cluster === null ? [] : unseen(known.node.cluster.lrm).map(({ sid }) => sid);
+  const sids = (): string[] => {
+    const { cluster, log } = known.node;
+    if (cluster === null) return [];
+    // What has vanished belongs to no node, so the leader tells.
+    const all = leads(cluster.replica) ? Object.values(log.committed.services) : [];
+    const vanished = all.filter((service) => service.hasVanished && isWanted(service));
+    return sortedUnique([...unseen(cluster.lrm), ...vanished].map(({ sid }) => sid));
+  };
   return {
     event: 'resource-unknown',
     node: name,

@@ -65,7 +65,7 @@ export interface ServiceStatus {
   readonly node: string | null;
   /** It was seen running on that node. */
   readonly running: boolean;
-  /** That node cannot tell whether it runs. Absent if it can. */
+  /** That node cannot tell whether it runs, or it may run on a node that cannot be asked. Absent if not. */
   readonly isUnknown?: true;
   /** The node to which it is being moved. */
   readonly target: string | null;

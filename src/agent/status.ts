@@ -213,7 +213,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
   const { order, state } = service;
-  const isUnknown = reported(cluster, service, 'unseen') !== undefined;
+  const isUnknown = service.hasVanished ?? reported(cluster, service, 'unseen') !== undefined;
   return {
     sid: service.sid,
     state,

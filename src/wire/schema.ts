@@ -123,6 +123,7 @@ const memo = z.strictObject({
   maintenanceNodeId: count.nullable(),
   failedMoves: count,
   rescue: z.exactOptional(z.enum(rescues)),
+  hasVanished: z.exactOptional(z.literal(true)),
 });
 
 /** The most nodes that corosync's node list can have (PROCESSOR_COUNT_MAX). */

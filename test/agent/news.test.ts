@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { News } from '../../src/agent/news.js';
+import { transition } from '../../src/core/manager/round.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
@@ -400,4 +401,18 @@ t.test('a VM that is adopted on another node is no second copy', async (t) => {
   await world.runFor(60_000);
   t.equal(world.state.services['vm:1']?.nodeId, 3);
   t.same(sent, []);
+});
+
+t.test('a VM that may run on a node that cannot be asked is an incident', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.node(3).killAgent();
+  await world.runFor(30_000);
+  sent.length = 0;
+  world.node(1).setRunning('vm:1', false);
+  const service = world.state.services['vm:1'];
+  if (service === undefined) throw new Error('vm:1 was not added');
+  world.leader()?.agent?.decide([transition(service, 'request_stop', 1, '', { memo: { hasVanished: true } })]);
+  await world.runFor(90_000);
+  t.match(sent, [{ event: 'resource-unknown', resources: ['vm:1'], text: /migrated to node3/ }]);
+  t.equal(sent.length, 1);
 });

@@ -2,12 +2,14 @@
  * Follows a service that has vanished from its node, as a VM does after `virsh migrate`.
  *
  * If another node reports it as a stray, the log records the migration after the fact, and that node adopts it. Otherwise it
- * goes through `request_stop` to `request_start`, in which every node looks for it before any starts it.
+ * goes through `request_stop` to `request_start`, in which every node looks for it before any starts it. The log remembers
+ * that it has vanished, because its old node may fail meanwhile.
  */
 
 import { list } from '../names.js';
-import { type Command, provedDead, type ServiceRecord } from '../state/cluster-state.js';
-import { ageMs, answerOfHost, isProtected, isWanted, nameOf, type Round, transition } from './round.js';
+import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../state/cluster-state.js';
+import { tracksEdits } from '../state/needed-version.js';
+import { ageMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from './round.js';
 
 /** The target of a migration reports within this time that the service has arrived. Older agents never do. */
 const arrivalMs = 10_000;
@@ -40,8 +42,8 @@ export function vanishedFrom({ nodeId }: ServiceRecord, round: Round): string {
  * migration without the agent, so a node that cannot be asked may run it. An operator who knows better stops it first.
  */
 export function whyNotFound(service: ServiceRecord, round: Round): string | null {
-  if (answerOfHost(round, service)?.hasVanished !== true || !isWanted(service) || round.strays.has(service.sid))
-    return null;
+  const hasVanished = service.hasVanished ?? answerOfHost(round, service)?.hasVanished;
+  if (!hasVanished || !isWanted(service) || round.strays.has(service.sid)) return null;
   const { state, members, newcomers, inRing } = round.input;
   const unasked = Object.values(state.nodes).filter(({ nodeId, bootId, state: nodeState }) => {
     if (nodeState === 'gone' || members.has(nodeId) || newcomers.has(nodeId)) return false;
@@ -52,7 +54,15 @@ export function whyNotFound(service: ServiceRecord, round: Round): string | null
   return `it may have been migrated to ${list(unasked.map(({ name }) => name))}, which cannot be asked: ${remedy}`;
 }
 
+/** Returns what the next transition has to note, if the service's node has answered that it has vanished. */
+export function vanishingOf(service: ServiceRecord, round: Round): Partial<ServiceMemo> {
+  return answerOfHost(round, service)?.hasVanished && tracksEdits(round.input.state) ? { hasVanished: true } : {};
+}
+
 function search(service: ServiceRecord, round: Round): Command | null {
-  if (whyNotFound(service, round) !== null) return null;
-  return transition(service, 'request_stop', service.nodeId, vanishedFrom(service, round));
+  // A log that cannot note it leaves it on its node, unless that node waits to go down.
+  const staysOnNode = !tracksEdits(round.input.state) && hostOf(round, service)?.lrm.leaving !== true;
+  if (staysOnNode && whyNotFound(service, round) !== null) return null;
+  const memo = vanishingOf(service, round);
+  return transition(service, 'request_stop', service.nodeId, vanishedFrom(service, round), { memo });
 }

@@ -94,7 +94,9 @@ function whatHappens(service: ServiceRecord, round: Round): string {
   switch (service.state) {
     case 'request_start':
     case 'request_start_balance':
-      return 'It does not run yet, and is to be started';
+      return service.hasVanished
+        ? 'It is not known where it runs, or whether'
+        : 'It does not run yet, and is to be started';
     case 'started':
       if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is out of reach`;
       return service.running ? `It runs on ${host}` : `It is being started on ${host}`;

@@ -8,7 +8,7 @@ import {
 } from '../state/cluster-state.js';
 import { lostRequirement, waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
-import { afterVanishing, awaitArrival, vanishedFrom, whyNotFound } from './adoption.js';
+import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
@@ -121,7 +121,7 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
-  if (waitsFor(round.input.state, service) !== null) return null;
+  if (waitsFor(round.input.state, service) !== null || whyNotFound(service, round) !== null) return null;
   const hasFailed = service.failedNodeIds.length > 0;
   const spreads = spreadsStarts(round.input.state) && service.state === 'request_start' && !hasFailed;
   const preference = spreads ? 'best-score' : 'none';
@@ -252,8 +252,7 @@ function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
 function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
-  if (whyNotFound(service, round) !== null) return null;
-  const memo = rescueOf(service);
+  const memo = { ...rescueOf(service), ...vanishingOf(service, round) };
   if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
   return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;
@@ -362,8 +361,10 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   if (strayOn !== undefined) {
     return transition(service, 'request_start', service.nodeId, `it was found running on ${nameOf(round, strayOn)}`);
   }
-  if (whyNotFound(service, round) !== null) return null;
-  if (answer.hasVanished) return transition(service, 'request_start', service.targetId, vanishedFrom(service, round));
+  if (answer.hasVanished) {
+    const memo = vanishingOf(service, round);
+    return transition(service, 'request_start', service.targetId, vanishedFrom(service, round), { memo });
+  }
   const { targetId } = service;
   const target = targetId === null ? null : round.placement.node(targetId);
   const memo = rescueOf(service);
@@ -427,6 +428,8 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
+  // Only `request_start` has all nodes look for it.
+  if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
   if (waitsFor(round.input.state, service) !== null || round.input.unheard.size > 0) return null;
   const { nodeId, reason } = selectNode(round.placement, query);
   return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);

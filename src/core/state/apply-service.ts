@@ -39,9 +39,10 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   if (command.state === 'migrate' && target.targetBootId === null) {
     return refuse('HF_ARGUMENT', `node ${command.targetId} cannot take ${command.sid}, because it is not online`);
   }
-  const { rescue: _, ...kept } = service;
+  const { rescue: _, hasVanished, ...kept } = service;
   state.services[command.sid] = {
     ...kept,
+    ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
     ...command.memo,
     ...target,
     state: command.state,
@@ -57,6 +58,11 @@ export function moveService(state: ClusterState, command: Move, index: number): 
     addedIndex: service.state === 'ignored' ? index : service.addedIndex,
   };
   return done;
+}
+
+function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {
+  const isStoppedByOperator = state === 'request_start' && command.state === 'stopped' && requested !== 'started';
+  return command.state === 'started' || command.state === 'ignored' || isStoppedByOperator;
 }
 
 /** Returns how the command would break the safety rule (§2), or null if it does not. */

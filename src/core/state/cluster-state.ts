@@ -94,6 +94,11 @@ export interface ServiceMemo {
    * power because its storage hung. Absent if not, and an hour later.
    */
   readonly rescue?: Rescue;
+  /**
+   * It has vanished from its node, and may run on one that could not be asked (manager/adoption.ts). It lasts until the service
+   * is assigned again, or the operator stops it while it waits. Absent if not.
+   */
+  readonly hasVanished?: true;
 }
 
 export const rescues = ['move', 'kill'] as const;

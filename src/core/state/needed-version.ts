@@ -44,7 +44,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-disks-located': 3,
 };
 
-/** The version that introduced `edit` in `resource-set`, and `lastRun` in a service. */
+/** The version that introduced `edit` in `resource-set`, and `lastRun` and `hasVanished` in a service. */
 const editsSince = 3;
 
 export function tracksEdits({ clusterVersion = 0 }: ClusterState): boolean {
@@ -95,6 +95,7 @@ function needsOfFields(command: Command): Need[] {
     case 'node-unprotected':
       return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];
     case 'service-state':
+      if (command.memo.hasVanished) return [{ version: editsSince, feature: 'the search for a vanished VM' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
     case 'cluster-version':
       return [{ version: command.version, feature: `cluster version ${command.version}` }];

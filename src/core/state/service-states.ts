@@ -94,7 +94,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   recovery: [
     'started', // a node is found, or it already runs somewhere
-    'stopped', // it is no longer requested to run
+    'stopped', // it is no longer requested to run, or it had vanished
     'ignored', // requested by the operator
   ],
   freeze: [

@@ -110,7 +110,11 @@ t.test('a service that was started by hand is found before it is started', async
     const { world, host, others } = await clusterWithService({ seed: 8, nodes: 3 });
     await ask(world, set('disabled'));
     await world.runFor(10_000);
+    // The probe that follows libvirt's event fails, so nobody notices the start.
+    world.setBehaviour('vm:1', { fault: () => ({ kind: 'unbegun' }) });
     host.setRunning('vm:1', true);
+    await world.runFor(1_500);
+    world.setBehaviour('vm:1', null);
     const nodes = others.map(({ name }) => ({ name, priority: 1 }));
     const rule = {
       id: 'r',
