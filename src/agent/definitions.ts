@@ -55,11 +55,12 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
   const { state, nodeId, targetId, targetBootId, lastRun } = service;
   const selfId = cluster?.selfId;
   const isMigrating = targetBootId !== null && (nodeId === selfId || targetId === selfId);
-  const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating || state === 'ignored';
+  const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating;
+  const isUnowned = nodeId === null || state === 'ignored';
   // While another node may be starting it without the edit, nobody knows which of the two will count.
   const isHeld = mayRun(state) && state !== 'error';
   return {
-    role: isUnsettled ? 'unsettled' : nodeId === null ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
+    role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
     index: log.record.commitIndex,
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
     lateEdit: !tracksEdits(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
@@ -159,7 +160,6 @@ export class Definitions {
     const { node, clock, check, warn } = this.#options;
     const { service } = followed;
     followed.dueMs = clock.bootMs() + backgroundMs;
-    if (service.state === 'ignored') return;
     try {
       const resource = resourceOf(node, service);
       const { change, againMs, changesFindings } = (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};

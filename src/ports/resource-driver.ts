@@ -41,7 +41,7 @@ export interface Custody {
   /**
    * - `owner`: the log names this node. Only it has the definition, and its edits go into the cluster.
    * - `other`: the log names another node.
-   * - `unowned`: the log names no node yet.
+   * - `unowned`: it is ignored, or the log names no node yet. Edits on any node go into the cluster, and no copy is changed.
    * - `unsettled`: it is migrating from or to this node, or this node's log may be outdated.
    */
   readonly role: 'owner' | 'other' | 'unowned' | 'unsettled';

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from 'node:assert';
 import t, { type Test } from 'tap';
-import { factsOf } from '../../scripts/labs/guests/random-admin/hosts.js';
+import { diskXml, factsOf } from '../../scripts/labs/guests/random-admin/hosts.js';
 import { runningOf } from '../../src/agent/running.js';
 import { explain } from '../../src/core/manager/explanation.js';
 import { domainStates } from '../fixtures/fake-libvirt.js';
@@ -93,13 +93,30 @@ t.test('a VM that was migrated to a node without an agent is not started, and do
   t.match(shown(), { running: false, isUnknown: true, detail: /migrated to node3, which cannot be asked/ });
   t.equal(runningOf(statusOf(world.node(2))).missing.length, 1);
   const [input, service] = [world.node(2).agent?.managerInput(), world.state.services['vm:web']];
-  t.match(input && service && explain(input, service).sentences[0], /cannot tell whether it runs/);
+  t.match(input && service && explain(input, service).sentences[0], /not known where it runs/);
   await hosts.change(1, '/v1/resources/vm:web/relocate', { node: 'node2' });
   await hosts.sleep(20_000);
   world.node(3).startAgent();
   await hosts.sleep(20_000);
   t.match(shown(), { node: 'node3', running: true, isUnknown: undefined });
 });
+
+for (const fault of ['powerOff', 'reboot'] as const) {
+  t.test(`the wait for a node that cannot be asked outlasts the old node (${fault})`, async (t) => {
+    const { hosts, world, migrate, places, shown } = await cluster(t);
+    world.node(3).killAgent();
+    await hosts.sleep(10_000);
+    await migrate(3);
+    await hosts.sleep(10_000);
+    await hosts[fault](1);
+    await hosts.boot(1);
+    await hosts.sleep(60_000);
+    t.same([world.node(1).boots, places()], [2, [3]]);
+    world.node(3).startAgent();
+    await hosts.sleep(20_000);
+    t.match(shown(), { node: 'node3', running: true, isUnknown: undefined });
+  });
+}
 
 t.test('the operator can end the wait for a node that cannot be asked', async (t) => {
   const { hosts, migrate, places } = await cluster(t);
@@ -176,3 +193,25 @@ t.test('a VM that is ignored is left alone on all nodes', async (t) => {
   await hosts.sleep(70_000);
   t.same([hosts.view(1).autostart, hosts.libvirt(2).domains.get('web')?.state], [['web'], domainStates.unknown]);
 });
+
+for (const node of [1, 3]) {
+  t.test(`a snapshot that was taken on node${node} while the VM was ignored holds for its next start`, async (t) => {
+    const { hosts, migrate, places } = await cluster(t);
+    await hosts.change(1, '/v1/resources/vm:web', { state: 'ignored' });
+    await hosts.sleep(2_000);
+    if (node !== 1) await migrate(node, '--persistent');
+    await hosts.sleep(1_000);
+    await hosts.virsh(node, 'destroy', uuid);
+    await hosts.define(node, xmlOf().replace('</devices>', `${diskXml('/overlay', 'vda')}</devices>`));
+    await hosts.sleep(1_000);
+    await hosts.change(1, '/v1/nodes/node1/maintenance', { enabled: node === 1 });
+    await hosts.change(1, '/v1/resources/vm:web', { state: 'started' });
+    await hosts.sleep(5_000);
+    const [host = node] = places();
+    t.not(host, node);
+    t.same(
+      hosts.view(host).running.map((xml) => factsOf(xml).vda),
+      ['/overlay'],
+    );
+  });
+}

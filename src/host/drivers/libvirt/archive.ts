@@ -14,7 +14,7 @@ const sentences: Readonly<Record<SavedItem['kind'], (path: string) => string>> =
   edit: (path) =>
     `a definition on this node differed from the cluster's and was discarded: repeat the change with 'virsh edit' on the VM's owner if you need it, then delete ${path}`,
   snapshots: (path) =>
-    `libvirt's list of its snapshots did not follow it, although their data is still on its disks: run 'virsh snapshot-create --redefine' on the VM's owner for each file in ${path}, in order, then delete that directory`,
+    `libvirt's list of its snapshots did not follow it, although their data is still on its disks: copy the files in ${path} to the VM's owner, run 'virsh snapshot-create --redefine' there for each in order, with --current for the current one, then delete that directory`,
 };
 
 export class Archive {

@@ -11,6 +11,8 @@
  * | `foreign`                  | stored if it runs, since it has come with the VM; | reported unless it was here before  |
  * |                            | otherwise `stale`                                 | this node knew the VM; removed      |
  *
+ * While a VM is ignored, each node stores edits as the owner would, and changes nothing.
+ *
  * A copy is a domain with the VM's UUID, or one that this node itself has defined for it. No other domain is ever changed.
  */
 
@@ -22,6 +24,7 @@ import type {
   Finding,
   ResourceDefinition,
 } from '../../../ports/resource-driver.js';
+import { nameOf } from '../judgement.js';
 import { Archive } from './archive.js';
 import { type ClusterDefinition, indented, joinDefinition, splitDefinition, unindented } from './definition.js';
 import { describeChange, withLiveDisks } from './differences.js';
@@ -100,16 +103,16 @@ export class Ownership implements DefinitionKeeper {
     this.#options = options;
     this.#ledger = new Ledger(options.directory, options.warn);
     this.#archive = new Archive(options.directory, this.#ledger, options.warn);
-    const each = (matches: (domain: Domain) => boolean, isStateChange: boolean): void => {
+    const each = (matches: (domain: Domain, sid: string) => boolean, isStateChange: boolean): void => {
       for (const [sid, { domain }] of this.#vms) {
-        if (!matches(domain)) continue;
+        if (!matches(domain, sid)) continue;
         if (isStateChange) options.onStateChange(sid);
         this.#listener(sid);
       }
     };
     this.#events = new DomainEvents(libvirt, options.root, {
       onEvent: (path, isStateChange) => each(({ uuid }) => isPathOf(path, uuid), isStateChange),
-      onFile: (file) => each(({ name }) => name === file, false),
+      onFile: (file) => each(({ name }, sid) => name === file || nameOf(sid) === file, false),
       onRenewed: () => each(() => true, false),
     });
   }
@@ -119,6 +122,10 @@ export class Ownership implements DefinitionKeeper {
   }
 
   retain(sids: ReadonlySet<string>): void {
+    // Its owner may be down, or no longer define it.
+    for (const [sid, { cluster }] of this.#vms) {
+      if (!sids.has(sid)) this.#archive.keepCopy(sid, indented(cluster.xml)).catch(() => undefined);
+    }
     for (const known of [
       this.#vms,
       this.#copies,
@@ -134,15 +141,16 @@ export class Ownership implements DefinitionKeeper {
 
   async sync(resource: ResourceDefinition): Promise<DefinitionSync> {
     const { vm, xml, path, ...sync } = await this.track(this.parse(resource), 'follow');
-    const hasCleared = path !== null && (await this.#clearAutostart(vm, path));
+    const { role } = custodyOf(vm.resource);
+    const hasCleared = path !== null && role !== 'unowned' && (await this.#clearAutostart(vm, path));
     // The UEFI variables belong to the VM that had this name before.
     const variables = xml === vm.cluster.xml || readDomain(xml).uuid === vm.domain.uuid ? vm.cluster.variables : null;
     const change = changeOf(vm.cluster, { xml, variables });
-    const isPolled = custodyOf(vm.resource).role === 'owner' && !this.#events.seesEdits;
+    const isPolled = (role === 'owner' || (role === 'unowned' && path !== null)) && !this.#events.seesEdits;
     return {
       ...(isPolled && { againMs: pollMs }),
       ...sync,
-      ...(hasCleared && { changesFindings: true }),
+      ...((hasCleared || (path !== null && vm.domain.name !== nameOf(resource.sid))) && { changesFindings: true }),
       ...(change !== null && { change }),
     };
   }
@@ -205,10 +213,20 @@ export class Ownership implements DefinitionKeeper {
   /** Returns what the operator has to know about the copies on this node. @param path that of the VM in libvirt */
   async findings(sid: string, { name }: Domain, path: string | null): Promise<Finding[]> {
     const found = await this.#archive.findings(sid);
-    if (path !== null) return found;
+    if (path !== null) {
+      if (name === nameOf(sid) || (await this.#libvirt.findByName(nameOf(sid))) === null) return found;
+      const remedy = `to manage the other one instead, run 'holdfast remove ${sid}' and add it again`;
+      return [
+        {
+          text: `it was renamed to ${name}, and the VM that is now called ${nameOf(sid)} is another one: ${remedy}`,
+          prevents: false,
+        },
+        ...found,
+      ];
+    }
     if ((await this.#libvirt.findByName(name)) !== null) return [{ text: namesakeOf(name), prevents: true }, ...found];
     if (!this.#undefined.has(sid)) return found;
-    const text = `it was undefined here, and its next start defines it again: to delete it for good, run 'holdfast remove ${sid}'`;
+    const text = `it was undefined here, and its next start defines it again: use 'holdfast migrate' to move it, or 'holdfast remove ${sid}' to delete it`;
     return [{ text, prevents: false }, ...found];
   }
 
@@ -267,7 +285,8 @@ export class Ownership implements DefinitionKeeper {
       // The operator has re-created it here, probably on the same disks. The old definition must never start again.
       return { ...(await this.#accept(vm, namesake.copy, 'edited', custody)), path: namesake.copy.path };
     }
-    if (namesake?.verdict === 'outdated') return { path: await this.#define(vm, cluster.xml, custody, namesake.copy) };
+    if (namesake?.verdict === 'outdated' && custody.role === 'owner')
+      return { path: await this.#define(vm, cluster.xml, custody, namesake.copy) };
     if (purpose === 'start') return { path: await this.#define(vm, cluster.xml, custody, null) };
     if (custody.role !== 'owner' || purpose === 'stop' || this.#runs.hasVanished(resource, null)) return {};
     if (!hadCopy) return { path: await this.#define(vm, cluster.xml, custody, null) };
@@ -310,6 +329,7 @@ export class Ownership implements DefinitionKeeper {
     const { resource, domain, cluster } = vm;
     const live = await this.#read(vm, path);
     const xml = withLiveDisks(cluster.xml, live.xml);
+    if (custody.role === 'unowned') return { xml };
     const hadCopy = await this.#hadCopy(vm);
     if (purpose === 'follow') {
       const isBusy = (await hasBlockJob(domain, this.#options.root)) || (await this.#libvirt.isLeaving(path));

@@ -1,5 +1,6 @@
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { splitDefinition } from '../../../../src/host/drivers/libvirt/definition.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
@@ -329,11 +330,18 @@ t.test('a renamed VM stays the same resource', async (t) => {
   node.libvirt.domains.clear();
   node.libvirt.define(xmlOf({ name: 'www' }));
   t.equal(await node.sync(), 'name from web to www');
+  await node.sync();
+  t.same(await node.findings(), []);
+  node.libvirt.define(xmlOf({ id: otherUuid }));
+  t.match(await node.findings(), [/renamed to www, and the VM that is now called web is another one/]);
   const again = { ...node.resource, sid: 'vm:www' };
   await t.rejects(node.driver.validate(again), { code: 'HF_EXISTS', message: /managed as vm:web/ });
   node.driver.definitions.retain(new Set());
   await t.resolves(node.driver.validate(again));
   t.equal(node.local, xmlOf({ name: 'www' }), 'a VM that is removed from Holdfast stays defined');
+  const last = join(node.state, 'web.last.xml');
+  while (!existsSync(last)) await sleep(5);
+  t.match(readFileSync(last, 'utf8'), '<name>www</name>', 'and its definition is kept in case its owner is lost');
 });
 
 t.test('the autostart flag is cleared', async (t) => {
