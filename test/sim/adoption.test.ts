@@ -131,6 +131,16 @@ t.test('the operator can end the wait for a node that cannot be asked', async (t
   t.same(places(), [1]);
 });
 
+t.test('a VM that was undefined just before a migration keeps the edit that waits for its next start', async (t) => {
+  const { hosts, places } = await cluster(t);
+  await hosts.define(1, xmlOf('web', uuid, 65_536));
+  await hosts.sleep(1_000);
+  await hosts.virsh(1, 'undefine', uuid);
+  await hosts.change(1, '/v1/resources/vm:web/migrate', { node: 'node2' });
+  await hosts.sleep(5_000);
+  t.same([places(), factsOf((await hosts.definition(2, 'vm:web')) ?? '').memoryKiB], [[2], 65_536]);
+});
+
 t.test('a VM that was undefined and has crashed is started again', async (t) => {
   const { hosts, places } = await cluster(t);
   await hosts.virsh(1, 'undefine', uuid);

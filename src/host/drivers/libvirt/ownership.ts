@@ -65,8 +65,8 @@ export interface Tracked extends Omit<DefinitionSync, 'change'> {
   readonly path: string | null;
 }
 
-/** `start` and `stop` need a definition at once. `follow` leaves the operator time to finish. */
-export type Purpose = 'follow' | 'start' | 'stop';
+/** `start`, and `leave` for a stop or a migration, need a definition at once. `follow` leaves the operator time to finish. */
+export type Purpose = 'follow' | 'start' | 'leave';
 
 interface Copy extends Comparison {
   readonly path: string;
@@ -187,8 +187,8 @@ export class Ownership implements DefinitionKeeper {
   track(given: Vm, purpose: Purpose): Promise<Tracked> {
     return this.#inTurn(given, async (vm) => {
       const custody = custodyOf(vm.resource);
-      // Only the owner is asked to start or stop it, which it may do without a view.
-      const isOwner = purpose === 'start' || (purpose === 'stop' && custody.role !== 'other');
+      // Only the owner is asked to start, stop or migrate it, which it may do without a view.
+      const isOwner = purpose === 'start' || (purpose === 'leave' && custody.role !== 'other');
       return this.#track(vm, isOwner ? { ...custody, role: 'owner' } : custody, purpose);
     });
   }
@@ -288,7 +288,7 @@ export class Ownership implements DefinitionKeeper {
     if (namesake?.verdict === 'outdated' && custody.role === 'owner')
       return { path: await this.#define(vm, cluster.xml, custody, namesake.copy) };
     if (purpose === 'start') return { path: await this.#define(vm, cluster.xml, custody, null) };
-    if (custody.role !== 'owner' || purpose === 'stop' || this.#runs.hasVanished(resource, null)) return {};
+    if (custody.role !== 'owner' || purpose === 'leave' || this.#runs.hasVanished(resource, null)) return {};
     if (!hadCopy) return { path: await this.#define(vm, cluster.xml, custody, null) };
     this.#undefined.add(resource.sid);
     return {};

@@ -278,6 +278,7 @@ export class VmDriver implements ResourceDriver {
       const hanging = await this.#preflight.hangingDisk(domain);
       const { result: before } = await this.#look(path);
       if (hanging !== null) return { ...before, detail: `a move would freeze it, because ${hanging}` };
+      await this.#makePersistent(this.definitions.parse(resource), path);
       const uri = this.#migrateUri.replace('{node}', targetNode);
       // While the call over D-Bus runs, libvirt-dbus answers nearly all others late.
       const virsh = this.#runVirsh({
@@ -464,15 +465,18 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
+  /** A transient VM would vanish in a stop. A migration would turn its live XML into its definition, without pending edits. */
+  async #makePersistent(vm: Vm, path: string): Promise<void> {
+    if (!(await this.#libvirt.isPersistent(path))) await this.#trackIfPossible(vm, 'leave');
+  }
+
   /** Another node may start it as soon as the result is known, so that carries the last edits. */
   async #stopInOrder(machine: Vm, path: string, killFromMs: number): Promise<Judgement> {
     if (machine.resource.isElsewhere) return this.#stop(machine, path, killFromMs);
-    // A transient VM would vanish.
-    const isOff = (await this.#libvirt.statusOf(path)).state === 'off';
-    if (!isOff && !(await this.#libvirt.isPersistent(path))) await this.#trackIfPossible(machine, 'stop');
+    await this.#makePersistent(machine, path);
     const result = await this.#stop(machine, path, killFromMs);
     if (result.outcome !== 'stopped' || result.hasVanished) return result;
-    const { vm, xml } = await this.#trackIfPossible(machine, 'stop');
+    const { vm, xml } = await this.#trackIfPossible(machine, 'leave');
     const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
     return { ...stopped(result.detail), ...changeOf(vm.cluster, { xml, variables }) };
   }
