@@ -16,6 +16,8 @@ import { nextRecord, sharingFindings } from './shared-disks.js';
 const gapMs = 1_000;
 /** All resources are checked again after this time, or later if there are many. */
 const roundMs = 60_000;
+/** A check starts several programs, and an obstacle may last for years. */
+const obstacleGapMs = 5_000;
 
 export class Checks {
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
@@ -24,7 +26,7 @@ export class Checks {
   #roundMs = Number.NEGATIVE_INFINITY;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
-  #isObstaclesTurn = false;
+  #obstacleDueMs = 0;
   /** Number of resources when the last round began. */
   #known = 0;
   /** Resources with disks, as they were when their last check began. */
@@ -59,10 +61,7 @@ export class Checks {
       for (const sid of this.#found.keys()) if (services[sid] === undefined) this.#found.delete(sid);
       for (const sid of this.#checked.keys()) if (services[sid] === undefined) this.#checked.delete(sid);
     }
-    // Obstacles are looked at every other time, so that a resource does not wait for a long round after one has gone.
-    this.#isObstaclesTurn = !this.#isObstaclesTurn;
-    const sid =
-      this.#nextChanged(state) ?? (this.#isObstaclesTurn ? this.#nextObstacle() : undefined) ?? this.#waiting.pop();
+    const sid = this.#nextChanged(state) ?? this.#nextObstacle(nowMs) ?? this.#waiting.pop();
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#isChecking = true;
@@ -101,9 +100,14 @@ export class Checks {
     );
   }
 
-  /** Returns the resource with findings that was checked first. A check moves it to the end. */
-  #nextObstacle(): string | undefined {
-    for (const [sid, findings] of this.#found) if (findings.length > 0) return sid;
+  /**
+   * Returns the blocked resource that was checked first, so that it does not wait for a long round after its obstacle has gone.
+   * A check moves it to the end.
+   */
+  #nextObstacle(nowMs: number): string | undefined {
+    if (nowMs < this.#obstacleDueMs) return undefined;
+    this.#obstacleDueMs = nowMs + obstacleGapMs;
+    for (const [sid, findings] of this.#found) if (findings.some(({ prevents }) => prevents)) return sid;
     return undefined;
   }
 

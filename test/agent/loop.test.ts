@@ -333,6 +333,23 @@ t.test('the load is reported every ten seconds, and a failure to measure it does
   t.strictSame([measured, told(), all.failures], [3, 3, []]);
 });
 
+t.test('a finding that lasts does not keep the node busy', async (t) => {
+  for (const [prevents, least, most] of [
+    [false, 5, 7],
+    [true, 55, 75],
+  ] as const) {
+    const all = world();
+    let checks = 0;
+    const check = async (): Promise<readonly Finding[]> => [{ text: `finding ${++checks}`, prevents }];
+    Object.assign(all.driver, { check });
+    await all.settle();
+    const asked = all.agent.request({ ...addWith('ocf:a'), requested: 'stopped' });
+    for (let second = 0; second < 330; second++) await all.settle(1_000);
+    await asked;
+    t.ok(checks >= least && checks <= most, `${checks} checks of a ${prevents ? 'blocked resource' : 'warning'}`);
+  }
+});
+
 t.test('every resource is checked again and again, and the load report says what is wrong', async (t) => {
   const node = () => ({ cpus: 4, memoryBytes: 8, usedCpus: 1, usedMemoryBytes: 1 });
   const all = world(undefined, { loads: { node, otherGuests: () => 0, services: () => [] } });
