@@ -421,6 +421,8 @@ export class Ownership implements DefinitionKeeper {
   async #remove({ resource: { sid } }: Vm, { path, raw }: Copy): Promise<void> {
     await this.#archive.keepCopy(sid, raw);
     await this.#archive.keepSnapshots(sid, await this.#libvirt.snapshotsOf(path));
+    // The writes above take a while, and libvirt cannot undefine on a condition.
+    if ((await this.#libvirt.definitionOf(path)) !== raw) throw new Error('it was edited while it was being removed');
     await this.#libvirt.undefine(path, /<tpm[\s>]/.test(raw));
     await this.#ledger.update(sid, { baseline: null });
   }

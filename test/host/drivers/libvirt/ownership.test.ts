@@ -194,6 +194,18 @@ t.test('a copy from before this node knew the VM is removed quietly, and a later
   t.same([node.local, await node.reported()], [undefined, [xmlOf({ cpus: 8 })]]);
 });
 
+t.test('an edit that comes while a copy is being archived is not removed with it', async (t) => {
+  const node = await owner(t);
+  node.log({ role: 'other' });
+  const answer = node.libvirt.answer.bind(node.libvirt);
+  node.libvirt.answer = (call) => {
+    if (call.member === 'ListDomainSnapshots') node.libvirt.define(xmlOf({ cpus: 2 }));
+    return answer(call);
+  };
+  await t.rejects(node.sync());
+  t.equal(await node.sync(), 'vcpu from 1 to 2');
+});
+
 t.test('a copy of unknown age on a new owner never wins', async (t) => {
   const node = new Node(t);
   node.libvirt.define(xmlOf({ name: 'older' }));
