@@ -51,12 +51,12 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   // Nothing is mended for a resource that is refused anyway.
   if (!result.ok) throw new HoldfastError(result.code, result.message);
   const wish = { fix: mutation.fix === true, isReal: context.isReal };
-  const mended = await mendObstacles(context, command, wish);
+  const fixes = await mendObstacles(context, command, wish);
   // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.(resource).catch(() => [])) ?? [];
   const { warnings, ...kept } = await mendFlaw(driver, resource, wish);
   const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
-  return planned(sid, added, [...mended, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
+  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
 }
 
 /** Records that the data of a new VM is what this node has, unless it is added for another one, which then does that. */
