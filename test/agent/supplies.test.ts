@@ -71,7 +71,7 @@ t.test('lost storage prevents a move to a node, and a lost network only speaks a
   const supplies = { ...storage({ silentS: 40, sids: ['vm:1'] }), ...bridge({ downS: 40, sids: ['vm:2'] }) };
   const loads = new Map([[1, { supplies }]]);
   t.same(supplyObstacles(loads, 1, 'vm:1'), [
-    { sid: 'vm:1', text: 'its storage /srv/nas does not answer: check the way to it', prevents: true },
+    { sid: 'vm:1', text: "its storage /srv/nas does not answer: check the node's connection to it", prevents: true },
   ]);
   t.same(supplyObstacles(loads, 1, 'vm:2'), [
     { sid: 'vm:2', text: 'its network br0 is cut off: check the cable and the switch', prevents: false },

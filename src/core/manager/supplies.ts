@@ -84,7 +84,7 @@ export function wordsForLack({ kind, name, error }: Pick<SupplyTrouble, 'kind' |
   if (kind !== 'storage') return `network ${name} is cut off: check the cable and the switch`;
   return error === readOnlyError
     ? `storage ${name} is read-only: see the kernel's log, and mount it again`
-    : `storage ${name} does not answer: check the way to it`;
+    : `storage ${name} does not answer: check the node's connection to it`;
 }
 
 type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];

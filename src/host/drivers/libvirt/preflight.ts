@@ -168,7 +168,7 @@ function pathOf({ pool, file }: Disk): string {
 }
 
 function wordsForHanging({ path, drive }: HangingImage, { name }: Domain): string {
-  if (drive === null) return `its disk ${path} does not answer: check the way to it`;
+  if (drive === null) return `its disk ${path} does not answer: check this node's connection to its storage`;
   const eject = `virsh change-media ${name} ${drive} --eject`;
   return `the medium ${path} in its drive does not answer: check its server, or remove it with '${eject}'`;
 }

@@ -403,7 +403,10 @@ t.test('a machine whose disk hangs is neither started nor moved, and is killed o
   const { directory, machine, disk, run } = machineOnDisk(t);
   const { libvirt, driver } = await start(t, 5_000, { run });
   const domain = libvirt.define(machine.definition);
-  t.match(await driver.run('start', machine), { outcome: 'unable', detail: /a\.img does not answer: check the way/ });
+  t.match(await driver.run('start', machine), {
+    outcome: 'unable',
+    detail: /a\.img does not answer: check this node's connection/,
+  });
   domain.state = domainStates.running;
   putIntoPath(t)('virsh', 'exit 0');
   t.match(await driver.migrate(machine, 'node2'), { outcome: 'running', detail: /a move would freeze it/ });
