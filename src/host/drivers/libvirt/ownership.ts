@@ -77,6 +77,10 @@ interface Copy extends Comparison {
 
 /** Edits are looked for this often if libvirt's files cannot be watched. */
 const pollMs = 5_000;
+const syncAttempts = 3;
+
+/** The copy has changed since it was judged, so the sync has to begin again. */
+class ConcurrentEdit extends Error {}
 
 export class Ownership implements DefinitionKeeper {
   readonly #libvirt: Libvirt;
@@ -189,7 +193,13 @@ export class Ownership implements DefinitionKeeper {
       const custody = custodyOf(vm.resource);
       // Only the owner is asked to start, stop or migrate it, which it may do without a view.
       const isOwner = purpose === 'start' || (purpose === 'leave' && custody.role !== 'other');
-      return this.#track(vm, isOwner ? { ...custody, role: 'owner' } : custody, purpose);
+      for (let attempt = 1; ; attempt++) {
+        try {
+          return await this.#track(vm, isOwner ? { ...custody, role: 'owner' } : custody, purpose);
+        } catch (error) {
+          if (!(error instanceof ConcurrentEdit) || attempt === syncAttempts) throw error;
+        }
+      }
     });
   }
 
@@ -361,6 +371,7 @@ export class Ownership implements DefinitionKeeper {
     const old = copy === null ? domain : readDomain(copy.xml);
     // libvirt refuses a known UUID under another name, and the reverse.
     if (copy !== null && (old.name !== domain.name || old.uuid !== domain.uuid)) await this.#remove(vm, copy);
+    else if (copy !== null) await this.#expectUnchanged(copy);
     const { path, local, cluster } = await this.#read(vm, await this.#defineXml(domain, xml));
     const own = digestOf(xml);
     const ancestors = own === cluster ? [] : [cluster];
@@ -418,11 +429,11 @@ export class Ownership implements DefinitionKeeper {
     return { path: null, changesFindings: true };
   }
 
-  async #remove({ resource: { sid } }: Vm, { path, raw }: Copy): Promise<void> {
+  async #remove({ resource: { sid } }: Vm, copy: Copy): Promise<void> {
+    const { path, raw } = copy;
     await this.#archive.keepCopy(sid, raw);
     await this.#archive.keepSnapshots(sid, await this.#libvirt.snapshotsOf(path));
-    // The writes above take a while, and libvirt cannot undefine on a condition.
-    if ((await this.#libvirt.definitionOf(path)) !== raw) throw new Error('it was edited while it was being removed');
+    await this.#expectUnchanged(copy);
     await this.#libvirt.undefine(path, /<tpm[\s>]/.test(raw));
     await this.#ledger.update(sid, { baseline: null });
   }
@@ -439,6 +450,11 @@ export class Ownership implements DefinitionKeeper {
       this.#copies.set(sid, parsed);
     }
     return { ...parsed, path, raw, cluster: digestOf(cluster.xml) };
+  }
+
+  /** Writes to the archive and the ledger take a while, and libvirt has no conditional define or undefine. */
+  async #expectUnchanged({ path, raw }: Copy): Promise<void> {
+    if ((await this.#libvirt.definitionOf(path)) !== raw) throw new ConcurrentEdit('its definition keeps changing');
   }
 
   async #judge({ resource, cluster }: Vm, copy: Copy, custody: Custody): Promise<Verdict> {

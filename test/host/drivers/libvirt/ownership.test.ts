@@ -202,8 +202,22 @@ t.test('an edit that comes while a copy is being archived is not removed with it
     if (call.member === 'ListDomainSnapshots') node.libvirt.define(xmlOf({ cpus: 2 }));
     return answer(call);
   };
-  await t.rejects(node.sync());
   t.equal(await node.sync(), 'vcpu from 1 to 2');
+});
+
+t.test('an edit that comes while a stale copy is being archived is reported before it is replaced', async (t) => {
+  const node = new Node(t);
+  node.libvirt.define(xmlOf({ cpus: 2 }));
+  const answer = node.libvirt.answer.bind(node.libvirt);
+  let reads = 0;
+  node.libvirt.answer = (call) => {
+    const answered = answer(call);
+    // The first two reads judge the copy.
+    if (call.member === 'GetXMLDesc' && ++reads === 2) node.libvirt.define(xmlOf({ cpus: 8 }));
+    return answered;
+  };
+  await node.sync();
+  t.ok((await node.reported()).includes(xmlOf({ cpus: 8 })));
 });
 
 t.test('a copy of unknown age on a new owner never wins', async (t) => {
