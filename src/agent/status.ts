@@ -213,7 +213,9 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
   const { order, state } = service;
-  const isUnknown = service.hasVanished ?? reported(cluster, service, 'unseen') !== undefined;
+  // The search for a vanished VM ends when the operator stops it.
+  const isSought = service.hasVanished === true && service.requested === 'started';
+  const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
   return {
     sid: service.sid,
     state,

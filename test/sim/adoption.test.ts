@@ -118,6 +118,18 @@ for (const fault of ['powerOff', 'reboot'] as const) {
   });
 }
 
+t.test('a vanished VM that the operator has stopped is not shown as unknown', async (t) => {
+  const { hosts, world, migrate, shown } = await cluster(t);
+  world.node(3).killAgent();
+  await hosts.sleep(10_000);
+  await migrate(3);
+  await hosts.change(1, '/v1/resources/vm:web/stop', {});
+  await hosts.powerOff(3);
+  await hosts.sleep(60_000);
+  t.match(world.state.services['vm:web'], { hasVanished: true });
+  t.match(shown(), { state: 'stopped', isUnknown: undefined });
+});
+
 t.test('the operator can end the wait for a node that cannot be asked', async (t) => {
   const { hosts, migrate, places } = await cluster(t);
   await migrate(3);
