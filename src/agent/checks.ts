@@ -8,7 +8,7 @@ import type { Obstacle } from '../core/log/messages.js';
 import { typeOf } from '../core/names.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
-import { diskLocationsNeed } from '../core/state/needed-version.js';
+import { tracksOwnership } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
 import { nextRecord, sharingFindings } from './shared-disks.js';
 
@@ -67,7 +67,7 @@ export class Checks {
     this.#isChecking = true;
     const isElsewhere = service.running && service.state === 'started' && service.nodeId !== selfId;
     if (driverOf(this.#drivers, service.sid)?.locateDisks !== undefined) this.#checked.set(service.sid, service);
-    const isRecorder = service.nodeId === selfId && recordsDisks(state);
+    const isRecorder = service.nodeId === selfId && tracksOwnership(state);
     this.#check({ ...service, isElsewhere }, isRecorder)
       .then(({ located }) => {
         if (isRecorder && located !== null) this.#record(service, located, state, selfId);
@@ -145,11 +145,6 @@ export class Checks {
     }
     return obstacles.slice(0, limits.obstacles);
   }
-}
-
-/** False while the cluster may have agents that cannot read where disks are. */
-export function recordsDisks({ clusterVersion = 0 }: ClusterState): boolean {
-  return clusterVersion >= diskLocationsNeed.version;
 }
 
 function driverOf(drivers: ReadonlyMap<string, ResourceDriver>, sid: string): ResourceDriver | undefined {

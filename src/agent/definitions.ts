@@ -7,7 +7,7 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { tracksEdits } from '../core/state/needed-version.js';
+import { tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import type { Clock } from '../ports/clock.js';
 import type {
@@ -63,7 +63,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
     index: log.record.commitIndex,
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
-    lateEdit: !tracksEdits(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
+    lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
   };
 }
 
@@ -129,7 +129,7 @@ export class Definitions {
       return;
     }
     const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
-    const edit = tracksEdits(committed) ? { edit: { summary, expectUid } } : {};
+    const edit = tracksOwnership(committed) ? { edit: { summary, expectUid } } : {};
     this.#proposed.set(sid, definition);
     request({ type: 'resource-set', sid, changes: { definition }, unset: [], ...edit })
       .catch((error: Error) => fail(error.message))

@@ -4,9 +4,9 @@ import { HoldfastError } from '../core/errors.js';
 import { nearestName, typeOf } from '../core/names.js';
 import type { Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate } from '../core/state/disk-locations.js';
+import { tracksOwnership } from '../core/state/needed-version.js';
 import { type ResourceSettings, settingDefaults } from '../core/state/settings.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
-import { recordsDisks } from './checks.js';
 import type { Mutation, ResourceOptions } from './control.js';
 import { serviceNamed, settingOf, typedName } from './known-names.js';
 import { knownNode } from './known-nodes.js';
@@ -67,7 +67,7 @@ async function withDiskLocations(
 ): Promise<{ readonly added: Command; readonly unshared: readonly string[] }> {
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
-  if (!recordsDisks(state)) return { added: command, unshared: sharingRemarks(command, located) };
+  if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
   const guarded = { ...command, unsharedDisks };
   const unshared = sharingRemarks(guarded, located);
   if (selfId === null || (command.nodeId ?? selfId) !== selfId) return { added: guarded, unshared };

@@ -8,7 +8,7 @@
 
 import { list } from '../names.js';
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../state/cluster-state.js';
-import { tracksEdits } from '../state/needed-version.js';
+import { tracksOwnership } from '../state/needed-version.js';
 import { ageMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from './round.js';
 
 /** The target of a migration reports within this time that the service has arrived. Older agents never do. */
@@ -56,12 +56,12 @@ export function whyNotFound(service: ServiceRecord, round: Round): string | null
 
 /** Returns what the next transition has to note, if the service's node has answered that it has vanished. */
 export function vanishingOf(service: ServiceRecord, round: Round): Partial<ServiceMemo> {
-  return answerOfHost(round, service)?.hasVanished && tracksEdits(round.input.state) ? { hasVanished: true } : {};
+  return answerOfHost(round, service)?.hasVanished && tracksOwnership(round.input.state) ? { hasVanished: true } : {};
 }
 
 function search(service: ServiceRecord, round: Round): Command | null {
   // A log that cannot note it leaves it on its node, unless that node waits to go down.
-  const staysOnNode = !tracksEdits(round.input.state) && hostOf(round, service)?.lrm.leaving !== true;
+  const staysOnNode = !tracksOwnership(round.input.state) && hostOf(round, service)?.lrm.leaving !== true;
   if (staysOnNode && whyNotFound(service, round) !== null) return null;
   const memo = vanishingOf(service, round);
   return transition(service, 'request_stop', service.nodeId, vanishedFrom(service, round), { memo });

@@ -17,7 +17,7 @@ import {
   sizeOfResource,
   unmanagedIsGone,
 } from './cluster-state.js';
-import { tracksEdits } from './needed-version.js';
+import { tracksOwnership } from './needed-version.js';
 import { isTransition, mayRun } from './service-states.js';
 
 type Move = Command & { type: 'service-state' };
@@ -153,7 +153,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   if (service.uid !== uid || service.state !== 'started')
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition } = service;
-  const isTracked = definition !== '' && nodeId !== null && tracksEdits(state);
+  const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
   state.services[sid] = { ...service, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
   return done;
 }

@@ -44,11 +44,11 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-disks-located': 3,
 };
 
-/** The version that introduced `edit` in `resource-set`, and `lastRun` and `hasVanished` in a service. */
-const editsSince = 3;
+/** The version that introduced `edit` in `resource-set`, and `lastRun`, `hasVanished` and `diskLocations` in a service. */
+const ownershipSince = commandsSince['service-disks-located'];
 
-export function tracksEdits({ clusterVersion = 0 }: ClusterState): boolean {
-  return clusterVersion >= editsSince;
+export function tracksOwnership({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= ownershipSince;
 }
 
 /** The newest thing in a command. */
@@ -58,10 +58,7 @@ export interface Need {
   readonly feature: string;
 }
 
-export const diskLocationsNeed: Need = {
-  version: commandsSince['service-disks-located'],
-  feature: 'the locations of disks',
-};
+const diskLocationsNeed: Need = { version: ownershipSince, feature: 'the locations of disks' };
 
 export function needOf(command: Command): Need {
   const own = { version: commandsSince[command.type], feature: `the command ${command.type}` };
@@ -81,7 +78,7 @@ function needsOfFields(command: Command): Need[] {
       return newerRows(resourceSettings)
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
-        .concat(command.edit === undefined ? [] : { version: editsSince, feature: 'tracked edits of definitions' });
+        .concat(command.edit === undefined ? [] : { version: ownershipSince, feature: 'tracked edits of definitions' });
     case 'options-set':
       return newerRows(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
@@ -95,7 +92,7 @@ function needsOfFields(command: Command): Need[] {
     case 'node-unprotected':
       return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];
     case 'service-state':
-      if (command.memo.hasVanished) return [{ version: editsSince, feature: 'the search for a vanished VM' }];
+      if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
     case 'cluster-version':
       return [{ version: command.version, feature: `cluster version ${command.version}` }];
