@@ -63,7 +63,7 @@ function verdicts(node: LocalNode, nowMs: number): (service: ServiceRecord) => S
   return (service) => {
     const local = cluster?.lrm.services.get(service.sid);
     const operation = cluster && operationOn(cluster.lrm, service.sid);
-    if (operation === 'start') return 'allow';
+    if (operation === 'start') return service.definition === '' ? 'allow' : 'prepare';
     const isToRunHere = service.bootId === options.bootId && ['started', 'freeze'].includes(service.state);
     if (!isToRunHere || isGivingUp || operation === 'stop' || operation === 'migrate') return 'refuse';
     if (local?.condition === 'running') return 'allow';

@@ -285,6 +285,7 @@ function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, guard:
       stateDirectory: join(stateDir, 'definitions'),
       warn: (text) => log.warn({}, text),
       findControlGroup: (pid) => systemd.controlGroupOf(pid),
+      onPrepared: (sid) => guard.allowPrepared(sid),
     }),
   ];
   const tell = (text: string) => log.warn({}, text);

@@ -34,6 +34,8 @@ export class HostStartGuard implements StartGuard {
   readonly #problems = new Map<string, string>();
   /** By sid. */
   #keys = new Map<string, string>();
+  /** The keys of the resources whose ruling is `prepare`, by sid. */
+  #preparing = new Map<string, string>();
   /** The refusals that this agent has written, by key. */
   #written = new Map<string, string>();
   #wantedList = '';
@@ -55,11 +57,13 @@ export class HostStartGuard implements StartGuard {
   enforce(rulings: readonly StartRuling[]): void {
     const byKey = new Map<string, StartRuling>();
     this.#keys = new Map();
+    this.#preparing = new Map();
     for (const ruling of rulings) {
       const key = keyOf(ruling);
       if (key === null) continue;
       byKey.set(key, ruling);
       this.#keys.set(ruling.sid, key);
+      if (ruling.verdict === 'prepare') this.#preparing.set(ruling.sid, key);
     }
     this.#attempt(this.#refused, () => this.#writeRefusals(byKey));
     this.#wantedList = [...byKey].map(([key, { sid }]) => `${key} ${sid}\n`).join('');
@@ -69,6 +73,12 @@ export class HostStartGuard implements StartGuard {
   admitOwnStart(sid: string): void {
     const key = this.#keys.get(sid);
     if (key !== undefined) this.#attempt(this.#migrated, () => rmSync(join(this.#migrated, key), { force: true }));
+  }
+
+  /** The driver is about to launch the resource from the cluster's definition. Does nothing if its start has been given up. */
+  allowPrepared(sid: string): void {
+    const key = this.#preparing.get(sid);
+    if (key !== undefined) this.#attempt(this.#refused, () => rmSync(join(this.#refused, key), { force: true }));
   }
 
   /** True if the last QEMU of the VM on this node has stopped during a migration. */
@@ -89,7 +99,7 @@ export class HostStartGuard implements StartGuard {
     this.#written = new Map();
     let fault: unknown = null;
     for (const [key, { verdict, refusal }] of rulings) {
-      if (verdict === 'allow' || (verdict === 'keep' && !isFirst && !present.has(key))) continue;
+      if (verdict === 'allow' || (verdict !== 'refuse' && !isFirst && !present.has(key))) continue;
       try {
         if (!present.has(key) || before.get(key) !== refusal) writeFileSync(join(directory, key), `${refusal}\n`);
         this.#written.set(key, refusal);

@@ -7,8 +7,11 @@ export interface StartRuling {
   /**
    * `keep`: this node owns the resource, and nothing shows whether it has run here since it got it. An earlier `allow` of this
    * boot still holds, also that of an earlier agent.
+   *
+   * `prepare`: like `keep`, but the agent is starting the resource. Its driver allows starts once this node has the cluster's
+   * definition. Before that, a start by hand could boot a stale copy.
    */
-  readonly verdict: 'allow' | 'keep' | 'refuse';
+  readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
   /** For whoever is refused: the cause, and after the last colon the remedy. */
   readonly refusal: string;
 }

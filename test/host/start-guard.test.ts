@@ -175,6 +175,18 @@ t.test('a VM that has left by migration is refused, whatever the agent still bel
   t.ok(host.start(), 'its return has failed');
 });
 
+t.test('a VM that the agent is starting is refused until its driver has defined it', async (t) => {
+  const host = new Host(t);
+  await host.enforce(web('refuse'));
+  host.guard.allowPrepared('vm:web');
+  t.ok(host.start(), 'a start that has been given up opens nothing');
+  await host.enforce(web('prepare'));
+  t.ok(host.start());
+  host.guard.allowPrepared('vm:web');
+  await host.enforce(web('prepare'));
+  t.equal(host.start(), null);
+});
+
 t.test('a refused start does not make a migrated VM look as if it had crashed', async (t) => {
   const host = new Host(t);
   const shutOff = 5;

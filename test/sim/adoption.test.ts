@@ -118,6 +118,24 @@ for (const fault of ['powerOff', 'reboot'] as const) {
   });
 }
 
+t.test('a stale copy cannot be started by hand on a new owner while the agent prepares its own start', async (t) => {
+  const { hosts, world } = await cluster(t);
+  const libvirt = hosts.libvirt(3);
+  const answer = libvirt.answer.bind(libvirt);
+  let attempts = 0;
+  libvirt.answer = (call) => {
+    if (world.node(3).agent?.node.cluster?.lrm.mine.length === 1 && attempts++ === 0) {
+      libvirt.define(xmlOf('web', uuid, 65_536));
+      void hosts.virsh(3, 'start', uuid);
+    }
+    return answer(call);
+  };
+  await hosts.change(1, '/v1/resources/vm:web/relocate', { node: 'node3' });
+  await hosts.sleep(20_000);
+  t.ok(attempts > 0);
+  t.match(hosts.view(3).running.map(factsOf), [{ memoryKiB: 32_768 }]);
+});
+
 t.test('a vanished VM that the operator has stopped is not shown as unknown', async (t) => {
   const { hosts, world, migrate, shown } = await cluster(t);
   world.node(3).killAgent();

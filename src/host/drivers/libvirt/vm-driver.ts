@@ -62,6 +62,8 @@ export interface VmDriverOptions {
   readonly stateDirectory?: string;
   /** Tells the operator what was done to a definition. */
   readonly warn?: (text: string) => void;
+  /** Called just before a VM is launched, when libvirt has its right definition. */
+  readonly onPrepared?: (sid: string) => void;
   /** For notes about VMs that have run or were killed; on a file system in memory. Default: only this agent knows of them. */
   readonly notesDirectory?: string;
   /** Times that tests shorten, milliseconds. */
@@ -110,6 +112,7 @@ export class VmDriver implements ResourceDriver {
   readonly #root: string;
   readonly #runVirsh: typeof runProcess;
   readonly #runs: RunNotes;
+  readonly #onPrepared: (sid: string) => void;
   readonly #warn: (text: string) => void;
   /** When the UEFI variables of the machines were read that this agent has seen running since their last start. */
   readonly #readMs = new Map<string, number>();
@@ -136,6 +139,7 @@ export class VmDriver implements ResourceDriver {
     this.#root = root;
     this.#runVirsh = options.runVirsh ?? runProcess;
     this.#runs = new RunNotes(notesDirectory ?? null);
+    this.#onPrepared = options.onPrepared ?? (() => undefined);
     this.#warn = options.warn ?? (() => undefined);
     this.definitions = new Ownership(libvirt, this.#runs, {
       directory: options.stateDirectory ?? null,
@@ -420,6 +424,7 @@ export class VmDriver implements ResourceDriver {
     const variables = await this.#placeVariables(machine);
     this.#readMs.delete(machine.resource.sid);
     await this.#lastWrites.forget(machine.domain.uuid);
+    this.#onPrepared(machine.resource.sid);
     const refusal = await this.#launch(machine, path, emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null);
     if (refusal !== null) return refusal;
     await this.#runs.set(machine.resource.sid, true);
