@@ -53,6 +53,7 @@ const lrmReport = z.object({
         outcome: z.enum(['running', 'stopped', 'error', 'ready', 'left', 'moving']),
         permanent: z.boolean().optional(),
         isHalted: z.literal(true).optional(),
+        isWitnessed: z.literal(true).optional(),
         hasVanished: z.literal(true).optional(),
         hasArrived: z.literal(true).optional(),
         detail: z.string().max(16_384),

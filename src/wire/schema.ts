@@ -124,6 +124,7 @@ const memo = z.strictObject({
   failedMoves: count,
   rescue: z.exactOptional(z.enum(rescues)),
   hasVanished: z.exactOptional(z.literal(true)),
+  isToResume: z.exactOptional(z.boolean()),
 });
 
 /** The most nodes that corosync's node list can have (PROCESSOR_COUNT_MAX). */

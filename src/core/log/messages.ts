@@ -42,6 +42,8 @@ export interface LrmResult {
   readonly permanent?: boolean | undefined;
   /** With `left`: an error of its storage had paused it, so it has to go on when it has arrived. Absent if not. */
   readonly isHalted?: true | undefined;
+  /** With `left`: this agent ran the migration to its end, so without `isHalted`, no storage error had paused it. */
+  readonly isWitnessed?: true | undefined;
   /** With `left` or `stopped`: nobody saw it end, so it may run on any other node. Absent if not. */
   readonly hasVanished?: true | undefined;
   /** With `ready`: it already runs on the target. Absent if not, or not known. */
@@ -202,7 +204,7 @@ export interface SupplyReport {
   readonly bridges: readonly BridgeSupply[];
   /** The resources here that an error of their storage has paused. They go on where it works. Absent if there are none. */
   readonly halted?: readonly string[];
-  /** The resources here that are paused for another reason. For people only. Absent if there are none. */
+  /** The resources here that are paused for another reason. A move leaves them paused. Absent if there are none. */
   readonly paused?: readonly string[];
   /** The agent is new, and has not tried everything yet. Absent if it has. */
   readonly isLooking?: true;

@@ -102,9 +102,9 @@ export interface LocalService {
   done: boolean;
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
   hasVanished: boolean;
-  /** It has moved away while an error of its storage had paused it. */
-  hasLeftHalted: boolean;
-  /** It arrives here by a move, and an error of its storage has paused it on its old node. */
+  /** Whether a storage error had paused it when this agent migrated it away; null if this agent has not. */
+  hasLeftHalted: boolean | null;
+  /** It arrives here by a move, and its old node has reported that a storage error paused it. See also `isToResume` in the log. */
   arrivesHalted: boolean;
   /** It was to be killed because its storage hung, and was not, because that answers again. */
   isSpared: boolean;
@@ -344,7 +344,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   // Another node has it now, so this one will not stop it. Without another look, it would never count as stopped here.
   const isLeftOpen = known.condition === 'broken' && !isMine(lrm, service);
   // Somebody may have started it by hand since the last look, or moved it to another node.
-  if (moves || isLeftOpen || service.state === 'request_start') lookAgain(lrm, known);
+  if (moves || isLeftOpen || service.state === 'request_start' || isDueToResume(lrm, service)) lookAgain(lrm, known);
   // It may have arrived since this node has seen it stopped.
   if (moves && known.lastKnown === 'stopped') known.lastKnown = null;
 }
@@ -352,6 +352,11 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
 /** True from the beginning of a move to this node until the log says that the service runs here. */
 function isArriving(lrm: Lrm, service: ServiceRecord): boolean {
   return isIncoming(lrm, service) || (isMine(lrm, service) && !service.running);
+}
+
+/** The next probe resumes it. That waits until the service is assigned here, because the source may still correct the log. */
+function isDueToResume(lrm: Lrm, service: ServiceRecord): boolean {
+  return service.isToResume === true && service.state === 'started' && isMine(lrm, service);
 }
 
 /** The service will arrive here paused, because of an error of its storage elsewhere. */
@@ -398,7 +403,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isUnable: false,
     done: false,
     hasVanished: false,
-    hasLeftHalted: false,
+    hasLeftHalted: null,
     arrivesHalted: false,
     isSpared: false,
     giveUpMs: 0,
@@ -434,7 +439,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.failure = null;
   local.isUnable = false;
   local.done = false;
-  local.hasLeftHalted = false;
+  local.hasLeftHalted = null;
   local.isSpared = false;
   local.retryMs = 0;
   local.giveUpMs = 0;
@@ -630,7 +635,7 @@ export function begin(
   const shortestMs = Math.min(ownLimitMs ?? Number.POSITIVE_INFINITY, limitMs ?? Number.POSITIVE_INFINITY);
   const timeoutMs = operation === 'stop' && Number.isFinite(shortestMs) ? shortestMs : null;
   const targetId = operation === 'migrate' ? service.targetId : null;
-  const isToResume = local.arrivesHalted;
+  const isToResume = local.arrivesHalted || isDueToResume(lrm, service);
   effects.push({ type: 'operate', operationId, operation, service, timeoutMs, targetId, isToResume });
 }
 

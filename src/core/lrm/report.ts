@@ -131,7 +131,9 @@ function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult
   const result = { sid: local.sid, uid: local.uid, outcome, detail: local.failure ?? local.progress ?? local.detail };
   if ((outcome === 'left' || outcome === 'stopped') && local.hasVanished) return { ...result, hasVanished: true };
   if (outcome === 'ready' && local.condition === 'running') return { ...result, hasArrived: true };
-  if (outcome === 'left' && local.hasLeftHalted) return { ...result, isHalted: true };
+  if (outcome === 'left' && local.hasLeftHalted !== null) {
+    return { ...result, isWitnessed: true, ...(local.hasLeftHalted && { isHalted: true }) };
+  }
   return local.isUnable ? { ...result, permanent: true } : result;
 }
 

@@ -10,6 +10,7 @@ import { findRoom, needsNode, type RoomMoves } from '../placement/room.js';
 import type { Command, ServiceMemo, ServiceRecord } from '../state/cluster-state.js';
 import { waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
+import { resumeAtDeparture } from './pauses.js';
 import { ageMs, hasJustLeft, hostOf, isWanted, movesLive, nameOf, nodeOf, type Round, transition } from './round.js';
 import { lacksStorage } from './supplies.js';
 
@@ -38,8 +39,8 @@ export function moveTo(
 ): Command {
   round.placement.move(service.sid, targetId);
   const live = more.kind !== 'relocate' && movesLive(service, hostOf(round, service));
-  const options = { targetId, ...(more.memo === undefined ? {} : { memo: more.memo }) };
-  return transition(service, live ? 'migrate' : 'relocate', service.nodeId, reason, options);
+  const memo = { ...more.memo, ...(live && resumeAtDeparture(service, round)) };
+  return transition(service, live ? 'migrate' : 'relocate', service.nodeId, reason, { targetId, memo });
 }
 
 // ---- moves that the operator has requested ----

@@ -13,6 +13,7 @@ import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
 import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, settle } from './moves.js';
+import { noResume, resumeAtArrival } from './pauses.js';
 import {
   ageMs,
   answerOfHost,
@@ -331,6 +332,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
         failedMoves: 0,
         ...forgetOrigin(service, targetId),
         ...rescueOf(service),
+        ...resumeAtArrival(service, answer, round),
       },
     });
   }
@@ -341,7 +343,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
 
 /** The move has failed, and the service still runs on its node. */
 function stay(service: ServiceRecord, round: Round, detail: string): Command {
-  const memo = { failedMoves: service.failedMoves + 1, ...forgetOrigin(service, service.nodeId) };
+  const memo = { failedMoves: service.failedMoves + 1, ...forgetOrigin(service, service.nodeId), ...noResume(service) };
   const what = isCalledBack(service) ? 'was cancelled' : `failed: ${detail}`;
   const reason = `its move to ${nameOf(round, service.targetId)} ${what}`;
   return resume(service, service.nodeId, reason, { memo });
@@ -411,7 +413,10 @@ function whileFencingBoth(service: ServiceRecord, round: Round, hostDead: boolea
   if (onTarget !== 'stopped') return null;
   if (hostDead) return recover(service, round);
   const back = nodeOf(round, nodeId)?.state === 'online' && onHost !== undefined;
-  return back ? resume(service, nodeId, `${nameOf(round, nodeId)} came back before it was fenced`) : null;
+  if (!back) return null;
+  return resume(service, nodeId, `${nameOf(round, nodeId)} came back before it was fenced`, {
+    memo: noResume(service),
+  });
 }
 
 function whileRecovering(service: ServiceRecord, round: Round): Command | null {

@@ -39,11 +39,13 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   if (command.state === 'migrate' && target.targetBootId === null) {
     return refuse('HF_ARGUMENT', `node ${command.targetId} cannot take ${command.sid}, because it is not online`);
   }
-  const { rescue: _, hasVanished, ...kept } = service;
+  const { rescue: _, hasVanished, isToResume: wasToResume, ...kept } = service;
+  const { isToResume = wasToResume, ...memo } = command.memo;
   state.services[command.sid] = {
     ...kept,
     ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
-    ...command.memo,
+    ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
+    ...memo,
     ...target,
     state: command.state,
     nodeId: command.nodeId,
@@ -63,6 +65,11 @@ export function moveService(state: ClusterState, command: Move, index: number): 
 function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {
   const isStoppedByOperator = state === 'request_start' && command.state === 'stopped' && requested !== 'started';
   return command.state === 'started' || command.state === 'ignored' || isStoppedByOperator;
+}
+
+/** From here on, a pause may be the operator's. */
+function isLeftToOperator({ requested }: ServiceRecord, { state }: Move): boolean {
+  return state === 'ignored' || (state === 'stopped' && requested !== 'started');
 }
 
 /** Returns how the command would break the safety rule (§2), or null if it does not. */
@@ -154,7 +161,8 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
-  state.services[sid] = { ...service, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
+  const { isToResume: _, ...kept } = service;
+  state.services[sid] = { ...kept, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
   return done;
 }
 

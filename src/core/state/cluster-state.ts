@@ -99,6 +99,11 @@ export interface ServiceMemo {
    * is assigned again, or the operator stops it while it waits. Absent if not.
    */
   readonly hasVanished?: true;
+  /**
+   * If a live migration has delivered it paused, a storage error was the cause, so its new node resumes it (manager/pauses.ts).
+   * It lasts until the service is reported to run. A command clears it with false, which is never stored.
+   */
+  readonly isToResume?: boolean;
 }
 
 export const rescues = ['move', 'kill'] as const;

@@ -51,6 +51,9 @@ export function tracksOwnership({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= ownershipSince;
 }
 
+/** The version that introduced `isToResume` in a service. */
+export const resumeSince = 3;
+
 /** The newest thing in a command. */
 export interface Need {
   readonly version: number;
@@ -93,6 +96,7 @@ function needsOfFields(command: Command): Need[] {
       return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];
     case 'service-state':
       if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
+      if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
     case 'cluster-version':
       return [{ version: command.version, feature: `cluster version ${command.version}` }];

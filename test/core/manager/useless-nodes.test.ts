@@ -2,7 +2,9 @@ import t from 'tap';
 import type { BridgeSupply, LoadReport, StorageSupply, SupplyReport } from '../../../src/core/log/messages.js';
 import { explain } from '../../../src/core/manager/explanation.js';
 import { lossOf } from '../../../src/core/manager/loss.js';
+import { decide } from '../../../src/core/manager/manager.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
+import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';
@@ -331,4 +333,14 @@ t.test('a machine that has its network does not move to a node that hears nobody
   t.same(cluster.next(), [], 'node1 hears one of them, which has not reported that yet');
   cluster.loads.set(3, load(fine));
   t.same(cluster.next(), ['vm:1 migrate move 3']);
+});
+
+t.test('the log says that a migrated VM is to be resumed only if all agents can read that', async (t) => {
+  for (const usableVersion of [2, 3]) {
+    const cluster = new Cluster(2, 1, 'move');
+    cluster.storage(1, { silentS: 30, error: 'EIO' }, ['vm:1']);
+    cluster.round();
+    cluster.nowMs += 25_000;
+    t.same(decide({ ...cluster.input(), usableVersion }).map(versionNeededBy), [usableVersion]);
+  }
 });
