@@ -331,6 +331,7 @@ export class Agent {
         rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
         peers: cluster.peers,
       }));
+      this.#reportChanges(cluster.load);
     }
     this.dispatch({ type: 'tick' });
     this.forecast.goOn(this.node, this.#ports.clock.bootMs());
@@ -341,6 +342,13 @@ export class Agent {
     this.#cancelTick();
     this.#tickAtMs = atMs;
     this.#cancelTick = this.#ports.clock.after(atMs - nowMs, () => this.#tick());
+  }
+
+  /** Repeats the last load report with the current state of storage and networks, if that has changed. */
+  #reportChanges(last: LoadReport | null): void {
+    const nowMs = this.#ports.clock.bootMs();
+    if (last === null || !this.supplies.hasChanged(nowMs)) return;
+    this.dispatch({ type: 'load', load: { ...last, ...this.supplies.report(nowMs) } });
   }
 
   /** Measures the load of this node if that is due. A failure does no harm: loads only help placement. */

@@ -17,6 +17,8 @@ import { NetworkWatch } from './network-watch.js';
 import { awaitsProvider, mayRunOn, runsOn } from './supply-needs.js';
 
 const gapMs = 5_000;
+/** Changes are checked for this often, which also limits the reports about a link that flaps. */
+const changeGapMs = 1_000;
 /** Definitions that are read at a time, since each takes up to a millisecond. */
 const readAtOnce = 50;
 /** A network or a pool of libvirt may have become active since. */
@@ -82,6 +84,9 @@ export class SupplyWatch {
   /** The first look ends at this time, or has ended then. Null before the first report. */
   #firstLookEndMs: number | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
+  /** The `#outline` of the last report; null before the first one. */
+  #reported: string | null = null;
+  #comparedMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: SupplyPorts) {
     this.#ports = ports;
@@ -184,11 +189,36 @@ export class SupplyWatch {
   report(nowMs: number): { readonly supplies?: SupplyReport } {
     const { storageWatch, guestNetworks } = this.#ports;
     if ((storageWatch ?? guestNetworks) === undefined) return {};
+    this.#reported = this.#outline(nowMs);
     const storage = faultsFirst(this.#storage(nowMs));
     const bridges = faultsFirst(this.#bridges(nowMs));
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
     const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
     return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(nowMs) && { isLooking: true }) } };
+  }
+
+  /**
+   * True if something has failed, recovered, paused or resumed since the last report. That cannot wait for the next periodic one:
+   * the manager compares the reports of all nodes, and would move a VM by a mix of old and new facts.
+   */
+  hasChanged(nowMs: number): boolean {
+    if (this.#reported === null || nowMs - this.#comparedMs < changeGapMs) return false;
+    this.#comparedMs = nowMs;
+    this.#networks.note(this.#ports.guestNetworks?.conditions() ?? [], nowMs);
+    return this.#outline(nowMs) !== this.#reported;
+  }
+
+  /** Returns what works and what does not, without the durations, which change all the time. */
+  #outline(nowMs: number): string {
+    const { storageWatch, guestNetworks } = this.#ports;
+    const failing = [...(storageWatch?.conditions() ?? [])].flatMap(([disk, condition]) =>
+      works(condition, nowMs) ? [] : disk,
+    );
+    const bridges = (guestNetworks?.conditions() ?? []).map((condition) => {
+      const state = this.#networks.stateOf(condition, nowMs);
+      return state && [condition.bridge, state.downS === 0, state.deafS === 0];
+    });
+    return JSON.stringify([failing, bridges, [...this.#paused]]);
   }
 
   /** True until this agent knows for the first time whether each storage and each bridge works. */

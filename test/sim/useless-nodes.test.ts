@@ -402,3 +402,25 @@ t.test('a paused VM whose live migrations fail has another way out', async (t) =
     if (option === 'all') t.match(service(), { state: 'started', running: true, rescue: 'kill' });
   }
 });
+
+t.test('an evacuation goes by the current state of the networks, not by the last periodic report', async (t) => {
+  // With all switch ports mute and node1 unplugged, node2 looks better: it is the last one with a carrier.
+  const prepare = async () => {
+    const all = await cluster('move', 2);
+    for (const nodeId of [1, 2]) all.world.supplies.setUplink(nodeId, 'mute');
+    await all.world.runFor(60_000);
+    all.world.supplies.setUplink(1, 'unplugged');
+    return all;
+  };
+  const { world: undisturbed } = await prepare();
+  t.ok(await undisturbed.runUntil(() => undisturbed.state.services['vm:1']?.state === 'migrate', 300_000));
+  for (const [nodeId, state] of [
+    [2, 'unplugged'],
+    [1, 'mute'],
+  ] as const) {
+    const all = await prepare();
+    await all.world.run(undisturbed.nowMs - 2_500);
+    all.world.supplies.setUplink(nodeId, state);
+    t.equal(await leaves(all, 60), null, `node${nodeId} is ${state} just before the decision`);
+  }
+});
