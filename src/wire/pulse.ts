@@ -42,7 +42,9 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
         inRing: z.boolean(),
         hasLease: z.boolean(),
         services: count,
-        missing: z.array(z.object({ nodeId: count, pulses })).max(maxNodes),
+        missing: z
+          .array(z.object({ nodeId: count, pulses, isRecovering: z.exactOptional(z.literal(true)) }))
+          .max(maxNodes),
         large: z.exactOptional(largeSchema),
       }),
     )

@@ -54,3 +54,21 @@ for (const [name, which] of [
     },
   );
 }
+
+t.test('a node with a short lease does not leave the ring for packets that it no longer loses', async (t) => {
+  for (const seed of seeds) {
+    const world = await cluster(seed, 3, { fenceBoundMs: 15_000, tokenMs: 1_000, consensusMs: 1_200 });
+    // Too short to make a node leave, but each outage costs a pulse.
+    for (let outage = 0; outage < 6; outage++) {
+      world.setLinks([[2, 3]], false);
+      await world.runFor(1_000);
+      world.heal();
+      await world.runFor(2_000);
+    }
+    await world.runFor(1_000);
+    t.ok(world.node(3).agent?.node.cluster?.badLinks.present, `seed ${seed}: the link still counts as bad`);
+    narrow(world, 1);
+    await world.runFor(60_000);
+    t.strictSame(world.resets, [], `seed ${seed}`);
+  }
+});

@@ -1,6 +1,6 @@
 import { type Electorate, isQuorum } from '../state/electorate.js';
 import { nodeToRestart } from './large-packets.js';
-import { badLinks, type LinkReport } from './links.js';
+import { badLinks, isLosingPulses, type LinkReport } from './links.js';
 import { oddNodes } from './odd-nodes.js';
 
 /**
@@ -141,7 +141,7 @@ export function considerRing(aside: Aside, situation: RingSituation): AsideComma
     case 'in':
       noteUnrest(aside, situation);
       if (!connected) return null;
-      if (aside.unrestMs >= situation.settleMs) return command(aside, 'leaving', nowMs);
+      if (aside.unrestMs >= situation.settleMs && isStillAtFault(situation)) return command(aside, 'leaving', nowMs);
       return aside.stuckMs >= situation.settleMs * 2 ** recentRestarts(aside, nowMs) ? restart(aside, nowMs) : null;
     case 'leaving':
       if (!connected) enter(aside, 'aside', nowMs);
@@ -207,6 +207,20 @@ function noteUnrest(aside: Aside, situation: RingSituation): void {
   aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs), settleMs);
   const isStuck = nodeToRestart(reports, electorate) === selfId;
   aside.stuckMs = Math.max(0, aside.stuckMs + (isStuck ? passedMs : -passedMs / 4));
+}
+
+/**
+ * A link counts as bad for up to half a minute after its last lost pulse. If something else disturbs the ring in that time,
+ * leaving would not help, and the lease may end before the node can return. So it must be losing pulses now, on a link to a node
+ * that stays in the ring.
+ */
+function isStillAtFault(situation: RingSituation): boolean {
+  const { selfId, electorate, reports } = situation;
+  if (believesOthers(situation)) return true;
+  const odd = oddNodes(reports, electorate);
+  const staying = reports.filter(({ nodeId, inRing, hasLease }) => (inRing || hasLease) && !odd.includes(nodeId));
+  const stayingIds = staying.map(({ nodeId }) => nodeId);
+  return odd.includes(selfId) && isLosingPulses(reports, selfId, stayingIds);
 }
 
 /**

@@ -41,9 +41,16 @@ export interface LinkReport {
   /** Number of services that run there. */
   readonly services: number;
   /** The nodes of whose last 32 pulses some are missing here, with how many. 32: the node is not heard at all. */
-  readonly missing: readonly { readonly nodeId: number; readonly pulses: number }[];
+  readonly missing: readonly MissingPulses[];
   /** Absent in agents that do not look at large packets. */
   readonly large?: LargePackets;
+}
+
+export interface MissingPulses {
+  readonly nodeId: number;
+  readonly pulses: number;
+  /** The newest pulses have all arrived, so the loss may be over. Absent if not, and from older agents. */
+  readonly isRecovering?: true;
 }
 
 export const pulseMs = 1_000;
@@ -63,6 +70,8 @@ export const badPulses = 5;
 const afterOutage = ~((2 ** (badPulses - 1) - 1) << 1);
 /** Fewer missing pulses than this are not worth a report. */
 export const reportedPulses = 3;
+/** The bits of the newest pulses. If these have arrived, the link is not losing packets now. */
+const newestPulses = 0b1111;
 /** A report that is older than this says nothing about now. */
 const reportLifeMs = 5_000;
 
@@ -145,7 +154,19 @@ export function hear(
 export function missingHere(links: Links, nodeIds: readonly number[], nowMs: number): LinkReport['missing'] {
   return nodeIds
     .map((nodeId) => ({ nodeId, pulses: missingPulses(links, nodeId, nowMs) }))
-    .filter(({ pulses }) => pulses >= reportedPulses);
+    .filter(({ pulses }) => pulses >= reportedPulses)
+    .map((missing) => {
+      const arrived = missing.pulses === countedPulses ? 0 : (links.heard.get(missing.nodeId)?.arrived ?? 0);
+      return (arrived & newestPulses) === newestPulses ? { ...missing, isRecovering: true } : missing;
+    });
+}
+
+/** True if pulses are being lost now, in either direction, between this node and one of those. */
+export function isLosingPulses(reports: readonly LinkReport[], selfId: number, otherIds: readonly number[]): boolean {
+  const isLink = (a: number, b: number): boolean => a === selfId && otherIds.includes(b);
+  return reports.some(({ nodeId: byId, missing }) =>
+    missing.some(({ nodeId, isRecovering }) => !isRecovering && (isLink(byId, nodeId) || isLink(nodeId, byId))),
+  );
 }
 
 /** True if another node says that this one should leave the ring. */

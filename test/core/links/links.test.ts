@@ -111,3 +111,17 @@ t.test('a link is bad if one end misses too many pulses, and both ends are alive
   t.strictSame(badLinks([reportOf(1, misses(2, 6)), reportOf(2, misses(1, 9))]), [{ a: 1, b: 2, pulses: 9 }]);
   t.strictSame(badLinks([reportOf(1, misses(2, 32)), reportOf(3)]), [], 'node 2 is dead');
 });
+
+t.test('a bad link is recovering once its last four pulses have arrived', async (t) => {
+  const isRecovering = (seconds: number): boolean | undefined => {
+    const { links } = listening(seconds, (number) => number > 20 || number % 2 === 1);
+    return missingHere(links, [2], seconds * 1_000)[0]?.isRecovering;
+  };
+  t.equal(isRecovering(23), undefined);
+  t.equal(isRecovering(24), true);
+  t.strictSame(
+    missingHere(listening(24, () => true).links, [2], 30_000),
+    [{ nodeId: 2, pulses: 32 }],
+    'a silent one is not',
+  );
+});
