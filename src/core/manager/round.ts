@@ -20,6 +20,7 @@ import {
 import { type Electorate, nodeName } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
+import type { SupplyTrouble } from './supplies.js';
 import { supplyBars, supplyDoubts } from './supply-bars.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
@@ -73,6 +74,8 @@ export interface ManagerMemory {
   readonly goneSinceMs: Map<number, number>;
   /** Since when another node can use what a node cannot, by both nodes and what the one lacks. */
   readonly lacksSinceMs: Map<string, number>;
+  /** The faults of the last round, by node and name, and those that have just ended, with the time when that was noticed. */
+  readonly recentFaults: Map<string, { readonly fault: SupplyTrouble; endedMs: number | null }>;
   /** Like `since`, for services that have left a useless node. It outlasts the view, or each reboot would prolong their hour. */
   readonly rescuedSince: Sightings;
   /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
@@ -88,6 +91,7 @@ export function newManagerMemory(): ManagerMemory {
     imbalancedSinceMs: null,
     goneSinceMs: new Map(),
     lacksSinceMs: new Map(),
+    recentFaults: new Map(),
     rescuedSince: new Map(),
     triedRescues: 0,
   };
@@ -99,6 +103,7 @@ export function forgetAll(memory: ManagerMemory, epoch: number): void {
   memory.imbalancedSinceMs = null;
   memory.goneSinceMs.clear();
   memory.lacksSinceMs.clear();
+  memory.recentFaults.clear();
 }
 
 /** Returns for how many milliseconds this leader has seen the service in its present state. */

@@ -14,6 +14,7 @@ import {
   hostOf,
   isHalted,
   isWanted,
+  type ManagerInput,
   movesLive,
   nameOf,
   presentLoads,
@@ -29,6 +30,8 @@ const evacuationSince = 2;
  * one after the other, and the last ones would seem to be useless. Storage is asked every ten seconds, and reported as often.
  */
 const contrastMs = 25_000;
+/** All nodes that see the same change have reported it within this time. */
+const reportSpreadMs = 3_000;
 /** Storage may come back minutes later on one node than on the others, and a machine that was killed has lost its memory. */
 const killContrastMs = 120_000;
 /** The first failed migration may be the fault of its target, so a second one is tried before a paused VM is killed. */
@@ -98,12 +101,26 @@ function lacksIn({ input }: Round): Lack[] {
   const lacking = new Set(all.flatMap((trouble) => trouble.better.map((id) => keyOf(trouble, id))));
   for (const key of memory.lacksSinceMs.keys()) if (!lacking.has(key)) memory.lacksSinceMs.delete(key);
   for (const key of lacking) if (!memory.lacksSinceMs.has(key)) memory.lacksSinceMs.set(key, nowMs);
-  return all.map((trouble) => {
+  return [...all, ...justEnded(all, input)].map((trouble) => {
     const betterFor = (ms: number): number[] =>
       trouble.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(trouble, id)) ?? nowMs) >= ms);
     const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
     return { ...trouble, better, surelyBetter, users: new Set(trouble.sids) };
   });
+}
+
+/**
+ * Returns the faults that have ended a moment ago. The first report of a change can hide a fault that the next one reveals: one
+ * node hears beacons again, but it takes two to show that a third is cut off. With no better node, these faults only block moves.
+ */
+function justEnded(current: readonly SupplyTrouble[], { memory, nowMs }: ManagerInput): SupplyTrouble[] {
+  const { recentFaults } = memory;
+  for (const [key, known] of recentFaults) {
+    known.endedMs ??= nowMs;
+    if (nowMs - known.endedMs >= reportSpreadMs) recentFaults.delete(key);
+  }
+  for (const fault of current) recentFaults.set(`${fault.nodeId} ${fault.name}`, { fault, endedMs: null });
+  return [...recentFaults.values()].flatMap(({ fault, endedMs }) => (endedMs === null ? [] : { ...fault, better: [] }));
 }
 
 /** Returns the departures of the service and of those that a rule keeps on the same node; null if one of them has to stay. */

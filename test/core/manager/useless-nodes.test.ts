@@ -344,3 +344,19 @@ t.test('the log says that a migrated VM is to be resumed only if all agents can 
     t.same(decide({ ...cluster.input(), usableVersion }).map(versionNeededBy), [usableVersion]);
   }
 });
+
+t.test('an evacuation waits until all nodes have reported the same change', async (t) => {
+  const cluster = new Cluster(3, 1, 'move');
+  const storage = [{ place, silentS: 60, error: 'EIO', sids: ['vm:1'] }];
+  const source = (deafS: number): LoadReport =>
+    load({ storage, halted: ['vm:1'], bridges: [{ bridge, downS: 0, deafS, sids: ['vm:1'] }] });
+  cluster.loads.set(1, source(60));
+  cluster.bridge(2, { deafS: null });
+  cluster.bridge(3, { deafS: 60 });
+  t.same(cluster.next(), [], 'no node has the network');
+  cluster.loads.set(1, source(0));
+  t.same(cluster.round().map(shown), [], 'node1 hears node3, and nothing shows yet that node2 is cut off');
+  cluster.nowMs += 1_000;
+  cluster.loads.set(3, load(fine));
+  t.same(cluster.next(), ['vm:1 migrate move 3']);
+});
