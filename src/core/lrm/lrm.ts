@@ -378,6 +378,14 @@ export function lookForAll(lrm: Lrm): void {
   noteChange(lrm);
 }
 
+/** Probes the resources of the other nodes again. */
+export function lookForForeign(lrm: Lrm): void {
+  for (const local of lrm.services.values()) {
+    if (local.condition === 'stopped' && !isMine(lrm, local.service)) lookAgain(lrm, local);
+  }
+  noteChange(lrm);
+}
+
 /** To be called after every change of a service's condition. */
 export function noteCondition({ unknown, present }: Lrm, { sid, condition }: LocalService): void {
   if (condition === 'unknown') unknown.add(sid);
@@ -485,6 +493,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   };
   for (const { sid } of lrm.mine) look(sid);
   for (const { sid } of lrm.incoming) look(sid);
+  // A failover waits for these probes, and only for a while.
+  for (const sid of lrm.unknown) if (state.services[sid]?.state === 'recovery') look(sid);
   for (const sid of isCutOff ? lrm.services.keys() : lrm.unknown) look(sid);
   untilMs = Math.min(untilMs, lookAtOff(lrm, state, nowMs, effects));
   const { caughtUp, goesOnAlone, mayStart, stopAll } = permission;

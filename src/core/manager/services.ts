@@ -436,8 +436,21 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   // Only `request_start` has all nodes look for it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
   if (waitsFor(round.input.state, service) !== null || round.input.unheard.size > 0) return null;
+  if (awaitsProbe(service, round)) return null;
   const { nodeId, reason } = selectNode(round.placement, query);
   return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);
+}
+
+/** A failover waits this long for a probe. One hung driver must not keep the service down on all nodes. */
+const probeWaitMs = 10_000;
+
+/**
+ * True while a member does not know whether the service runs there, as after it has joined the view. The other members have
+ * probed it long before, so an ordinary failover does not wait.
+ */
+function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
+  if (reports.every((report) => hasLookedFor(report, service))) return false;
+  return ageMs(input.memory, service, input.nowMs) < probeWaitMs;
 }
 
 // ---- left alone ----

@@ -9,7 +9,7 @@ import { type Effect, notice } from '../log/effects.js';
 import { committedAfter, declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
-import { follow, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
+import { follow, lookForForeign, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { prepareEnd } from './agent-end.js';
@@ -26,6 +26,9 @@ const renewalLateMs = 2_500;
 
 /** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
 const readyMs = 2_500;
+
+/** A node that has had no view for this long was absent. An ordinary view change is much shorter. */
+const absenceMs = 3_000;
 
 /** The log tells of a lease that has only this much left. Before that, it is usually renewed. */
 const nearEndMs = 10_000;
@@ -80,6 +83,7 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   const state = node.log.committed;
   const { record } = node.log;
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
+  probeAfterAbsence(node, cluster, context.nowMs);
   const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
   if (caughtUp) cluster.hasKnownAll = true;
   const hasWithdrawn = cluster.isolation.phase === 'withdrawn';
@@ -111,6 +115,17 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   handleDuplicates(lrm, permission, context.nowMs, effects);
   prepareShutdown(node, cluster, context, effects);
   prepareEnd(node, cluster, context, effects);
+}
+
+/**
+ * Outside a view, a node does not probe the resources of the others, so it may have missed one that was started here by hand. Its
+ * first heartbeat in the next view already lists the probes as pending, which makes a failover wait for them.
+ */
+function probeAfterAbsence(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
+  if (cluster.replica.view === null) return;
+  // A node that is going down must not take back its word that it runs nothing.
+  if (nowMs - cluster.inViewMs > absenceMs && node.shutdown === null) lookForForeign(cluster.lrm);
+  cluster.inViewMs = nowMs;
 }
 
 /**

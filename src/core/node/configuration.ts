@@ -101,6 +101,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
     hasKnownAll: false,
+    inViewMs: startedMs,
     lastHeartbeat: { atMs: 0, epoch: 0, facts: [], load: null, awaitsNone: false },
     heartbeatDue: true,
     busyMs: 0,

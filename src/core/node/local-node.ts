@@ -153,6 +153,8 @@ export interface ClusterPart {
    * earlier agent was given.
    */
   hasKnownAll: boolean;
+  /** When this node was last in a view; the start of the agent if it has not been. */
+  inViewMs: number;
   lastHeartbeat: SentHeartbeat;
   /** Something has changed that the others should hear at once. */
   heartbeatDue: boolean;
