@@ -2,7 +2,7 @@
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
-import { newsLifeMs, patience } from '../core/node/isolation.js';
+import { hasCurrentView, newsLifeMs, patience } from '../core/node/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { keptBreakMs, slotLifeMs, withoutNetworkMs } from '../core/node/pulse-disk.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -12,8 +12,8 @@ import type { CutOff } from './status-report.js';
 
 /** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */
 export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): CutOff | null {
-  const { replica, isolation, aside, watchdog, lease, budget } = cluster;
-  if (replica.view !== null) return null;
+  const { isolation, aside, watchdog, lease, budget } = cluster;
+  if (hasCurrentView(cluster)) return null;
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
   const { others } = isolation;
   if (others !== null && nowMs - others.heardMs < newsLifeMs && aside.state === 'in') {

@@ -158,6 +158,57 @@ t.test('a node that has stepped aside stops nothing, because it returns in time'
   }
 });
 
+const partialFaults: Readonly<Record<string, (world: World) => void>> = {
+  'whose link to the leader stays broken': (world) => world.setLinks([[1, 3]], false),
+  'whose link to another member stays broken': (world) => world.setLinks([[2, 3]], false),
+  'that loses 20 % of its packets': (world) => lose(world, 0.2),
+  'that loses 60 % of its packets': (world) => lose(world, 0.6),
+  'whose corosync hangs': (world) => world.node(3).corosync.stop(),
+};
+
+function lose(world: World, rate: number): void {
+  world.network.setLoss(3, rate);
+  world.network.changed();
+}
+
+for (const [name, fault] of Object.entries(partialFaults)) {
+  t.test(`a node ${name} hands its services over, and is not reset`, async (t) => {
+    for (const times of [{}, { fenceBoundMs: 15_000, tokenMs: 1_000, consensusMs: 1_200 }]) {
+      const world = await clusterAtHome(1, 3, times);
+      fault(world);
+      t.not(await untilElsewhere(world, 3), null);
+      await world.runFor(60_000);
+      t.strictSame(lostIn(world), []);
+      t.same(world.violations, []);
+    }
+  });
+}
+
+t.test('a node that has handed over while its corosync hung starts nothing in its old view', async (t) => {
+  const world = await clusterAtHome(1);
+  world.node(3).corosync.stop();
+  t.not(await untilElsewhere(world, 3), null);
+  // It hears no more of the later view.
+  world.setPulseDisk([3], { fails: true });
+  await world.runFor(15_000);
+  world.node(3).corosync.goOn();
+  await world.runFor(40_000);
+  t.equal(world.node(3).agent?.node.cluster?.isolation.phase, 'none', 'it is back');
+  t.strictSame([lostIn(world), world.where('vm:3').length, world.violations], [[], 1, []]);
+});
+
+t.test('a node that has stepped aside is not reset, however late its link recovers', async (t) => {
+  for (let healS = 22; healS <= 38; healS += 4) {
+    const world = await clusterAtHome(1);
+    world.setLinks([[1, 3]], false);
+    await world.runUntil(() => world.node(3).agent?.node.cluster?.aside.state === 'aside', world.nowMs + 60_000);
+    await world.runFor(healS * 1_000);
+    world.heal();
+    await world.runFor(50_000);
+    t.strictSame([lostIn(world), world.where('vm:3').length, world.violations], [[], 1, []], `after ${healS} s`);
+  }
+});
+
 t.test('the word of a node that it runs nothing does not rest on old looks', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);

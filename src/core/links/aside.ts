@@ -104,6 +104,11 @@ export function restartTakesMs(settleMs: number): number {
   return settleMs + 3_000;
 }
 
+/** True if this node is outside the ring, and nothing keeps it from returning within seconds. */
+export function isAboutToReturn({ state, isRestart, readySinceMs, returns }: Aside): boolean {
+  return state === 'returning' || isRestart || (readySinceMs !== null && returns < hurriedReturns);
+}
+
 function enter(aside: Aside, to: AsideState, nowMs: number): void {
   if (!transitions[aside.state].includes(to)) return;
   aside.state = to;
@@ -125,6 +130,8 @@ export interface RingSituation {
   readonly electorate: Electorate;
   /** Until this node's lease ends; 0 or less: it holds none. */
   readonly leaseLeftMs: number;
+  /** The end of the lease is needed to hand over the resources, so a return has to succeed this much earlier. */
+  readonly handOverMs: number;
   /** Another node says that this one should leave. */
   readonly isCalledOdd: boolean;
   /** All present reports, with this node's own. */
@@ -238,7 +245,7 @@ function believesOthers({ isCalledOdd, leaseLeftMs }: RingSituation): boolean {
  * - The ring would be better off without another node, because links have become bad that have nothing to do with this one.
  */
 function mayReturn(aside: Aside, situation: RingSituation): boolean {
-  const { selfId, electorate, reports, nowMs, leaseLeftMs, settleMs } = situation;
+  const { selfId, electorate, reports, nowMs, leaseLeftMs, handOverMs, settleMs } = situation;
   const odd = oddNodes(reports, electorate, selfId);
   if (odd.includes(selfId)) {
     aside.readySinceMs = null;
@@ -262,7 +269,8 @@ function mayReturn(aside: Aside, situation: RingSituation): boolean {
   const withSelf = reports.filter(
     ({ nodeId }) => nodeId === selfId || inRing.some((report) => report.nodeId === nodeId),
   );
-  const isLastChance = leaseLeftMs > 0 && leaseLeftMs <= settleMs + startMs && aside.returns < hurriedReturns;
+  const isLate = leaseLeftMs > 0 && leaseLeftMs <= handOverMs + settleMs + startMs;
+  const isLastChance = isLate && aside.returns < hurriedReturns;
   if (isLastChance && readyMs >= goodBeforeHurriedReturnMs) return true;
   if (badLinks(withSelf).some(({ a, b }) => a === selfId || b === selfId)) return readyMs >= settleMs;
   return readyMs >= goodLongEnoughMs;

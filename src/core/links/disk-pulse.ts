@@ -90,3 +90,8 @@ export type IsolationPhase =
 export function newIsolation(): Isolation {
   return { phase: 'none', others: null, withdrawn: new Map() };
 }
+
+/** An isolated node stops its services by force this long before its lease ends. */
+export function forcedStopLeadMs(leaseMs: number): number {
+  return Math.min(10_000, leaseMs / 4);
+}

@@ -8,7 +8,14 @@
  */
 
 import { isEnforced, releaseWatchdog } from '../fencing/watchdog-control.js';
-import type { DiskPulse, Isolation, IsolationPhase, Withdrawal } from '../links/disk-pulse.js';
+import { isAboutToReturn } from '../links/aside.js';
+import {
+  type DiskPulse,
+  forcedStopLeadMs,
+  type Isolation,
+  type IsolationPhase,
+  type Withdrawal,
+} from '../links/disk-pulse.js';
 import { type BadLink, badLinks } from '../links/links.js';
 import { type Effect, notice } from '../log/effects.js';
 import { hasCaughtUp } from '../log/replica.js';
@@ -27,8 +34,6 @@ const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> =
 
 /** The word of the leader that it has a view counts for this long. A slow disk may need some seconds. */
 export const newsLifeMs = 10_000;
-/** Services that have not stopped by themselves this long before the end of the lease are stopped by force. */
-const forceMs = 10_000;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
   if (transitions[isolation.phase].includes(phase)) isolation.phase = phase;
@@ -54,10 +59,15 @@ export function hearOfView(
   isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs };
 }
 
+/** A corosync that hangs never ends the view of its node. Then only the disk shows that the others have a later one. */
+export function hasCurrentView({ replica: { view }, isolation: { others } }: ClusterPart): boolean {
+  return view !== null && view.epoch > (others?.epoch ?? 0);
+}
+
 /** Goes on with the isolation of this node. It is called after every event. */
 export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
   const { isolation, replica, watchdog, lrm } = cluster;
-  if (replica.view !== null) {
+  if (hasCurrentView(cluster)) {
     // Entering a view is not enough: it may end before this node learns that its resources have failed over.
     if (hasCaughtUp(replica)) enter(isolation, 'none');
     if (isolation.phase === 'none') isolation.others = null;
@@ -93,19 +103,27 @@ export const patience = 1 / 3;
  */
 const longPatience = 1 / 2;
 
-/**
- * A node that reaches the leader over the network is about to get into a view again, if its corosync runs. One that has
- * stepped aside goes on, too: it often returns in time, and waits for that until its lease ends.
- */
-function mustStop({ log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { isolation, lease, watchdog, aside, connected } = cluster;
+/** True if the others go on without this node, and it cannot wait any longer for a way back into their view. */
+function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  const { isolation, lease, watchdog } = cluster;
   const { others } = isolation;
-  if (others === null || nowMs - others.heardMs >= newsLifeMs || aside.state !== 'in' || !isEnforced(watchdog))
-    return false;
+  if (others === null || nowMs - others.heardMs >= newsLifeMs || !isEnforced(watchdog)) return false;
+  return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
+}
+
+/**
+ * Returns how much of the lease is left when the services are stopped. The better the chance of a return, the longer the node
+ * waits, but never beyond the time at which it can still stop them by force.
+ */
+function stopsWithLeftMs({ log }: LocalNode, cluster: ClusterPart, leaderId: number, nowMs: number): number {
+  const { lease, aside, connected, replica } = cluster;
+  const lastMs = forcedStopLeadMs(lease.leaseMs);
+  // While nothing points to a return, a clean shutdown gets a few seconds.
+  const earlierMs = 1.5 * lastMs;
+  if (aside.state !== 'in') return isAboutToReturn(aside) ? lastMs : earlierMs;
+  if (connected && areLinked(cluster, leaderId, nowMs)) return replica.view === null ? lastMs : earlierMs;
   const waits = !connected || log.committed.options.isolated === 'keep';
-  const leftMs = lease.deadlineMs - nowMs;
-  if (leftMs > lease.leaseMs * (1 - (waits ? longPatience : patience))) return false;
-  return !connected || !areLinked(cluster, others.leaderId, nowMs);
+  return lease.leaseMs * (1 - (waits ? longPatience : patience));
 }
 
 /** Do the pulses of this node and of that one arrive at each other? */
@@ -122,7 +140,7 @@ export function isIsolated({ isolation }: ClusterPart): boolean {
 
 /** Returns when the services of an isolated node have to be stopped by force; null if there is no need for it. */
 export function forcedStopMs(cluster: ClusterPart): number | null {
-  return isIsolated(cluster) ? cluster.lease.deadlineMs - Math.min(forceMs, cluster.lease.leaseMs / 4) : null;
+  return isIsolated(cluster) ? cluster.lease.deadlineMs - forcedStopLeadMs(cluster.lease.leaseMs) : null;
 }
 
 /** Returns what this node says about itself on the disk. */

@@ -12,6 +12,7 @@ import {
   recentRestarts,
   restartTakesMs,
 } from '../links/aside.js';
+import { forcedStopLeadMs } from '../links/disk-pulse.js';
 import { largePacketProblems } from '../links/large-packets.js';
 import {
   badLinks,
@@ -45,7 +46,7 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
   const seq = sendPulses(node, cluster, reports, nowMs, effects);
   tellBadLinks(cluster, reports, nowMs, effects);
   tellLargePackets(cluster, reports, nowMs, effects);
-  const command = considerRing(aside, situation(cluster, reports, nowMs));
+  const command = considerRing(aside, situation(node, cluster, reports, nowMs));
   if (command === null) return seq;
   notice(effects, 'cluster', 'warn', sentences[command === 'stop' && aside.isRestart ? 'restart' : command]);
   effects.push(
@@ -64,7 +65,12 @@ const sentences: Readonly<Record<AsideCommand | 'restart', string>> = {
   start: 'corosync is started again on this node',
 };
 
-function situation(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: number): RingSituation {
+function situation(
+  node: LocalNode,
+  cluster: ClusterPart,
+  reports: readonly LinkReport[],
+  nowMs: number,
+): RingSituation {
   const { selfId, electorate, budget, lease } = cluster;
   return {
     selfId,
@@ -73,6 +79,7 @@ function situation(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: 
     settleMs: budget.rideThroughMs,
     electorate,
     leaseLeftMs: lease.deadlineMs - nowMs,
+    handOverMs: node.options.pulseDisk === null ? 0 : forcedStopLeadMs(lease.leaseMs),
     isCalledOdd: isCalledOdd(cluster.links, nowMs),
     reports: cluster.connected || isHeld(lease, nowMs) ? reports : withoutUnlisted(cluster, reports),
     nowMs,

@@ -66,6 +66,7 @@ function pass(on: Scene, seconds: number): string[] {
       settleMs,
       electorate: voters(on.count),
       leaseLeftMs: on.leaseLeftMs,
+      handOverMs: 0,
       isCalledOdd: on.isCalledOdd,
       reports: reports(on),
       nowMs: on.nowMs,

@@ -80,6 +80,7 @@ function commandsIn(seconds: number, narrow: readonly (readonly [number, number]
       settleMs,
       electorate: voters(3),
       leaseLeftMs: 40_000,
+      handOverMs: 0,
       isCalledOdd: false,
       reports: own.map((report) => (report.nodeId === 3 ? { ...report, inRing: connected } : report)),
       nowMs,
