@@ -1,0 +1,96 @@
+/** The configurations of the model in `src/model`, each with the result that it must have. */
+
+/** The names of the model's assertions. `noFailover` is meant to fail, which shows that a failover is reachable. */
+export type Property =
+  | 'oneCopy'
+  | 'ownerStarts'
+  | 'logStable'
+  | 'leaseKept'
+  | 'poweredBackOn'
+  | 'quorumRuns'
+  | 'survivorRuns'
+  | 'terminates'
+  | 'noFailover';
+
+export interface Configuration {
+  readonly name: string;
+  /** The number of faults and repairs in one run. */
+  readonly events: number;
+  /** Macros for Spin's `-D`. */
+  readonly switches: readonly string[];
+  readonly properties: readonly Property[];
+  /** The property that must be violated; null if all must hold. */
+  readonly violates: Property | null;
+}
+
+function holds(name: string, events: number, switches: string, properties: readonly Property[]): Configuration {
+  return { name, events, switches: switches.split(' '), properties, violates: null };
+}
+
+function fails(name: string, events: number, switches: string, violates: Property): Configuration {
+  return { name, events, switches: switches.split(' '), properties: [violates], violates };
+}
+
+const safety: readonly Property[] = ['oneCopy', 'ownerStarts', 'logStable'];
+const progress: readonly Property[] = [...safety, 'quorumRuns', 'terminates'];
+const flapping = 'DISK NETWORK FLAP';
+const keeping = 'DISK KEEP NETWORK POWER DISK_LOSS';
+const fencing = 'FENCE NETWORK POWER RESTART';
+const twoNodes = 'DEVICE NETWORK POWER RESTART';
+const twoStores = `${twoNodes} FULL_STORE LOST_STORE`;
+
+export const configurations: readonly Configuration[] = [
+  // The protocol as the core implements it.
+  holds('three-nodes', 3, 'NETWORK POWER RESTART LOST_STORE', progress),
+  holds('hand-over', 3, flapping, progress),
+  holds('hand-over-long', 4, `${flapping} RESTART`, safety),
+  holds('disk', 2, 'DISK NETWORK POWER RESTART LOST_STORE DISK_LOSS', progress),
+  holds('keep', 3, keeping, safety),
+  holds('fence', 2, fencing, [...progress, 'poweredBackOn']),
+  holds('device', 3, twoNodes, [...progress, 'leaseKept']),
+  holds('device-stores', 4, twoStores, safety),
+
+  // Faults of that protocol. When the core gets a fix, its switch becomes the model's default.
+  fails('open-uncommitted-release', 3, 'DISK NETWORK', 'oneCopy'),
+  fails('open-held-back-view', 3, `${flapping} HELD_BACK`, 'oneCopy'),
+  fails('open-kept-before-start', 2, 'DISK KEEP NETWORK POWER', 'quorumRuns'),
+  fails('open-partner-full', 2, 'DEVICE RESTART FULL_STORE', 'leaseKept'),
+  fails('open-partner-empty', 2, 'DEVICE RESTART LOST_STORE', 'leaseKept'),
+  fails('open-survivor-reboots', 2, 'DEVICE POWER', 'survivorRuns'),
+
+  // Proposed fixes.
+  holds('fixed-disk', 3, 'DISK NETWORK RESTART HELD_BACK FIX_CATCH_UP FIX_LATER_VIEW', progress),
+  holds('fixed-device', 4, `${twoStores} FIX_ABSENT FIX_SOLE`, [...progress, 'leaseKept', 'survivorRuns']),
+
+  // Planted bugs, each within the bounds of a configuration that holds without it.
+  fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
+  fails('bug-one-report', 1, 'NETWORK BUG_ONE_REPORT', 'oneCopy'),
+  fails('bug-unconfirmed-off', 1, `${fencing} BUG_UNCONFIRMED_OFF`, 'oneCopy'),
+  fails('bug-no-device-wait', 3, `${twoNodes} BUG_NO_DEVICE_WAIT`, 'oneCopy'),
+  fails('bug-old-slot', 3, `${flapping} BUG_OLD_SLOT`, 'ownerStarts'),
+  fails('bug-counts-lost-store', 3, 'NETWORK LOST_STORE BUG_COUNTS_LOST_STORE', 'logStable'),
+  fails('bug-ignores-gap', 3, `${twoNodes} BUG_IGNORES_GAP`, 'logStable'),
+  fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE FIX_ABSENT BUG_ABSENT_KEEPS_HOLD', 'logStable'),
+  fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
+  fails('bug-only-leader-powers-on', 2, `${fencing} BUG_ONLY_LEADER_POWERS_ON`, 'poweredBackOn'),
+  fails('bug-never-takes-over', 1, 'POWER BUG_NEVER_TAKES_OVER', 'quorumRuns'),
+  fails('bug-endless-views', 0, `${twoNodes} BUG_ENDLESS_VIEWS`, 'terminates'),
+
+  // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
+  fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
+  fails('reach-reboot', 1, 'POWER PROOF=BY_REBOOT', 'noFailover'),
+  fails('reach-release', 1, `${flapping} PROOF=BY_RELEASE`, 'noFailover'),
+  fails('reach-fence-device', 1, 'FENCE NETWORK PROOF=BY_DEVICE', 'noFailover'),
+  fails('reach-quorum-device', 1, 'DEVICE NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
+];
+
+/** Returns the configurations that have one of these names, or whose name begins with one and a hyphen; all for none. */
+export function select(names: readonly string[]): Configuration[] {
+  const chosen = names.flatMap((name) => {
+    const exact = configurations.filter((each) => each.name === name);
+    const found = exact.length > 0 ? exact : configurations.filter((each) => each.name.startsWith(`${name}-`));
+    if (found.length === 0) throw new Error(`there is no configuration '${name}': see --help`);
+    return found;
+  });
+  return configurations.filter((each) => names.length === 0 || chosen.includes(each));
+}

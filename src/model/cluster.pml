@@ -1,0 +1,192 @@
+/* A cluster with one resource. README.md lists the switches, and scripts/labs/model/configurations.ts sets them. */
+
+#include "state.pml"
+
+/* Derived: no message is under way. */
+bool isQuiet;
+
+#include "log.pml"
+#include "lease.pml"
+#include "isolation.pml"
+#include "manager.pml"
+#include "power.pml"
+#include "faults.pml"
+#include "properties.pml"
+
+#define dropEntry(log, last) \
+  for (k : 1 .. last) { log[k - 1] = log[k] } \
+  log[last] = 0; \
+  last--
+#define lower(epoch) epoch = (epoch > b -> epoch - b : 0)
+
+/*
+ * Drops the entries that all nodes know to be committed and the epochs that all have left behind, so that states which
+ * differ only in their past become one. An empty store holds back neither.
+ */
+inline renumber() {
+  set = 255;
+  b = 255;
+  for (a : 0 .. RECORDS - 1) {
+    set = (n[a].viewEpoch != 0 && n[a].commit < set -> n[a].commit : set);
+    b = (n[a].viewEpoch != 0 && n[a].viewEpoch <= b -> n[a].viewEpoch - 1 : b);
+    /* A node with an empty store may have entered an earlier epoch than the others. */
+    b = (n[a].entered != 0 && n[a].entered <= b -> n[a].entered - 1 : b)
+  }
+  do
+  :: set != 0 && set != 255 ->
+    for (a : 0 .. RECORDS - 1) {
+      if
+      :: n[a].viewEpoch != 0 -> dropEntry(n[a].log, n[a].last); n[a].commit--
+      :: else
+      fi
+    }
+    dropEntry(chosen, chosenLast);
+    droppedEntries++;
+    set--
+  :: else -> break
+  od;
+  if
+  :: b != 0 && b != 255 ->
+    for (a : 0 .. RECORDS - 1) {
+      lower(n[a].entered);
+      lower(n[a].viewEpoch);
+      lower(n[a].others);
+#ifdef BUG_OLD_SLOT
+      n[a].slot = n[a].slot != 0;
+#else
+      lower(n[a].slot);
+#endif
+    }
+    droppedEpochs = droppedEpochs + b
+  :: else
+  fi;
+  skip
+}
+
+/* What follows at once from a step, like `afterEvent` in core/node/step.ts. */
+inline settle() {
+  settleViews();
+  mayStart = 0;
+  each(a) {
+    settleLease(a);
+#ifdef DISK
+    settleIsolation(a);
+#endif
+    act(a)
+  }
+#if defined(FENCE) || defined(CHECK_leaseKept)
+  isQuiet = true;
+  each(a) {
+    isQuiet = isQuiet && !isBusy(a);
+    n[a].poweredOn = (seesProgress(a) -> 0 : n[a].poweredOn)
+  }
+#endif
+#ifdef FLAP
+  firstOwner = (events == 0 -> 0 : firstOwner);
+#endif
+  checkStep();
+  renumber()
+}
+
+#define step(guard, action) :: d_step { guard -> action }
+#define stepForEach(guard, action) \
+  step(guard(me, 0), action(me, 0)) step(guard(me, 1), action(me, 1)) step(guard(me, 2), action(me, 2))
+
+proctype node(byte me) {
+end:
+  do
+  :: atomic {
+      if
+      step(canAsk(me), ask(me))
+      step(canEnter(me), enter(me))
+      step(canStartView(me), startView(me))
+      step(canJoin(me), join(me))
+      step(canAppend(me), append(me))
+      step(canCommit(me), commitLog(me))
+      step(canLearn(me), learn(me))
+      step(canLeave(me), leave(me))
+      step(canTakeOver(me), takeOver(me))
+      step(canProveReboot(me), proveReboot(me))
+      stepForEach(canAssign, assign)
+      stepForEach(canExpire, expire)
+      step(knowsFenced(me), reset(me))
+#ifdef DEVICE
+      step(has(booting, me), finishBoot(me))
+      step(canLoseVote(me), loseVote(me))
+      step(canNoticeGap(me), noticeGap(me))
+#endif
+#ifdef HELD_BACK
+      step(heldFor == me, joinLate(me))
+#endif
+#ifdef DISK
+      stepForEach(canHear, hear)
+      step(canWithdraw(me), withdraw(me))
+      step(canRelease(me), release(me))
+#endif
+#ifdef FENCE
+      step(canBeginCycle(me), beginCycle(me))
+      step(canSendOff(me), sendOff(me))
+      step(n[me].sending != 0, landOwnOff(me))
+      step(has(lateOff, me), landLateOff(me))
+      step(canConfirm(me), confirm(me))
+      stepForEach(canGiveUp, giveUp)
+      stepForEach(canPowerOn, powerOn)
+      stepForEach(canEndRun, endRun)
+      stepForEach(canEndCycle, endCycle)
+#endif
+      :: strike(me); events--
+      fi;
+      d_step { settle() }
+    }
+  od
+}
+
+/* All nodes are in view 1 and have caught up. Any of them runs the resource. */
+init {
+  atomic {
+    if
+    :: chosen[0] = assigned(0, 0)
+    :: chosen[0] = assigned(0, 1)
+#ifndef DEVICE
+    :: chosen[0] = assigned(0, 2)
+#endif
+    fi;
+#ifdef DEVICE
+    if
+    :: favoured = 0
+    :: favoured = 1
+    fi;
+    unbroken = ALL;
+#endif
+#ifdef FLAP
+    firstOwner = ownerOf(chosen[0]);
+#endif
+#ifdef DISK
+    onDisk = ALL;
+#endif
+    d_step {
+      each(a) {
+        n[a].log[0] = chosen[0];
+        n[a].entered = 1;
+        n[a].viewEpoch = 1;
+        n[a].view = CAUGHT_UP;
+        n[a].grantees = ALL
+      }
+      n[0].leadership = ACTIVE;
+      n[0].members = ALL;
+      settle()
+    }
+    run node(0);
+    run node(1);
+#ifndef DEVICE
+    run node(2);
+#endif
+  }
+#if defined(CHECK_poweredBackOn) || defined(CHECK_quorumRuns) || defined(CHECK_survivorRuns)
+  /* The rest of the budget may go unused. */
+  do
+  :: d_step { events > 0 -> events = 0 }
+  :: atomic { timeout -> d_step { checkRest() } break }
+  od
+#endif
+}

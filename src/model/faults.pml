@@ -1,0 +1,94 @@
+/* What happens to the cluster. Each fault and each repair is one event of the budget EVENTS. */
+
+#if defined(FULL_STORE) && !defined(DEVICE)
+#error "FULL_STORE needs DEVICE: with three nodes, an agent follows views in memory, which the model leaves out"
+#endif
+#if defined(DEVICE) && (defined(DISK) || defined(FENCE) || defined(HELD_BACK))
+#error "DEVICE cannot be combined with DISK, FENCE or HELD_BACK"
+#endif
+
+inline partition(isolated) {
+  cut = isolated;
+  if
+  :: cut == 0 -> printf("EVENT: the network is whole again\n")
+  :: cut == ALL -> printf("EVENT: the whole network is down\n")
+  :: else -> printf("EVENT: node%d alone is cut off\n", lowest(cut) + 1)
+  fi
+}
+
+/* With FLAP, the only node that is ever cut off alone is the first owner. */
+#if defined(DEVICE)
+#define mayIsolate(i) false
+#elif defined(FLAP)
+#define mayIsolate(i) (i == firstOwner)
+#else
+#define mayIsolate(i) true
+#endif
+
+inline loseStore(i) {
+  for (k : 0 .. ENTRIES - 1) { n[i].log[k] = 0 }
+  n[i].last = 0;
+  n[i].commit = 0;
+  n[i].entered = 0;
+  n[i].viewEpoch = 0;
+  valid = without(valid, bit(i));
+  sole = without(sole, bit(i));
+  storing = storing | bit(i)
+}
+
+/* The watchdog keeps counting, and the resource keeps running. The last view is stored only with a heartbeat disk. */
+inline restartAgent(i) {
+  forgetMemory(i);
+#ifndef DISK
+  n[i].grantees = 0;
+#endif
+  printf("EVENT: the agent of node%d restarts\n", i + 1)
+}
+
+/* The events of one node. Node1 also chooses those of the network and the quorum device. */
+inline strike(i) {
+  if
+#ifdef NETWORK
+  :: d_step { events > 0 && i == 0 && cut != 0 -> partition(0) }
+  :: d_step { events > 0 && i == 0 && cut != ALL -> partition(ALL) }
+  :: d_step { events > 0 && mayIsolate(i) && cut != bit(i) -> partition(bit(i)) }
+#endif
+#ifdef HELD_BACK
+  :: d_step {
+      events > 0 && mayIsolate(i) && heldFor == NOBODY && canJoin(i) ->
+      hold(i);
+      cut = cut | bit(i);
+      cut = (hasTwo(cut) -> ALL : cut);
+      printf("EVENT: node%d is cut off, and its corosync stalls with the start of view %d\n", i + 1, epochNumber(n[i].entered))
+    }
+#endif
+#ifdef DISK_LOSS
+  :: d_step { events > 0 -> onDisk = onDisk ^ bit(i); printf("EVENT: node%d reaches the heartbeat disk: %d\n", i + 1, has(onDisk, i)) }
+#endif
+#ifdef POWER
+  :: d_step { events > 0 && has(up, i) -> endBoot(i); printf("EVENT: node%d loses power\n", i + 1) }
+  :: d_step { events > 0 && has(up, i) -> endBoot(i); beginBoot(i); printf("EVENT: node%d crashes\n", i + 1) }
+  :: d_step { events > 0 && !has(up | booting | shot, i) -> beginBoot(i); printf("EVENT: node%d has power again\n", i + 1) }
+#endif
+#ifdef RESTART
+  :: d_step { events > 0 && has(up, i) -> restartAgent(i) }
+#endif
+#ifdef LOST_STORE
+  :: d_step {
+      events > 0 && has(valid, i) && !has(shot, i) ->
+      endBoot(i);
+      loseStore(i);
+      beginBoot(i);
+      printf("EVENT: node%d boots with an empty store\n", i + 1)
+    }
+#endif
+#ifdef FULL_STORE
+  :: d_step { events > 0 && has(storing, i) -> storing = without(storing, bit(i)); printf("EVENT: the store of node%d is full\n", i + 1) }
+  :: d_step { events > 0 && !has(storing, i) -> storing = storing | bit(i); printf("EVENT: the store of node%d has room again\n", i + 1) }
+#endif
+#ifdef DEVICE
+  :: d_step { events > 0 && favoured != i -> favoured = i; printf("EVENT: the quorum device favours node%d\n", i + 1) }
+  :: d_step { events > 0 && i == 0 && favoured != NOBODY -> favoured = NOBODY; printf("EVENT: the quorum device is down\n") }
+#endif
+  fi
+}

@@ -1,0 +1,42 @@
+/* The hand-over through the heartbeat disk: core/node/isolation.ts. */
+
+/* hearOfView */
+#define hearsOfView(i, leader) \
+  (n[leader].leadership == ACTIVE && !has(n[leader].members, i) && sharesDisk(i, leader) && \
+    n[leader].entered > n[i].viewEpoch && n[leader].entered > n[i].others)
+
+/* mustStop. A node that has heard of a view and stops nothing behaves like one that has not heard of it. */
+#define mustStop(i, leader) (n[i].view == NONE && has(armed, i) && n[i].granting == 0 && !has(n[i].ring, leader))
+#define canHear(i, leader) (hearsOfView(i, leader) && (n[i].isolation != NONE || mustStop(i, leader)))
+inline hear(i, leader) {
+  n[i].others = n[leader].entered;
+  n[i].isolation = (n[i].isolation == NONE -> STOPPING : n[i].isolation);
+  printf("node%d reads on the disk that view %d runs without it\n", i + 1, epochNumber(n[i].others))
+}
+
+/* considerIsolation, runsNothing */
+#define canWithdraw(i) (n[i].isolation == STOPPING && n[i].view == NONE && has(hasKnownAll, i))
+inline withdraw(i) {
+  n[i].isolation = WITHDRAWN;
+  running = without(running, bit(i));
+  armed = without(armed, bit(i));
+  printf("node%d has stopped the resource, and releases its watchdog\n", i + 1)
+}
+
+#if defined(BUG_HAND_OVER)
+#define endsIsolation(i) (n[i].view != NONE)
+#elif defined(FIX_LATER_VIEW)
+#define endsIsolation(i) (n[i].view == CAUGHT_UP && n[i].viewEpoch > n[i].others)
+#else
+#define endsIsolation(i) (n[i].view == CAUGHT_UP)
+#endif
+
+inline settleIsolation(i) {
+  hasKnownAll = hasKnownAll | ((n[i].view == CAUGHT_UP) << i);
+  if
+  :: endsIsolation(i) -> n[i].isolation = NONE; n[i].others = 0
+  :: else
+  fi;
+  /* A withdrawal is never erased: the leader may not have read the slot again, or the next write may hang. */
+  n[i].slot = (n[i].isolation == WITHDRAWN && has(onDisk, i) -> n[i].others : n[i].slot)
+}

@@ -1,0 +1,159 @@
+/*
+ * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, pulse-disk.ts and
+ * acting.ts.
+ *
+ * Time is order only. Bit j of `n[i].grants` is set while node j grants node i a lease, and is cleared at some later
+ * step. That one step stands for three instants: the lease that rests on the grant ends, the watchdog resets the node
+ * unless another grant is left, and j has been silent for the takeover time. The budget keeps them in this order, and
+ * merging them leaves the protocol no margin.
+ *
+ * With two or three voters, a node and any one grant are a quorum.
+ */
+
+/* A lease that rests on the quorum device's vote alone. */
+#define BY_VOTE NODES
+
+inline forgetMemory(i) {
+  n[i].view = NONE;
+  n[i].enteredFor = NOBODY;
+  /* Answers to the last agent do not count for the next one, even if it has lost its store and asks for the same epoch. */
+  each(a) { n[a].enteredFor = (n[a].enteredFor == i -> NOBODY : n[a].enteredFor) }
+  endLeadership(i);
+  n[i].isolation = NONE;
+  n[i].others = 0;
+  n[i].poweredOn = 0;
+  set = bit(i);
+  unbroken = without(unbroken, set);
+  leased = without(leased, set);
+  hasKnownAll = without(hasKnownAll, set);
+  hasRun = without(hasRun, set)
+}
+
+#define afterBoot(e, i) without(e, bit(6 + (i)) | (ownerOf(e) == (i) -> LIVE : 0))
+inline endBoot(i) {
+  forgetMemory(i);
+  up = without(up, set);
+  booting = without(booting, set);
+  running = without(running, set);
+  armed = without(armed, set);
+  vote = without(vote, set);
+  n[i].grantees = 0;
+  n[i].grants = 0;
+  n[i].slot = 0;
+  for (a : 0 .. RECORDS - 1) {
+    n[a].grantees = without(n[a].grantees, set);
+    for (k : 0 .. n[a].last) { n[a].log[k] = afterBoot(n[a].log[k], i) }
+  }
+#ifdef HELD_BACK
+  n[NODES].members = without(n[NODES].members, set);
+#endif
+  for (k : 0 .. chosenLast) { chosen[k] = afterBoot(chosen[k], i) }
+}
+
+/*
+ * With a quorum device, the partner may go on alone while a node boots, so that takes a step. With three nodes, an
+ * agent that has not taken a step yet is as good as one that still boots, and POWER covers longer absences.
+ */
+inline beginBoot(i) {
+#ifdef DEVICE
+  booting = booting | bit(i)
+#else
+  up = up | bit(i)
+#endif
+}
+
+inline finishBoot(i) {
+  booting = without(booting, bit(i));
+  up = up | bit(i);
+  printf("node%d has booted\n", i + 1)
+}
+
+inline reset(i) {
+  printf("node%d resets itself\n", i + 1);
+  endBoot(i);
+  beginBoot(i)
+}
+
+/* resetIfFenced */
+#define knowsFenced(i) has(fencedIn(committed(i)), i)
+
+/* The keeper. */
+#define canExpire(i, from) has(without(n[i].grants, n[i].granting), from)
+inline expire(i, from) {
+  n[i].grants = without(n[i].grants, bit(from));
+  if
+  :: from == BY_VOTE -> printf("the lease of node%d by the device's vote runs out\n", i + 1)
+  :: else -> printf("the last grant of node%d to node%d runs out\n", from + 1, i + 1)
+  fi;
+  if
+  :: n[i].grants == 0 && has(armed, i) -> reset(i)
+  :: else
+  fi
+}
+
+#define sharesDisk(i, j) (has(onDisk & up, i) && has(onDisk & up, j))
+
+/* mayGrant, isBarred, mayGrantOnDisk */
+#ifdef KEEP
+#define isKept(from, to) (sharesDisk(from, to) && has(n[to].grants, from))
+#else
+#define isKept(from, to) false
+#endif
+#ifdef BUG_GRANTS_TO_FENCED
+#define isBarred(from, to) false
+#else
+#define isBarred(from, to) has(fencedIn(newest(from)), to)
+#endif
+#define grantsNow(from, to) \
+  (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \
+    (has(n[from].grantees, to) || isKept(from, to)) && !isBarred(from, to))
+
+/* echoedWithDevice: the agents whose echo is needed beside the device's vote */
+#ifdef FIX_ABSENT
+#define mustEcho(i) without(n[i].ring & storing & valid, bit(i))
+#else
+#define mustEcho(i) without(n[i].ring, bit(i))
+#endif
+
+/* goesOnAlone. Whether the node has heard of the others' view is left open, which only allows more starts. */
+#if defined(KEEP)
+#define goesOnAlone(i) (n[i].view == NONE)
+#elif defined(DISK)
+#define goesOnAlone(i) (n[i].view == NONE && n[i].ring == bit(i))
+#else
+#define goesOnAlone(i) false
+#endif
+
+inline settleLease(i) {
+  n[i].granting = 0;
+  each(b) { n[i].granting = n[i].granting | (grantsNow(b, i) << b) }
+#if defined(DEVICE) && !defined(BUG_NO_LEASE_BY_VOTE)
+  n[i].granting = n[i].granting | ((has(quorate, i) && mustEcho(i) == 0) << BY_VOTE);
+#endif
+  /* An old grant matters only to a node that may run the resource. Forgetting the others saves most of the states. */
+  n[i].grants = n[i].granting | (isMine(i) || has(armed, i) -> n[i].grants : 0);
+  leased = (n[i].granting != 0 -> leased | bit(i) : (n[i].grants == 0 -> without(leased, bit(i)) : leased))
+}
+
+/* act, mayStart, and the LRM. The resource starts as soon as it may, so it never has to fail first. */
+inline act(i) {
+  if
+  :: isMine(i) && has(leased, i) && n[i].isolation != WITHDRAWN ->
+    armed = armed | bit(i);
+    b = n[i].isolation == NONE && (n[i].view == CAUGHT_UP || (goesOnAlone(i) && has(hasRun, i)));
+#ifndef BUG_HAND_OVER
+    /* declaresReleased */
+    for (k : n[i].commit .. n[i].last) { b = b && !names(n[i].log[k], i, BY_RELEASE) }
+#endif
+    mayStart = mayStart | (b << i);
+    if
+    :: b && !has(running, i) -> running = running | bit(i); printf("node%d STARTS THE RESOURCE\n", i + 1)
+    :: else
+    fi
+  :: !isMine(i) && n[i].view == CAUGHT_UP && !has(running, i) -> armed = without(armed, bit(i))
+  :: else
+  fi;
+#ifdef DISK
+  hasRun = hasRun | (running & bit(i));
+#endif
+}

@@ -1,0 +1,311 @@
+/*
+ * Views and commits: core/log/view-change.ts, replication.ts, device-views.ts and quorum-hold.ts.
+ *
+ * A message is a step in which the receiver reads the sender's state. The step can be put off for any time, and a
+ * partition before it loses the message.
+ */
+
+#define leaderOf(i) n[n[i].candidate]
+#define isSettled(i) \
+  (n[i].leadership == ACTIVE && n[i].commit == n[i].last && has(quorate & storing & n[i].heard, i))
+
+/* The agents that a view has to include. */
+#ifdef FIX_ABSENT
+#define participants(i) (n[i].ring & storing)
+#else
+#define participants(i) n[i].ring
+#endif
+
+inline copyLog(to, from) {
+  for (k : 0 .. ENTRIES - 1) { n[to].log[k] = n[from].log[k] }
+  n[to].last = n[from].last
+}
+
+/* Property 3: the log with which a view starts or commits has everything that was ever committed. */
+inline checkLog(i) {
+#ifdef CHECK_logStable
+  for (k : 0 .. chosenLast) { check(logStable, n[i].log[k] == chosen[k]) }
+#endif
+  skip
+}
+
+inline endLeadership(i) {
+  n[i].leadership = NONE;
+  n[i].members = 0;
+  lateOff = lateOff | n[i].sending;
+  n[i].sending = 0;
+  n[i].tried = 0;
+  n[i].ownCycles = 0
+}
+
+inline enterEpoch(i, epoch, candidateId) {
+  n[i].entered = epoch;
+  n[i].enteredFor = candidateId
+}
+
+/* considerView, needsNewView, startViewChange */
+#ifdef BUG_ENDLESS_VIEWS
+#define isOutdated(i) (n[i].leadership == ACTIVE)
+#else
+#define isOutdated(i) (n[i].members != participants(i) || n[i].followers != n[i].members)
+#endif
+#define needsNewView(i) (n[i].leadership == NONE || (n[i].leadership == CHANGING -> n[i].ahead != 0 : isOutdated(i)))
+#define canAsk(i) (n[i].candidate == i && has(quorate, i) && needsNewView(i))
+inline ask(i) {
+  b = 0;
+  each(a) { b = (has(n[i].ring, a) && n[a].entered > b -> n[a].entered : b) }
+  check(fits, b < 100);
+  enterEpoch(i, b + 1, i);
+  n[i].leadership = CHANGING;
+  n[i].members = 0;
+  printf("node%d asks for epoch %d\n", i + 1, epochNumber(n[i].entered))
+}
+
+/* onStartViewChange */
+#define canEnter(i) \
+  (has(storing & up, i) && leaderOf(i).leadership == CHANGING && leaderOf(i).entered > n[i].entered)
+inline enter(i) {
+  endLeadership(i);
+  enterEpoch(i, leaderOf(i).entered, n[i].candidate);
+  sole = without(sole, bit(i));
+  printf("node%d enters epoch %d\n", i + 1, epochNumber(n[i].entered))
+}
+
+/* hasCaughtUp. A view that starts with nothing uncommitted counts before a quorum has stored it. */
+#ifdef FIX_CATCH_UP
+#define knowsAll(i, leader) (n[leader].leadership == ACTIVE)
+#else
+#define knowsAll(i, leader) (n[leader].leadership == ACTIVE || n[i].commit == n[i].last)
+#endif
+
+/* advance */
+inline advance(i, leader) {
+  n[i].commit = (n[leader].commit > n[i].commit -> n[leader].commit : n[i].commit);
+  n[i].commit = (n[i].commit > n[i].last -> n[i].last : n[i].commit);
+  if
+  :: knowsAll(i, leader) -> n[i].view = CAUGHT_UP; valid = valid | bit(i)
+  :: else
+  fi
+}
+
+/* onStartView, and the save that follows it */
+inline install(i, leader) {
+  copyLog(i, leader);
+  n[i].viewEpoch = n[leader].entered;
+  n[i].view = JOINED;
+  n[i].grantees = n[leader].members;
+  advance(i, leader);
+#ifdef DEVICE
+  unbroken = unbroken | bit(i);
+#endif
+}
+
+/* whyNotWithDevice, deviceWait. The wait ends only after a node outside the ring has noticed its gap. */
+#if !defined(DEVICE)
+#define mayStartWithDevice(i) false
+#elif defined(BUG_IGNORES_GAP)
+#define mayStartWithDevice(i) ((n[i].followers & valid) != 0 && without(vote | unbroken, n[i].ring) == 0)
+#else
+#define mayStartWithDevice(i) ((n[i].followers & valid & unbroken) != 0 && without(vote | unbroken, n[i].ring) == 0)
+#endif
+
+/* countingAnswers */
+#ifdef BUG_COUNTS_LOST_STORE
+#define counting(i) n[i].followers
+#else
+#define counting(i) (n[i].followers & valid)
+#endif
+
+/* finishViewChange, onLogPart, startView */
+#define canStartView(i) \
+  (n[i].leadership == CHANGING && n[i].candidate == i && has(quorate, i) && n[i].followers == participants(i) && \
+    (hasTwo(counting(i)) || mayStartWithDevice(i)))
+#define rank(i) (n[i].viewEpoch * ENTRIES + n[i].last)
+inline startView(i) {
+  b = (has(counting(i), i) -> i : lowest(counting(i)));
+  each(a) { b = (has(counting(i), a) && rank(a) > rank(b) -> a : b) }
+  copyLog(i, b);
+  n[i].leadership = STARTING;
+  n[i].members = n[i].followers;
+  /* Not when it asks: the partner may come back after that, and still answer. */
+  sole = (hasTwo(n[i].members) -> without(sole, bit(i)) : sole);
+  printf("node%d starts view %d with the log of node%d: last entry %d, known commit %d\n",
+    i + 1, epochNumber(n[i].entered), b + 1, entryNumber(n[i].last), entryNumber(n[i].commit));
+  checkLog(i);
+  install(i, i)
+}
+
+#define hasLeader(i) (n[i].candidate != NOBODY && n[i].candidate != i && leaderOf(i).leadership >= STARTING)
+#define canJoin(i) \
+  (hasLeader(i) && has(leaderOf(i).followers & leaderOf(i).members & storing, i) && n[i].viewEpoch != n[i].entered)
+inline join(i) {
+  b = n[i].candidate;
+  install(i, b);
+  printf("node%d joins view %d\n", i + 1, epochNumber(n[i].entered))
+}
+
+/* onAppend, and the save that follows it */
+#define canAppend(i) (hasLeader(i) && has(leaderOf(i).heard & storing, i) && n[i].last < leaderOf(i).last)
+inline append(i) {
+  b = n[i].candidate;
+  n[i].last++;
+  newest(i) = n[b].log[n[i].last];
+  advance(i, b);
+  printf("node%d stores entry %d\n", i + 1, entryNumber(n[i].last))
+}
+
+/* onAck, storedIndex */
+#ifdef DEVICE
+#define isStored(i) (has(quorate, i) && n[i].stored == n[i].members && (n[i].stored & valid) != 0)
+#else
+#define isStored(i) hasTwo(n[i].stored & valid)
+#endif
+#define canCommit(i) ((n[i].leadership == STARTING || (n[i].leadership == ACTIVE && n[i].commit < n[i].last)) && isStored(i))
+inline commitLog(i) {
+  printf("node%d commits entry %d in view %d\n", i + 1, entryNumber(n[i].last), epochNumber(n[i].entered));
+  checkLog(i);
+  for (k : 0 .. ENTRIES - 1) { chosen[k] = n[i].log[k] }
+  chosenLast = n[i].last;
+  n[i].leadership = ACTIVE;
+  n[i].commit = n[i].last;
+  advance(i, i);
+#if defined(FIX_SOLE) || defined(CHECK_survivorRuns)
+  sole = (n[i].members == bit(i) -> sole | bit(i) : sole);
+#endif
+}
+
+/* onCommit */
+#define canLearn(i) \
+  (hasLeader(i) && has(leaderOf(i).stored, i) && leaderOf(i).leadership == ACTIVE && \
+    (n[i].commit < leaderOf(i).commit || n[i].view == JOINED))
+inline learn(i) {
+  b = n[i].candidate;
+  advance(i, b);
+  printf("node%d learns that entry %d is committed\n", i + 1, entryNumber(n[i].commit))
+}
+
+/* propose. The manager waits until its last command is committed, so a view has one open entry at most. */
+inline propose(i, next) {
+  entry = next;
+  check(fits, n[i].last + 1 < ENTRIES);
+  n[i].last++;
+  newest(i) = entry
+}
+
+/* leaveView. Until this step, the node acts on its old view, as it does while its corosync is stalled. */
+#define canLeave(i) (!has(quorate, i) && (n[i].view != NONE || n[i].leadership != NONE))
+inline leave(i) {
+  /* A view begins only once. */
+  n[i].enteredFor = (n[i].viewEpoch == n[i].entered || n[i].enteredFor == i -> NOBODY : n[i].enteredFor);
+  n[i].view = NONE;
+  endLeadership(i);
+  unbroken = without(unbroken, bit(i));
+  printf("node%d notices that it has no quorum\n", i + 1)
+}
+
+/* Steps that take milliseconds. Every timer of the protocol is much slower. */
+#define isBusy(i) \
+  (canAsk(i) || canEnter(i) || canStartView(i) || canJoin(i) || canAppend(i) || canCommit(i) || canLearn(i))
+
+#ifdef DEVICE
+/* The device has taken its vote away, and corosync notices only now. Until then, both nodes may count it. */
+#define deservesVote(i) (favoured != NOBODY && has(up, i) && (favoured == i || n[i].ring == up))
+#define canLoseVote(i) (has(vote, i) && !deservesVote(i))
+inline loseVote(i) {
+  vote = without(vote, bit(i));
+  printf("node%d loses the device's vote\n", i + 1)
+}
+
+/* expireHold, which needs no word from corosync */
+#define canNoticeGap(i) has(without(unbroken, quorate), i)
+inline noticeGap(i) {
+  unbroken = without(unbroken, bit(i));
+  printf("node%d notices a gap in its proofs of quorum\n", i + 1)
+}
+#endif
+
+#ifdef HELD_BACK
+inline dropHeld() {
+  heldFor = NOBODY;
+  for (k : 0 .. ENTRIES - 1) { n[NODES].log[k] = 0 }
+  n[NODES].last = 0;
+  n[NODES].commit = 0;
+  n[NODES].entered = 0;
+  n[NODES].viewEpoch = 0;
+  n[NODES].members = 0;
+  n[NODES].leadership = NONE
+}
+
+inline hold(i) {
+  b = n[i].candidate;
+  heldFor = i;
+  copyLog(NODES, b);
+  n[NODES].commit = n[b].commit;
+  n[NODES].entered = n[b].entered;
+  n[NODES].viewEpoch = n[b].entered;
+  n[NODES].members = n[b].members;
+  n[NODES].leadership = n[b].leadership
+}
+
+inline joinLate(i) {
+  install(i, NODES);
+  printf("node%d joins view %d, which its corosync had held back\n", i + 1, epochNumber(n[i].entered))
+}
+#endif
+
+/* Derives who reaches whom, and what each leader knows about its ring. */
+inline settleViews() {
+  quorate = 0;
+  each(a) {
+    n[a].ring = (has(up, a) -> (has(cut, a) -> bit(a) : without(up, cut)) : 0);
+    set = n[a].ring & storing;
+    n[a].candidate = lowest(set);
+#ifdef DEVICE
+    vote = (deservesVote(a) -> vote | bit(a) : vote);
+#endif
+    quorate = quorate | ((hasTwo(n[a].ring) || has(vote, a)) << a);
+#ifndef DEVICE
+    /* A stale view gives a node without the resource no step that it could not have taken before the partition. */
+    if
+    :: canLeave(a) && !isMine(a) -> leave(a)
+    :: else
+    fi;
+#endif
+  }
+  each(a) {
+    n[a].followers = 0;
+    n[a].heard = 0;
+    n[a].stored = 0;
+    n[a].ahead = 0;
+    if
+    :: n[a].leadership != NONE ->
+      each(b) {
+        set = n[a].ring & bit(b);
+        if
+        :: n[b].entered == n[a].entered && n[b].enteredFor == a ->
+          n[a].followers = n[a].followers | (set & participants(a));
+          set = (n[b].view != NONE && n[b].viewEpoch == n[a].entered -> set : 0);
+          n[a].heard = n[a].heard | set;
+          n[a].stored = n[a].stored | (n[b].last == n[a].last -> set : 0)
+        :: else -> n[a].ahead = n[a].ahead | (n[b].entered >= n[a].entered -> set : 0)
+        fi
+      }
+    :: else
+    fi
+  }
+#ifdef FIX_SOLE
+  unbroken = unbroken | (sole & quorate);
+#endif
+#if defined(FIX_ABSENT) && !defined(BUG_ABSENT_KEEPS_HOLD)
+  /* The partner may commit alone although this node has quorum. */
+  unbroken = unbroken & storing;
+#endif
+#ifdef HELD_BACK
+  if
+  :: heldFor != NOBODY &&
+    (n[heldFor].entered != n[NODES].entered || n[heldFor].viewEpoch == n[NODES].entered || n[heldFor].enteredFor == NOBODY) ->
+    dropHeld()
+  :: else
+  fi;
+#endif
+}

@@ -1,0 +1,157 @@
+/* The variables of the model. A set of nodes is a bit mask. Index 0 is node1, which has the lowest id. */
+
+#ifdef DEVICE
+#define NODES 2
+#else
+#define NODES 3
+#endif
+
+/* The fault budget bounds the log. A search that outgrows this array fails. */
+#ifndef ENTRIES
+#define ENTRIES 12
+#endif
+
+#ifndef CYCLES
+#define CYCLES 1
+#endif
+
+#define NOBODY 3
+#define ALL ((1 << NODES) - 1)
+#define bit(i) (1 << (i))
+#define has(set, i) (((set) >> (i)) & 1)
+#define without(set, others) ((set) & ~(others))
+#define hasTwo(set) (((set) & ((set) - 1)) != 0)
+#define lowest(set) (has(set, 0) -> 0 : (has(set, 1) -> 1 : (has(set, 2) -> 2 : NOBODY)))
+#define each(i) for (i : 0 .. NODES - 1)
+
+/*
+ * A log entry is the whole replicated state after its command:
+ *
+ *   bits 0-1   the node that the resource is assigned to, or was last
+ *   bit  2     LIVE: the assignment names that node's present boot
+ *   bits 3-5   OWNED, or the proof that the resource no longer runs there
+ *   bits 6-8   the nodes whose present boot is declared fenced
+ *   bits 9-14  the phase of each node's power cycle
+ *
+ * Boot ids are only ever compared for equality. So instead of numbering boots, `endBoot` clears the bits that name one.
+ */
+#define LIVE 4
+#define OWNED 1
+#define BY_TAKEOVER 2
+#define BY_REBOOT 3
+#define BY_DEVICE 4
+#define BY_RELEASE 5
+#define ownerOf(e) ((e) & 3)
+#define statusOf(e) (((e) >> 3) & 7)
+#define fencedIn(e) (((e) >> 6) & 7)
+#define cycleOf(e, i) (((e) >> (9 + 2 * (i))) & 3)
+#define names(e, i, status) (((e) & 63) == ((i) | LIVE | ((status) << 3)))
+#define assigned(e, i) (without(e, 63) | (i) | LIVE | (OWNED << 3))
+#define withStatus(e, status) (without(e, 56) | ((status) << 3))
+#define withFence(e, proof) (withStatus(e, proof) | (has(e, 2) << (6 + ownerOf(e))))
+#define withCycle(e, i, phase) (without(e, 3 << (9 + 2 * (i))) | ((phase) << (9 + 2 * (i))))
+
+#define NONE 0
+/* Phases of a power cycle. */
+#define OFF 1
+#define ON 2
+#define UNDO 3
+/* A node's view. */
+#define JOINED 1
+#define CAUGHT_UP 2
+/* Phases of a leadership, whose epoch is always the node's `entered`. */
+#define CHANGING 1
+#define STARTING 2
+#define ACTIVE 3
+/* Phases of isolation. */
+#define STOPPING 1
+#define WITHDRAWN 2
+
+typedef Node {
+  /* On disk. */
+  short log[ENTRIES];
+  byte last;
+  byte commit;      /* what this node knows to be committed */
+  byte entered;
+  byte enteredFor;  /* NOBODY once this agent can no longer join that view */
+  byte viewEpoch;
+
+  /* In the agent's memory. */
+  byte view;
+  byte leadership;
+  byte members;     /* of the view that it leads */
+  byte grantees;
+  byte isolation;
+  byte others;      /* the epoch of the view that it has heard of and is not in */
+  byte ownCycles;   /* power cycles that this leadership began */
+  byte tried;       /* nodes that it has sent `off` for */
+  byte sending;     /* those of them whose command has not landed */
+  byte poweredOn;   /* nodes for which its run without a quorum has ended */
+
+  byte grants;      /* who has granted this node a lease that has not run out; see lease.pml */
+  byte slot;        /* the epoch of the last withdrawal in its slot on the heartbeat disk */
+
+  /* Derived in `settle`. */
+  byte ring;
+  byte candidate;   /* the node that has to lead its ring */
+  byte followers;   /* nodes in its ring that have entered its epoch for it, itself included */
+  byte heard;       /* followers that are in the view of that epoch */
+  byte stored;      /* those of them that have stored all of its log */
+  byte ahead;       /* nodes in its ring that have entered its epoch, or a later one, for another candidate */
+  byte granting     /* who renews its lease now */
+}
+
+#ifdef HELD_BACK
+/* The extra record is a start-view message that a stalled corosync holds back for the node `heldFor`. */
+#define RECORDS (NODES + 1)
+byte heldFor = NOBODY;
+#else
+#define RECORDS NODES
+#endif
+Node n[RECORDS];
+
+/* The world. */
+byte up = ALL;
+byte booting;       /* reset or powered on, and not up yet */
+byte cut;           /* isolated from all others */
+byte onDisk;        /* can reach the heartbeat disk */
+byte storing = ALL; /* the store is not full */
+byte running;
+byte armed;
+byte favoured;      /* gets the quorum device's vote in a split; NOBODY while the device is down */
+byte vote;          /* corosync there counts the device's vote */
+byte lateOff;       /* an `off` command that no leader waits for is still on its way */
+byte events = EVENTS;
+
+/* One flag for each node. */
+byte valid = ALL;   /* the store has everything that the node has acknowledged */
+byte sole;          /* it has committed a view alone, and has not begun or entered one with its partner since */
+byte unbroken;      /* it has held quorum ever since its last view began */
+byte leased;        /* the present agent holds a lease */
+byte hasRun;        /* the present agent has seen the resource run here */
+byte hasKnownAll;   /* the present agent has caught up once */
+byte quorate;       /* derived */
+
+/* Known to the checker only. */
+short chosen[ENTRIES]; /* everything that any leader has committed */
+byte chosenLast;
+byte shot;          /* powered off by a fence device, and still off */
+byte cycles = CYCLES; /* power cycles that may still begin */
+byte firstOwner;    /* only with FLAP */
+
+/* Scratch values, which never outlive a step and are not part of the state. */
+hidden byte a, b, k, set, mayStart;
+hidden short entry;
+
+/* What `renumber` has subtracted. It is right only when a single run is replayed, which is when it is printed. */
+hidden byte droppedEpochs, droppedEntries;
+#define epochNumber(epoch) ((epoch) + droppedEpochs)
+#define entryNumber(index) ((index) + droppedEntries)
+
+#define committed(i) n[i].log[n[i].commit]
+#define newest(i) n[i].log[n[i].last]
+#define isMine(i) names(committed(i), i, OWNED)
+
+/* Each property is asserted through a variable, so that Spin's message names it. */
+hidden byte oneCopy, ownerStarts, logStable, leaseKept, poweredBackOn, quorumRuns, survivorRuns, noFailover, fits;
+#define check(property, condition) property = (condition); assert(property)
