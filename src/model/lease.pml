@@ -99,11 +99,7 @@ inline expire(i, from) {
 #else
 #define isKept(from, to) false
 #endif
-#ifdef BUG_GRANTS_TO_FENCED
-#define isBarred(from, to) false
-#else
 #define isBarred(from, to) has(fencedIn(newest(from)), to)
-#endif
 #define grantsNow(from, to) \
   (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \
     (has(n[from].grantees, to) || isKept(from, to)) && !isBarred(from, to))

@@ -1,7 +1,7 @@
 /** Checks one configuration: Spin generates a verifier, gcc compiles it, and the verifier searches all states. */
 
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { root } from '../command.js';
@@ -27,10 +27,12 @@ export interface Result {
   readonly schedule: readonly string[];
 }
 
+const modelDirectory = join(root, 'src/model');
 const defaultLimits: Limits = { depth: 10_000, memoryMb: 5_000 };
 
 export async function check(configuration: Configuration, limits = defaultLimits): Promise<Result> {
   const { events, switches, properties, violates } = configuration;
+  checkSwitches(switches);
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-model-'));
   const abort = new AbortController();
   const cleanUp = (): void => {
@@ -41,7 +43,7 @@ export async function check(configuration: Configuration, limits = defaultLimits
   process.once('exit', cleanUp);
   try {
     const beforeS = childrenCpuS();
-    cpSync(join(root, 'src/model'), directory, { recursive: true });
+    cpSync(modelDirectory, directory, { recursive: true });
     const macros = [`EVENTS=${events}`, ...switches, ...properties.map((property) => `CHECK_${property}`)];
     await run('spin', ...macros.map((macro) => `-D${macro}`), '-a', 'cluster.pml');
     // The model has no progress labels, so every cycle is a non-progress cycle.
@@ -67,6 +69,14 @@ export async function check(configuration: Configuration, limits = defaultLimits
 
 export function isExpected({ violates }: Configuration, { verdict }: Result): boolean {
   return violates === null ? verdict.type === 'holds' : verdict.type === 'violated' && verdict.property === violates;
+}
+
+/** The preprocessor accepts any macro, so a misspelt fault would silently make a search smaller. */
+function checkSwitches(switches: readonly string[]): void {
+  const files = readdirSync(modelDirectory).filter((file) => file.endsWith('.pml'));
+  const words = new Set(files.flatMap((file) => readFileSync(join(modelDirectory, file), 'utf8').split(/\W+/)));
+  const unknown = switches.find((each) => !words.has(each.replace(/=.*/, '')));
+  if (unknown !== undefined) throw new Error(`the model has no switch ${unknown}`);
 }
 
 /** The verifier exits with 0 whatever it finds, and reports "errors: 0" even if it has skipped states. */
