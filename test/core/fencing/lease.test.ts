@@ -1,8 +1,11 @@
 import t from 'tap';
+import { takeoverMs } from '../../../src/core/fencing/budget.js';
 import {
   echoOnlyTo,
   grant,
+  isGranting,
   isHeld,
+  lastingMs,
   newGrants,
   newLease,
   noteEcho,
@@ -151,6 +154,15 @@ t.test('silence counts from the last new heartbeat that was granted, or from the
   echoOnlyTo(grants, new Set([1, 3]), 0, 13_000);
   t.equal(grants.echoes.size, 0, 'nothing is echoed to nodes outside the view');
   t.equal(silenceMs(grants, 2, 14_000), 1_000, 'but the last grant is not forgotten');
+});
+
+t.test('grants to a node outside the view cannot resume after a silence that a takeover could rest on', async (t) => {
+  const grants = newGrants(0);
+  grant(grants, 2, 'a', 1, 1_000);
+  t.ok(isGranting(grants, 2, 'a', 1_000 + lastingMs - 1));
+  t.notOk(isGranting(grants, 2, 'a', 1_000 + lastingMs));
+  t.notOk(isGranting(grants, 2, 'b', 1_001), 'another agent of that node');
+  t.ok(lastingMs < takeoverMs(10_000), 'even with the shortest bound');
 });
 
 t.test('a node may be declared fenced when enough members to meet every quorum have each waited', async (t) => {

@@ -68,6 +68,14 @@ t.test('a released watchdog is armed again as soon as something needs it', async
   t.match(effects, [{ type: 'watchdog-arm', leaseDeadlineMs: 7_000 }]);
 });
 
+t.test('the device is not opened on a lease that ends within one watchdog period', async (t) => {
+  // Opening the device pets it. Agents that crash again and again could otherwise keep a node alive without a lease.
+  for (const state of ['idle', 'unattended'] as const) {
+    t.strictSame(asked(state, [100], { needed: true, leaseDeadlineMs: 3_100 }), [], state);
+    t.strictSame(asked(state, [100], { needed: true, leaseDeadlineMs: 3_101 }), ['100 watchdog-arm'], state);
+  }
+});
+
 t.test("a lease that is renewed after the keeper's deadline comes too late", async (t) => {
   t.strictSame(asked('armed', [6_999], { needed: true }), []);
   const control = { ...newWatchdogControl(false), state: 'armed' as const, givenDeadlineMs: 7_000 };
