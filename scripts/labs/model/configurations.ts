@@ -73,7 +73,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE FIX_ABSENT FIX_SOLE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
   fails('bug-only-leader-powers-on', 2, `${fencing} BUG_ONLY_LEADER_POWERS_ON`, 'poweredBackOn'),
-  fails('bug-forgets-late-off', 2, 'FENCE NETWORK RESTART BUG_FORGETS_LATE_OFF', 'poweredBackOn'),
+  fails('bug-forgets-late-off', 2, `${fencing} BUG_FORGETS_LATE_OFF`, 'poweredBackOn'),
   fails('bug-never-takes-over', 1, 'POWER BUG_NEVER_TAKES_OVER', 'quorumRuns'),
   fails('bug-endless-views', 0, `${twoNodes} BUG_ENDLESS_VIEWS`, 'terminates'),
 
