@@ -85,6 +85,10 @@ export interface AdoptedView {
   readonly members: readonly ViewMember[];
   /** Last index of the log that the view started with. Once it is committed, this node knows all earlier decisions. */
   readonly baseIndex: number;
+  /** A quorum has stored the view. Before that, a later view may still commit entries of an earlier one that this log lacks. */
+  isEstablished: boolean;
+  /** The members that are known to have stored the view, and whether each counts towards a quorum. */
+  readonly storedBy: Map<number, boolean>;
 }
 
 export type Phase = 'changing' | 'fetching' | 'starting' | 'active';
@@ -196,9 +200,9 @@ export function noteEpoch(replica: Replica, epoch: number): void {
   replica.highestEpoch = Math.max(replica.highestEpoch, believed(epoch, replica.log.record.enteredEpoch));
 }
 
-/** True if this node is in a view and knows everything that was committed before it. */
-export function hasCaughtUp(replica: Replica): boolean {
-  return replica.view !== null && replica.log.record.commitIndex >= replica.view.baseIndex;
+/** True if this node is in a view and knows every decision of the earlier views that will ever be committed. */
+export function hasCaughtUp({ view, log }: Replica): boolean {
+  return view?.isEstablished === true && log.record.commitIndex >= view.baseIndex;
 }
 
 export function leads(replica: Replica): boolean {

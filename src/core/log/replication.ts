@@ -18,7 +18,6 @@ import {
   deviceCounts,
   electorateOf,
   enterPhase,
-  hasCaughtUp,
   type Leadership,
   leads,
   noteEpoch,
@@ -62,7 +61,8 @@ export function onStartView(
   // In a new cluster nobody can have forgotten anything.
   if (message.bootstrap) log.record = { ...log.record, valid: true, lost: false };
   const baseIndex = lastIndex(log.record);
-  replica.view = { epoch: message.epoch, leaderId: fromId, members: message.members, baseIndex };
+  const { epoch, members } = message;
+  replica.view = { epoch, leaderId: fromId, members, baseIndex, isEstablished: false, storedBy: new Map() };
   replica.grantees = message.members;
   replica.waitingFor = null;
   replica.refusals = 0;
@@ -201,6 +201,7 @@ export function onAppend(replica: Replica, fromId: number, message: Append, effe
 export function onAck(replica: Replica, fromId: number, message: Ack, context: ViewContext, effects: Effect[]): void {
   const { leadership } = replica;
   if (message.valid) noteRefusedView(replica, fromId, message.epoch, context);
+  noteStoredView(replica, fromId, message, context);
   if (leadership === null || leadership.epoch !== message.epoch) return;
   if (leadership.phase !== 'starting' && leadership.phase !== 'active') return;
   if (message.index >= leadership.nextIndex || !leadership.members.some(({ nodeId }) => nodeId === fromId)) {
@@ -215,6 +216,16 @@ export function onAck(replica: Replica, fromId: number, message: Ack, context: V
   else if (stored <= replica.log.record.commitIndex) return;
   effects.push({ type: 'send', message: { type: 'commit', epoch: leadership.epoch, commitIndex: stored } });
   advance(replica, stored, effects);
+}
+
+/** The leader's first `commit` says that the view is established. It may be lost, so members also count for themselves. */
+function noteStoredView(replica: Replica, fromId: number, ack: Ack, context: ViewContext): void {
+  const { view } = replica;
+  if (view === null || view.isEstablished || ack.epoch !== view.epoch) return;
+  view.storedBy.set(fromId, ack.valid);
+  const counting = [...view.storedBy].flatMap(([nodeId, counts]) => (counts ? nodeId : []));
+  view.isEstablished =
+    isQuorum(electorateOf(replica, context), counting) || view.members.every(({ nodeId }) => view.storedBy.has(nodeId));
 }
 
 /**
@@ -245,6 +256,7 @@ function storedIndex(replica: Replica, leadership: Leadership, context: ViewCont
 
 export function onCommit(replica: Replica, fromId: number, message: Commit, effects: Effect[]): void {
   if (replica.view === null || message.epoch !== replica.view.epoch || fromId !== replica.view.leaderId) return;
+  replica.view.isEstablished = true;
   advance(replica, message.commitIndex, effects);
 }
 
@@ -268,13 +280,13 @@ export function onRepeated(
 }
 
 /**
- * Applies what is committed. A node whose store was lost becomes valid again here: once it has caught up with a view,
- * it has everything that it can have helped to commit.
+ * Applies what is committed. A node whose store was lost becomes valid again here: once the log that its view began with
+ * is committed, it has everything that it can have helped to commit.
  */
 function advance(replica: Replica, commitIndex: number, effects: Effect[]): void {
-  const { log } = replica;
+  const { log, view } = replica;
   commitTo(log, commitIndex, (entry: Entry, result: ApplyResult) => effects.push({ type: 'applied', entry, result }));
-  if (!log.record.valid && hasCaughtUp(replica) && log.record.viewEpoch === replica.view?.epoch) {
+  if (!log.record.valid && log.record.viewEpoch === view?.epoch && log.record.commitIndex >= view.baseIndex) {
     log.record = { ...log.record, valid: true, lost: false };
     save(replica, effects);
   }

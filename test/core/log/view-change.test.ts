@@ -145,7 +145,7 @@ t.test('an answer is repeated until the node is in the view', async (t) => {
   t.same(answersAt(2_200), sent(first));
   t.same(answersAt(2_300), []);
   t.same(answersAt(4_300), sent(first));
-  replica.view = { epoch: 4, leaderId: 1, members: [], baseIndex: 0 };
+  replica.view = { epoch: 4, leaderId: 1, members: [], baseIndex: 0, isEstablished: true, storedBy: new Map() };
   t.same(answersAt(9_000), []);
 });
 
@@ -330,6 +330,7 @@ function adopt(
   const { commitIndex: afterIndex } = world.node.log.record;
   const base = { type: 'start-view', epoch: 5, members, bootstrap: false, snapshot: null, afterIndex } as const;
   world.at(1_200, { type: 'message', fromId: 2, message: { ...base, ...log } });
+  world.at(1_200, { type: 'message', fromId: 2, message: { type: 'commit', epoch: 5, commitIndex: log.commitIndex } });
 }
 
 function entriesOf(commands: readonly Command[], first = 1): Entry[] {
