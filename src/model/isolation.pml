@@ -25,10 +25,10 @@ inline withdraw(i) {
 
 #if defined(BUG_HAND_OVER)
 #define endsIsolation(i) (n[i].view != NONE)
-#elif defined(FIX_LATER_VIEW)
-#define endsIsolation(i) (n[i].view == CAUGHT_UP && n[i].viewEpoch > n[i].others)
-#else
+#elif defined(BUG_ANY_VIEW)
 #define endsIsolation(i) (n[i].view == CAUGHT_UP)
+#else
+#define endsIsolation(i) (n[i].view == CAUGHT_UP && n[i].viewEpoch > n[i].others)
 #endif
 
 inline settleIsolation(i) {

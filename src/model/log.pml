@@ -71,11 +71,11 @@ inline enter(i) {
   printf("node%d enters epoch %d\n", i + 1, epochNumber(n[i].entered))
 }
 
-/* hasCaughtUp. A view that starts with nothing uncommitted counts before a quorum has stored it. */
-#ifdef FIX_CATCH_UP
-#define knowsAll(i, leader) (n[leader].leadership == ACTIVE)
-#else
+/* hasCaughtUp */
+#ifdef BUG_EARLY_CATCH_UP
 #define knowsAll(i, leader) (n[leader].leadership == ACTIVE || n[i].commit == n[i].last)
+#else
+#define knowsAll(i, leader) (n[leader].leadership == ACTIVE)
 #endif
 
 /* advance */
@@ -83,9 +83,10 @@ inline advance(i, leader) {
   n[i].commit = (n[leader].commit > n[i].commit -> n[leader].commit : n[i].commit);
   n[i].commit = (n[i].commit > n[i].last -> n[i].last : n[i].commit);
   if
-  :: knowsAll(i, leader) -> n[i].view = CAUGHT_UP; valid = valid | bit(i)
+  :: knowsAll(i, leader) -> n[i].view = CAUGHT_UP
   :: else
-  fi
+  fi;
+  valid = valid | ((n[leader].leadership == ACTIVE || n[i].commit == n[i].last) << i)
 }
 
 /* onStartView, and the save that follows it */

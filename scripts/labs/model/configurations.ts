@@ -45,25 +45,25 @@ export const configurations: readonly Configuration[] = [
   holds('hand-over', 3, flapping, progress),
   holds('hand-over-long', 4, `${flapping} RESTART`, safety),
   holds('disk', 2, 'DISK NETWORK POWER RESTART LOST_STORE DISK_LOSS', progress),
+  holds('held-back', 3, 'DISK NETWORK RESTART HELD_BACK', progress),
   holds('keep', 3, keeping, safety),
   holds('fence', 2, fencing, [...progress, 'poweredBackOn']),
   holds('device', 3, twoNodes, [...progress, 'leaseKept']),
   holds('device-stores', 4, twoStores, safety),
 
   // Faults of that protocol. When the core gets a fix, its switch becomes the model's default.
-  fails('open-uncommitted-release', 3, 'DISK NETWORK', 'oneCopy'),
-  fails('open-held-back-view', 3, `${flapping} HELD_BACK`, 'oneCopy'),
   fails('open-kept-before-start', 2, 'DISK KEEP NETWORK POWER', 'quorumRuns'),
   fails('open-partner-full', 2, 'DEVICE RESTART FULL_STORE', 'leaseKept'),
   fails('open-partner-empty', 2, 'DEVICE RESTART LOST_STORE', 'leaseKept'),
   fails('open-survivor-reboots', 2, 'DEVICE POWER', 'survivorRuns'),
 
   // Proposed fixes.
-  holds('fixed-disk', 3, 'DISK NETWORK RESTART HELD_BACK FIX_CATCH_UP FIX_LATER_VIEW', progress),
   holds('fixed-device', 4, `${twoStores} FIX_ABSENT FIX_SOLE`, [...progress, 'leaseKept', 'survivorRuns']),
 
   // Planted bugs, each within the bounds of a configuration that holds without it.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
+  fails('bug-early-catch-up', 3, 'DISK NETWORK BUG_EARLY_CATCH_UP', 'oneCopy'),
+  fails('bug-any-view', 3, `${flapping} HELD_BACK BUG_ANY_VIEW`, 'oneCopy'),
   fails('bug-one-report', 1, 'NETWORK BUG_ONE_REPORT', 'oneCopy'),
   fails('bug-unconfirmed-off', 1, `${fencing} BUG_UNCONFIRMED_OFF`, 'oneCopy'),
   fails('bug-no-device-wait', 3, `${twoNodes} BUG_NO_DEVICE_WAIT`, 'oneCopy'),
