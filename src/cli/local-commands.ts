@@ -166,9 +166,9 @@ function addSimulate(program: Command, finish: Finish): void {
         .default(1)
         .argParser((text) => parseInteger('--jobs', text, 1, 64)),
     )
-    .option('--fence-devices', 'with --fuzz: the nodes have fence devices, which have faults, too')
-    .option('--disk', 'with --fuzz: the nodes share a pulse disk, which has faults, too')
-    .option('--supplies', 'with --fuzz: the virtual machines lose their storage and their network, too')
+    .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some have)')
+    .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some have)')
+    .option('--supplies', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
     .action(async (directory: string | undefined, options: SimulateFlags, command: Command) => {
       refuseIneffective(command, options);
       finish(await simulate(directory, options, command.optsWithGlobals().json === true));
@@ -221,16 +221,9 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
   const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, supplies = false } = options;
   if (options.fuzz === true) {
     if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: leave it out');
-    const { fuzz } = await import('./simulate.js');
-    return fuzz({
-      json,
-      seeds,
-      jobs,
-      hasPulseDisk: disk,
-      hasFenceDevices: fenceDevices,
-      hasSupplies: supplies,
-      ...(nodes === undefined ? {} : { nodes }),
-    });
+    const { fuzz } = await import('./fuzz.js');
+    const features = { hasPulseDisk: disk, hasFenceDevices: fenceDevices, hasSupplies: supplies };
+    return fuzz({ json, seeds, jobs, mix: { ...features, ...(nodes !== undefined && { nodes }) } });
   }
   if (options.ui === true) {
     const { serveSimulator } = await import('./ui.js');

@@ -4,7 +4,8 @@
  */
 
 import type { Command } from '../core/state/cluster-state.js';
-import { isQuorum } from '../core/state/electorate.js';
+import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
+import { protocolVersion } from '../core/versions.js';
 import { areQuorate } from './world/corosync.js';
 import type { BmcBehaviour } from './world/fence-devices.js';
 import type { SimNode } from './world/node.js';
@@ -44,6 +45,8 @@ export type Fault =
   /** SIGTERM. */
   | { readonly kind: 'end-agent'; readonly node: number; readonly restartMs: number }
   | { readonly kind: 'start-agent'; readonly node: number }
+  /** The present version is installed, and a running agent is restarted. */
+  | { readonly kind: 'upgrade'; readonly node: number }
   /** SIGSTOP, which also stops the keeper thread. */
   | { readonly kind: 'stop-agent'; readonly node: number }
   | { readonly kind: 'continue-agent'; readonly node: number }
@@ -146,14 +149,21 @@ export type ResourceTrouble =
   | 'cannot-stop'
   | 'killed';
 
+/** Steps of the protocol at which a fault can strike: a message or a log entry is sent, or a BMC accepts a power-off. */
+export const protocolSteps = ['start-view', 'node-released', 'node-fenced', 'node-power', 'power-command'] as const;
+export type ProtocolStep = (typeof protocolSteps)[number];
+
 export interface TimedFault {
   readonly atMs: number;
   readonly fault: Fault;
+  /** From `atMs` on, the fault waits for this step. */
+  readonly trigger?: { readonly step: ProtocolStep; readonly delayMs: number };
 }
 
 /** One line of a schedule, `   12.345 s  power off node1 node2` for example. */
-export function scheduleLine({ atMs, fault }: TimedFault): string {
-  return `${(atMs / 1_000).toFixed(3).padStart(9)} s  ${describeFault(fault)}`;
+export function scheduleLine({ atMs, fault, trigger }: TimedFault): string {
+  const when = trigger === undefined ? '' : `${trigger.delayMs} ms after the next ${trigger.step}: `;
+  return `${(atMs / 1_000).toFixed(3).padStart(9)} s  ${when}${describeFault(fault)}`;
 }
 
 function describeFault(fault: Fault): string {
@@ -251,8 +261,8 @@ const slowMs = [5_000, 40_000] as const;
 export class FaultInjection {
   /** Resources that have ever reported a wrong outcome. Holdfast promises nothing about them. */
   readonly liars = new Set<string>();
-  /** Resources whose operations have ever gone wrong. A node may have to be reset because of one. */
-  readonly troubled = new Set<string>();
+  /** When an operation on each resource last went wrong. */
+  readonly failedMs = new Map<string, number>();
   /** Resources that no node can look at now, because the program for that is missing. */
   readonly hidden = new Set<string>();
   readonly #world: World;
@@ -379,6 +389,9 @@ export class FaultInjection {
       case 'start-agent':
         node.startAgent();
         break;
+      case 'upgrade':
+        upgrade(node);
+        break;
       case 'stop-agent':
         node.stopAgent();
         break;
@@ -472,7 +485,7 @@ export class FaultInjection {
   }
 
   /**
-   * True if all other voters have a valid store, and are a quorum by themselves. A cluster that has lost more than one
+   * True if all other voters have a valid store, and are a quorum without this node. A cluster that has lost more than one
    * store may have to wait for ever. False while the electorate changes, because it is not clear then which quorum
    * counts.
    */
@@ -485,9 +498,10 @@ export class FaultInjection {
       ),
     );
     const { electorate } = state;
-    if (electorate === undefined || electorate.former || changes || !isQuorum(electorate, others)) return false;
+    if (electorate === undefined || electorate.former || changes) return false;
+    if (!isQuorum(electorate, others) && !isDeviceQuorum(electorate, others)) return false;
     // If the others were no quorum by corosync.conf, the node could form a new cluster once its store is lost.
-    if (!areQuorate(node.corosync.conf, others)) return false;
+    if (!areQuorate(node.corosync.conf, others, true)) return false;
     return electorate.nodes.every(({ nodeId }) => nodeId === node.nodeId || others.includes(nodeId));
   }
 
@@ -541,8 +555,6 @@ export class FaultInjection {
   // ---- resources ----
 
   #behave(sid: string, how: ResourceTrouble, rate: number, random: Random): void {
-    if (how === 'lies') this.liars.add(sid);
-    if (how !== 'well') this.troubled.add(sid);
     if (how === 'cannot-ask') this.hidden.add(sid);
     else this.hidden.delete(sid);
     if (how === 'well') {
@@ -551,7 +563,12 @@ export class FaultInjection {
     }
     const able = random.pick(this.#world.nodes.map(({ nodeId }) => nodeId)) ?? 1;
     this.#world.setBehaviour(sid, {
-      fault: (call) => (random.chance(rate) ? this.#trouble(call, how, random, able) : this.#refuseStop(call)),
+      fault: (call) => {
+        const fault = random.chance(rate) ? this.#trouble(call, how, random, able) : this.#refuseStop(call);
+        if (fault !== null) this.failedMs.set(sid, call.atMs);
+        if (fault?.kind === 'lie') this.liars.add(sid);
+        return fault;
+      },
     });
   }
 
@@ -599,7 +616,10 @@ export class FaultInjection {
 
   // ---- the end of all faults ----
 
-  /** Repairs everything. Lists every machine in corosync.conf and switches it on. Resets machines that cannot go on. */
+  /**
+   * Repairs everything, lists every machine in corosync.conf, and finishes the upgrade. A machine that a fence device has powered
+   * off is left to Holdfast, and one that `needsReset` to the caller.
+   */
   putRight(sids: Iterable<string>, deviceVotes: number): void {
     const world = this.#world;
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
@@ -630,23 +650,33 @@ export class FaultInjection {
     Object.assign(node.disk, { full: false, delayMs: 0, tornRate: 0 });
     node.disk.hangsUntilMs = Math.min(node.disk.hangsUntilMs, this.#world.nowMs + 5_000);
     if (node.watchdog !== null) node.watchdog.trouble = null;
-    if (this.#isStuck(node)) node.powerOff();
+    if (this.#hasToGoDown(node)) node.powerOff();
     node.resetWorks = true;
     node.continueAgent();
     node.corosync.goOn();
+    upgrade(node);
     if (!node.up) {
-      node.powerOn();
+      if (!node.isHeldOff) node.powerOn();
       return;
     }
     node.corosync.start();
     node.startAgent();
   }
 
-  /** True if the node is shutting down, should have reset itself and could not, or has an operation that never ends. */
-  #isStuck(node: SimNode): boolean {
-    const leaving = node.agent?.node.shutdown ?? null;
-    if (leaving !== null && leaving.kind !== 'restart') return true;
+  /** True if the node is shutting down, or should have reset itself and could not. */
+  #hasToGoDown(node: SimNode): boolean {
     const fenced = this.#world.state.nodes[node.nodeId]?.fencedBootIds.includes(node.bootId) === true;
-    return (fenced && !node.resetWorks) || this.#hung.has(node.bootId);
+    return (node.agent?.toldToEnd ?? 'restart') !== 'restart' || (fenced && !node.resetWorks);
   }
+
+  /** True if an operation on the node never ends. */
+  needsReset(node: SimNode): boolean {
+    return node.up && this.#hung.has(node.bootId);
+  }
+}
+
+function upgrade(node: SimNode): void {
+  if (node.protocol === protocolVersion) return;
+  node.protocol = protocolVersion;
+  node.endAgent(500);
 }

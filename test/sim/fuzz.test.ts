@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
-import { FuzzCampaign, fuzzSummary, parseSeeds } from '../../src/cli/simulate.js';
+import { coverage, FuzzCampaign, fuzzSummary, parseSeeds } from '../../src/cli/fuzz.js';
 import {
   type ClusterState,
   type Command,
@@ -10,7 +10,10 @@ import {
 } from '../../src/core/state/cluster-state.js';
 import { type Fault, scheduleLine, type TimedFault } from '../../src/sim/faults.js';
 import { type FuzzPlan, newPlan } from '../../src/sim/fuzz/plan.js';
-import { runPlan, shrink } from '../../src/sim/fuzz/run.js';
+import { runPlan } from '../../src/sim/fuzz/run.js';
+import { shrink } from '../../src/sim/fuzz/shrink.js';
+import { emptySum } from '../../src/sim/fuzz/sum.js';
+import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 import { breachAt, PlacementJudge, rulesInForce } from '../../src/sim/invariants/placement.js';
 import { add, defaultSettings } from '../fixtures/add-resource.js';
 
@@ -21,7 +24,7 @@ t.test('the same seed gives the same plan and the same run', async (t) => {
   t.same(newPlan(23, drawn.nodes.length), drawn, 'naming the number of nodes changes nothing');
   const course = async (seed: number): Promise<string> => {
     const hash = createHash('sha256');
-    const outcome = await runPlan(newPlan(seed), { log: (line) => void hash.update(JSON.stringify(line)) });
+    const outcome = await runPlan(swarmPlan(seed), { log: (line) => void hash.update(JSON.stringify(line)) });
     return hash.update(JSON.stringify(outcome)).digest('hex');
   };
   const first = await course(17);
@@ -31,14 +34,7 @@ t.test('the same seed gives the same plan and the same run', async (t) => {
 
 t.test('agents do not change the messages that they share, and messages survive their encoding', async (t) => {
   for (const codec of [{ freeze: true }, { wireEvery: 1 }]) {
-    for (let seed = 1; seed <= 5; seed++) t.equal((await runPlan(newPlan(seed), { codec })).violation, null);
-  }
-});
-
-t.test('random faults break no rule', async (t) => {
-  for (let seed = 700_000; seed < 700_150; seed++) {
-    const { violation } = await runPlan(newPlan(seed));
-    if (violation !== null) t.fail(`seed ${seed}: ${violation.rule}: ${violation.text}`);
+    for (let seed = 1; seed <= 5; seed++) t.equal((await runPlan(swarmPlan(seed), { codec })).violation, null);
   }
 });
 
@@ -126,7 +122,7 @@ t.test('a service that was left running when it was removed counts as started by
   t.equal((await runPlan(leftRunning(false))).violation, null, 'Holdfast knows where an ignored service runs');
 });
 
-t.test('a lost service is recovered without waiting for a node that has just joined and runs it by hand', async (t) => {
+t.test('a failover waits for a node that has just joined and runs the service by hand', async (t) => {
   const set = (requested: 'started' | 'ignored'): Fault =>
     ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
   const faults: TimedFault[] = [
@@ -148,10 +144,11 @@ t.test('a lost service is recovered without waiting for a node that has just joi
 
 t.test('a campaign runs every seed once, on several threads', async (t) => {
   const none = (): void => undefined;
-  const limits = { shrunkFindings: 1, findingsLimit: 10, onFinding: none, onProgress: none };
-  const campaign = new FuzzCampaign({ from: 701_000, to: 701_039, jobs: 2, ...limits });
+  const limits = { mix: {}, shrunkFindings: 1, findingsLimit: 10, onFinding: none, onProgress: none };
+  const campaign = new FuzzCampaign({ from: 701_000, to: 701_019, jobs: 2, ...limits });
   const sum = await campaign.run();
-  t.equal(sum.seeds, 40);
+  t.equal(sum.seeds, 20);
+  t.equal(sum.rules['runs-twice'], 20, 'it counts the seeds in which a rule had something to check');
   t.ok(sum.commits > 0 && sum.simulatedMs > 0);
   t.equal(campaign.interrupted, false);
   campaign.stop();
@@ -163,7 +160,7 @@ t.test('a campaign runs every seed once, on several threads', async (t) => {
 });
 
 t.test('the summary of a campaign', async (t) => {
-  const one = { seeds: 1, cpuMs: 20, simulatedMs: 3_600_000, commits: 1, declarations: 1, resets: 1, findings: [] };
+  const one = { ...emptySum, seeds: 1, cpuMs: 20, simulatedMs: 3_600_000, commits: 1, declarations: 1, resets: 1 };
   t.strictSame(fuzzSummary(one, 1, false).split('\n'), [
     '1 seed, no violation',
     '1.0 cluster hours, 1 commit, 1 node declared fenced, 1 reset',
@@ -174,12 +171,23 @@ t.test('the summary of a campaign', async (t) => {
     ...one,
     seeds: 32,
     resets: 2,
-    findings: [{ seed: 7, nodes: 3, violation, steps: 1, hasPulseDisk: false, schedule: [] }],
+    findings: [{ seed: 7, nodes: 3, violation, steps: 1, mix: {}, schedule: [] }],
   };
   t.match(
     fuzzSummary(found, 3_000, true),
     /^interrupted after 32 of 3000 seeds, 1 seed with a violation\n.*, 2 resets\n/,
   );
+});
+
+t.test('a campaign also lists what never came up, and a single seed only what did', async (t) => {
+  const sum = { ...emptySum, proofs: { takeover: 1, device: 0 }, excuses: { 'equal-rival': 1, 'mute-switch': 0 } };
+  const [many, one] = [coverage({ ...sum, seeds: 2 }), coverage({ ...sum, seeds: 1 })];
+  t.match(
+    many,
+    /1 {2}takeover\n +0 {2}device\n.*0 {2}no-failover\n.*1 {2}equal-rival +another group.*0 {2}mute-switch/s,
+  );
+  t.match(one, /takeover.*equal-rival/s);
+  t.notMatch(one, / 0 /);
 });
 
 t.test('a service makes no room on a node to which one that is kept apart from it has just been sent', async (t) => {

@@ -15,10 +15,6 @@ export function withPulseDisk(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + diskSalt);
   const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
   const added: TimedFault[] = [];
-  if (random.chance(0.3)) {
-    const command = { type: 'options-set', changes: { isolated: 'keep' } } as const;
-    added.push({ atMs: plan.faults[0]?.atMs ?? 0, fault: { kind: 'ask', node: nodeIds[0] ?? 1, command } });
-  }
   const fromMs = (plan.faults[0]?.atMs ?? 0) + 5_000;
   const count = random.int(1, 5);
   for (let i = 0; i < count; i++) {

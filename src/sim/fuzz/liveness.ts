@@ -10,10 +10,14 @@ import {
   type Command,
   isHeldByOther,
   isSameMachine,
+  type NodeRecord,
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { sameVotes } from '../../core/state/electorate.js';
-import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
+import { couldTake, freeNodes, matesOf, shouldRun, without } from '../invariants/eligibility.js';
+import { excuseIn, type Pleas } from '../invariants/excuses.js';
+import { breachAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
+import type { Verdict } from '../invariants/rules.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 
@@ -25,27 +29,33 @@ const quietLooks = 3;
  */
 const patientReturns = 2;
 
-/** Resources about which Holdfast may be wrong, through no fault of its own. */
-export interface Excuses {
-  /** Resources that have reported a wrong outcome. */
-  readonly liars: ReadonlySet<string>;
-  /** Resources that somebody started by hand where Holdfast could not see it, so that they run twice. */
-  readonly unseen: ReadonlySet<string>;
+/** After a fault, a node's storage and network must be healthy for this long before VMs fail back. */
+const probationMs = 630_000;
+
+/** Something that is not as it should be. */
+interface Problem {
+  readonly text: string;
+  readonly pleas: Pleas;
+}
+
+export interface SettlingInput {
+  readonly world: World;
+  readonly verdict: Verdict;
+  /** Returns the excuses that cover everything about a resource. */
+  readonly pleasOf: (sid: string) => Pleas;
+  readonly ask: (node: SimNode, command: Command) => unknown;
 }
 
 export class Settling {
-  /** Everything that is not as it should be, one sentence each. */
-  problems: readonly string[] = ['not looked at yet'];
+  readonly #input: SettlingInput;
   readonly #world: World;
-  readonly #excuses: Excuses;
-  readonly #ask: (node: SimNode, command: Command) => unknown;
+  #problems: readonly Problem[] = [];
   #quiet = 0;
-  #before = '';
+  #before = { index: -1, epochs: '' };
 
-  constructor(world: World, excuses: Excuses, ask: (node: SimNode, command: Command) => unknown) {
-    this.#world = world;
-    this.#excuses = excuses;
-    this.#ask = ask;
+  constructor(input: SettlingInput) {
+    this.#input = input;
+    this.#world = input.world;
   }
 
   get isDone(): boolean {
@@ -53,48 +63,52 @@ export class Settling {
   }
 
   /** Call this every two seconds. */
-  look(): void {
+  check(): void {
+    const world = this.#world;
     const asked = this.#clearUp();
-    this.problems = unsettled(this.#world, this.#excuses);
-    const now = this.#signature();
-    const isQuiet = !asked && this.problems.length === 0 && (now === this.#before || this.#isRestless());
+    const epochs = world.nodes.map(({ agent }) => agent?.node.cluster?.replica.view?.epoch ?? 0).join(' ');
+    const now = { index: world.invariants.committedIndex, epochs };
+    const isRestless = world.state.options.autoRebalance || Object.keys(world.state.services).some(isFaulty);
+    this.#problems = [
+      ...unsettled(world, this.#input.pleasOf),
+      ...(now.epochs === this.#before.epochs ? [] : [problem('views keep changing')]),
+      ...(now.index === this.#before.index ? [] : [problem('the log grows', { 'restless-log': isRestless })]),
+    ];
+    const isQuiet = !asked && this.#problems.every(({ pleas }) => excuseIn(pleas) !== undefined);
     this.#quiet = isQuiet ? this.#quiet + 1 : 0;
     this.#before = now;
-    if (this.problems.length === 0 && !isQuiet) this.problems = ['the log grows, or views keep changing'];
   }
 
-  differences(): string[] {
-    return this.isDone ? differing(this.#world) : [];
+  /** Reports what is left when the cluster has settled, or when its time is up. */
+  conclude(): void {
+    const { verdict } = this.#input;
+    verdict.exercised.add('liveness');
+    const left = this.#problems.filter(({ pleas }) => !verdict.isExcused(pleas));
+    if (!this.isDone) {
+      verdict.alarm('liveness', left.map(({ text }) => text).join('; ') || 'it does not stay settled');
+      return;
+    }
+    verdict.exercised.add('state-differs');
+    for (const text of differing(this.#world)) verdict.alarm('state-differs', text);
   }
 
-  /** True if the log may grow for ever: because of balancing, or of resources that always fail. */
-  #isRestless(): boolean {
-    return this.#world.state.options.autoRebalance || Object.keys(this.#world.state.services).some(isFaulty);
-  }
-
-  #signature(): string {
-    const epochs = this.#world.nodes.map(({ agent }) => agent?.node.cluster?.replica.view?.epoch ?? 0);
-    return `${this.#world.invariants.committedIndex} ${epochs.join(' ')}`;
-  }
-
-  /** Services that are to run and do not, although a node could take them, one sentence each. */
-  get off(): string[] {
-    const { state } = this.#world;
+  /** Reports the resources that are to run and do not, although a node could take them. */
+  checkAllRun(): void {
+    const { world, verdict, pleasOf } = this.#input;
+    const { state } = world;
     const rules = rulesInForce(state);
-    const { liars, unseen } = this.#excuses;
-    return Object.values(state.services).flatMap(({ sid, state: now, reason }) => {
-      const service = state.services[sid];
-      const isExcused = service === undefined || liars.has(sid) || unseen.has(sid) || failsForGood(sid);
-      if (
-        isExcused ||
-        isLeftToPeople(this.#world, service) ||
-        !shouldRun(state, service) ||
-        this.#world.where(sid).length > 0
-      )
-        return [];
-      const free = freeNode(state, rules, service);
-      return free === null ? [] : [`${sid} is off (${now}: ${reason}), though ${free} could run it`];
-    });
+    verdict.exercised.add('stays-off');
+    for (const service of Object.values(state.services)) {
+      const { sid, reason } = service;
+      if (!shouldRun(state, service) || world.where(sid).length > 0 || waitsForOperator(state, service)) continue;
+      const [free] = freeNodes(state, rules, service);
+      if (free === undefined) continue;
+      verdict.alarm('stays-off', `${sid} is off (${service.state}: ${reason}), though ${free.name} could run it`, {
+        ...pleasOf(sid),
+        'fails-for-good': [sid, ...matesOf(sid, rules)].some(failsForGood),
+        'reset-twice': wasResetTwice(world, service),
+      });
+    }
   }
 
   /** Acts as a user who has ended the work that was planned. False: there was nothing to do. */
@@ -105,10 +119,9 @@ export class Settling {
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
       if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });
     }
-    for (const { corosync, agent } of this.#world.nodes) {
-      // The user knows that the cable is good now, and does not let the node wait for minutes.
-      const returns = agent?.node.cluster?.aside.returns ?? 0;
-      if (corosync.state === 'down' && returns >= patientReturns) corosync.start();
+    const { verdict, ask } = this.#input;
+    for (const { corosync, aside } of this.#world.nodes) {
+      if (verdict.isExcused({ 'operator-starts-corosync': (aside?.returns ?? 0) >= patientReturns })) corosync.start();
     }
     for (const machine of this.#world.replaced) {
       const { nodeId, cutSinceMs, longestBoundMs } = machine;
@@ -116,12 +129,14 @@ export class Settling {
       if (cutSinceMs !== null && this.#world.nowMs - cutSinceMs > longestBoundMs) machine.powerOff();
       const node = state.nodes[nodeId];
       if (node === undefined || node.state === 'online' || machine.up) continue;
-      if (isSameMachine(node.bootId, machine.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId)) {
+      const isHeld =
+        isSameMachine(node.bootId, machine.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
+      if (verdict.isExcused({ 'operator-confirms-off': isHeld && node.unprotected })) {
         commands.push({ type: 'node-fenced', nodeId, bootId: node.bootId, proof: 'operator' });
       }
     }
     const node = this.#world.nodes.find(({ agent }) => agent?.node.cluster?.replica.view != null);
-    if (node !== undefined) for (const command of commands) this.#ask(node, command);
+    if (node !== undefined) for (const command of commands) ask(node, command);
     return commands.length > 0;
   }
 }
@@ -130,41 +145,36 @@ function isFaulty(sid: string): boolean {
   return sid.startsWith('fa:');
 }
 
-function unsettled(world: World, { liars, unseen }: Excuses): string[] {
-  const { state } = world;
+function problem(text: string, pleas: Pleas = {}): Problem {
+  return { text, pleas };
+}
+
+function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
+  const { state, supplies } = world;
   const rules = rulesInForce(state);
-  const isExcused = (sid: string): boolean => liars.has(sid) || unseen.has(sid);
-  const services = Object.values(state.services).filter(({ sid }) => !isExcused(sid));
-  return [
-    ...ofNodes(world),
-    ...services.flatMap((service) => ofService(world, rules, service)),
-    ...stillPaused(world)
-      .filter((sid) => !isExcused(sid))
-      .map((sid) => `${sid} has moved, and is still paused`),
-    ...scattered(state, rules, isExcused),
-  ];
-}
-
-/**
- * If the old node was lost, or the agent of the new one has ended, nobody can tell why the service is paused, and people have to let
- * it go on.
- */
-function stillPaused(world: World): string[] {
-  return [...world.supplies.suspended].flatMap(([sid, { oldBootId, atMs }]) => {
-    // One that has ended with its node is not paused.
-    const isKnown = world.where(sid).some(({ agentSinceMs }) => agentSinceMs < atMs);
-    return isKnown && world.nodes.some(({ bootId }) => bootId === oldBootId) ? sid : [];
+  const services = Object.values(state.services).flatMap((service) => {
+    const { sid } = service;
+    const isPaused = supplies.suspended.has(sid) && world.where(sid).length > 0 && service.state !== 'ignored';
+    const paused = isPaused ? [problem(`${sid} has moved, and is still paused`)] : [];
+    const own = { ...pleasOf(sid), 'reset-twice': wasResetTwice(world, service) };
+    return [...ofService(world, rules, service), ...paused].map(({ text, pleas }) =>
+      problem(text, { ...own, ...pleas }),
+    );
   });
+  return [...ofNodes(world).map((text) => problem(text)), ...services, ...scattered(state, rules, pleasOf)];
 }
 
-/** Services that a rule keeps together run on one node, unless one of them could not be moved and tries again later. */
-function scattered(state: ClusterState, { together }: RulesInForce, isExcused: (sid: string) => boolean): string[] {
+/** Resources that a rule keeps together run on one node. */
+function scattered(state: ClusterState, { together }: RulesInForce, pleasOf: (sid: string) => Pleas): Problem[] {
   return together.flatMap(({ id, resources }) => {
-    if (resources.some((sid) => isExcused(sid) || isFaulty(sid))) return [];
     const running = resources.flatMap((sid) => (state.services[sid]?.state === 'started' ? state.services[sid] : []));
     const places = new Set(running.map(({ nodeId }) => nodeId));
-    if (places.size <= 1 || running.some(({ failedMoves }) => failedMoves > 0)) return [];
-    return [`rule ${id} keeps ${resources.join(' ')} together, which run on nodes ${[...places].join(', ')}`];
+    if (places.size <= 1) return [];
+    return problem(`rule ${id} keeps ${resources.join(' ')} together, which run on nodes ${[...places].join(', ')}`, {
+      ...resources.map(pleasOf).find((pleas) => excuseIn(pleas) !== undefined),
+      'move-backs-off': running.some(({ failedMoves }) => failedMoves > 0),
+      'fails-for-good': resources.some(failsForGood),
+    });
   });
 }
 
@@ -196,133 +206,92 @@ function differing(world: World): string[] {
   });
 }
 
-function ofService(world: World, rules: RulesInForce, service: ServiceRecord): string[] {
+function ofService(world: World, rules: RulesInForce, service: ServiceRecord): Problem[] {
   const { sid, state, nodeId } = service;
+  const unless = (isRight: boolean, text: string, pleas?: Pleas): Problem[] =>
+    isRight ? [] : [problem(`${sid} ${text}`, pleas)];
   const places = world.where(sid).map((node) => node.nodeId);
-  if (state === 'ignored') return service.requested === 'ignored' ? [] : [`${sid} is ignored without a reason`];
-  if (isLeftToPeople(world, service)) return [];
-  // No node is reset for a service that could not run elsewhere either.
+  const isWanted = shouldRun(world.state, service);
+  const [free] = freeNodes(world.state, rules, service);
+  if (state === 'ignored') return unless(service.requested === 'ignored', 'is ignored without a reason');
   if (state === 'error') {
-    const isRight = failsForGood(sid) || !shouldRun(world.state, service) || isKeptOut(world.state, rules, sid);
-    return isRight ? [] : [`${sid} is in error: ${service.reason}`];
+    // No node is reset for a service that could not run elsewhere either.
+    const isRight = !isWanted || waitsForOperator(world.state, service) || isKeptOut(world.state, rules, sid);
+    return unless(isRight, `is in error: ${service.reason}`, { 'fails-for-good': failsForGood(sid) });
   }
-  if (service.removing) return [`${sid} is still being removed (${state})`];
-  if (state === 'stopped') {
-    if (places.length > 0) return [`${sid} is stopped, but runs`];
-    return shouldRun(world.state, service) ? [`${sid} is stopped, but should run`] : [];
-  }
+  if (service.removing) return unless(false, `is still being removed (${state})`);
+  if (state === 'stopped')
+    return [...unless(places.length === 0, 'is stopped, but runs'), ...unless(!isWanted, 'is stopped, but should run')];
   if (state === 'request_start' || state === 'recovery') {
     if (service.requested !== 'started')
-      return [`${sid} waits to be started, though ${service.requested} is requested`];
-    if (!shouldRun(world.state, service)) return [];
-    const free = freeNode(world.state, rules, service);
-    return free === null ? [] : [`${sid} waits (${state}), but could run on ${free}`];
+      return unless(false, `waits to be started, though ${service.requested} is requested`);
+    return unless(!isWanted || free === undefined, `waits (${state}), but could run on ${free?.name}`);
   }
-  if (state !== 'started') return [`${sid} is still ${state}: ${service.reason}`];
-  if (!shouldRun(world.state, service)) return [`${sid} is started, but should not run`];
+  if (state !== 'started') return unless(false, `is still ${state}: ${service.reason}`);
+  if (!isWanted) return unless(false, 'is started, but should not run');
   if (!service.running || places.length !== 1 || places[0] !== nodeId) {
-    return [`${sid} is started on node ${nodeId}, but runs on ${places.join(', ') || 'none'}`];
+    return unless(false, `is started on node ${nodeId}, but runs on ${places.join(', ') || 'none'}`);
   }
   return misplaced(world, rules, service);
 }
 
-/** True if the digits of the resource make it fail for ever, or more often than it is tried. */
+/** True if the digits of the resource make its stops fail, or some starts before each one that succeeds. */
 function failsForGood(sid: string): boolean {
   if (!isFaulty(sid)) return false;
-  const [, , , unstoppable, missing, only] = sid.slice(3);
-  return unstoppable === '1' || missing === '1' || only !== '0' || sid.charAt(4) > '0';
+  const [, starts, , unstoppable] = sid.slice(3);
+  return unstoppable === '1' || starts !== '0';
 }
 
-/**
- * True if two nodes, or one twice, have reset themselves for the service, and now it cannot be stopped again. There are no
- * more resets for it on that day, since it may keep failing.
- */
-function isLeftToPeople({ resets }: World, { sid, state, bootId }: ServiceRecord): boolean {
+/** True if the operator has chosen to deal with this error. */
+function waitsForOperator({ options }: ClusterState, { state, stopFailed, onStopFailure }: ServiceRecord): boolean {
+  return state === 'error' && (!options.retryErrors || (stopFailed && onStopFailure === 'error'));
+}
+
+/** There are no more resets for a resource on that day, since it may keep failing. */
+function wasResetTwice({ resets }: World, { sid, state, bootId }: ServiceRecord): boolean {
   const isStuck = bootId !== null && (state === 'error' || state === 'request_stop');
-  return isStuck && resets.filter(({ why }) => why.startsWith(`${sid} cannot be stopped here`)).length >= 2;
-}
-
-function shouldRun(state: ClusterState, service: ServiceRecord): boolean {
-  if (service.requested !== 'started' || service.removing) return false;
-  return service.requires.every((sid) => {
-    const other = state.services[sid];
-    return other !== undefined && other.state !== 'error' && shouldRun(state, other);
-  });
+  return isStuck && resets.filter(({ forSid }) => forSid === sid).length >= 2;
 }
 
 /** True if the rules keep the service from every node, because of what runs there. It is not tried again before that ends. */
 function isKeptOut(state: ClusterState, rules: RulesInForce, sid: string): boolean {
-  return Object.values(state.nodes).every(({ nodeId }) => breachAt(state, rules, sid, nodeId) !== null);
-}
-
-/** The name of a node that could take the service now; null: there is none, or this code cannot judge. */
-function freeNode(state: ClusterState, rules: RulesInForce, service: ServiceRecord): string | null {
-  const waits = [...service.requires, ...service.after].some((sid) => {
-    const other = state.services[sid];
-    return other !== undefined && other.state !== 'started' && shouldRun(state, other);
-  });
-  if (waits || isTogether(rules, service.sid)) return null;
-  return Object.values(state.nodes).find(({ nodeId }) => couldTake(state, rules, service.sid, nodeId))?.name ?? null;
-}
-
-function couldTake(state: ClusterState, rules: RulesInForce, sid: string, nodeId: number): boolean {
-  return breachAt(state, rules, sid, nodeId) === null && !isMateOfOther(state, rules, sid, nodeId);
-}
-
-/**
- * True if a service on that node has to run together with another one, and a rule keeps this service apart from that
- * other one.
- */
-function isMateOfOther(state: ClusterState, { apart, together }: RulesInForce, sid: string, nodeId: number): boolean {
-  const others = new Set(apart.flatMap(({ resources }) => (resources.includes(sid) ? resources : [])));
-  others.delete(sid);
-  const mates = together.flatMap(({ resources }) => (resources.some((mate) => others.has(mate)) ? resources : []));
-  return mates.some((mate) => isAt(state.services[mate], nodeId));
-}
-
-function isTogether({ together }: RulesInForce, sid: string): boolean {
-  return together.some(({ resources }) => resources.includes(sid));
+  return Object.values(state.nodes).every(({ nodeId }) => !couldTake(without(state, sid), rules, sid, nodeId));
 }
 
 /** A service runs where it breaks a strict rule, or on a node of lower priority, although a better node is free. */
-function misplaced({ state, supplies }: World, rules: RulesInForce, service: ServiceRecord): string[] {
-  const { sid, nodeId } = service;
-  // It returns when its storage and its network have been well there for ten minutes.
-  if (supplies.haveFailed) return [];
-  // A move that has failed several times is tried again much later.
-  if (nodeId === null || service.failedMoves > 0 || isTogether(rules, sid) || isFaulty(sid)) return [];
-  const breach = breachAt(without(state, sid), rules, sid, nodeId) ?? belowBest(state, rules, service);
-  if (breach === null) return [];
-  const free = Object.values(state.nodes).find(
-    (node) => node.nodeId !== nodeId && couldTake(without(state, sid), rules, sid, node.nodeId),
+function misplaced({ state, supplies }: World, rules: RulesInForce, service: ServiceRecord): Problem[] {
+  const { sid, nodeId, failedMoves } = service;
+  if (nodeId === null) return [];
+  const group = [sid, ...matesOf(sid, rules)];
+  const others = group.reduce(without, state);
+  const free = Object.values(state.nodes).filter(
+    (node) => node.nodeId !== nodeId && couldTake(others, rules, sid, node.nodeId),
   );
-  return free === undefined ? [] : [`${breach}, though ${free.name} could take it`];
+  const breach = breachAt(others, rules, sid, nodeId);
+  const better =
+    breach === null ? free.filter((node) => group.length === 1 && isPreferred(state, rules, service, node)) : free;
+  if (better.length === 0) return [];
+  const isOnProbation = (node: NodeRecord): boolean =>
+    group.some((each) => supplies.suppliedMs(each, node.nodeId) < probationMs);
+  const text = `${breach ?? `${sid} runs on a node of lower priority`}, though ${better.map(({ name }) => name).join(' ')} could take it`;
+  return [
+    problem(text, {
+      'move-backs-off': failedMoves > 0 || group.some((each) => (state.services[each]?.failedMoves ?? 0) > 0),
+      'supply-on-probation':
+        better.every(isOnProbation) || group.some((each) => state.services[each]?.rescue !== undefined),
+      'fails-for-good': group.some(failsForGood),
+    }),
+  ];
 }
 
-/** Says that a node of higher priority could take the service; null: none could, or the service does not fail back. */
-function belowBest(
-  state: ClusterState,
-  rules: RulesInForce,
-  { sid, nodeId, failback, failedNodeIds }: ServiceRecord,
-): string | null {
-  const classes = rules.nodeRules.filter(
+/** True if the service should fail back to that node. */
+function isPreferred(state: ClusterState, rules: RulesInForce, service: ServiceRecord, other: NodeRecord): boolean {
+  const { sid, nodeId, failback, failedNodeIds } = service;
+  const [rule, ...more] = rules.nodeRules.filter(
     ({ affinity, resources }) => affinity === 'positive' && resources.includes(sid),
   );
-  const [rule] = classes;
   // Several rules, or a group, are more than this code can judge.
-  if (rule === undefined || classes.length > 1 || !failback || rule.id.startsWith('ha-group-')) return null;
-  const priorityOf = (name: string): number => rule.nodes.find((node) => node.name === name)?.priority ?? -1;
-  const now = priorityOf(state.nodes[nodeId ?? 0]?.name ?? '');
-  const better = Object.values(state.nodes).find(
-    (node) =>
-      priorityOf(node.name) > now &&
-      !failedNodeIds.includes(node.nodeId) &&
-      couldTake(without(state, sid), rules, sid, node.nodeId),
-  );
-  return better === undefined ? null : `${sid} runs on a node of priority ${now}, lower than that of ${better.name}`;
-}
-
-function without(state: ClusterState, sid: string): ClusterState {
-  const { [sid]: _, ...services } = state.services;
-  return { ...state, services };
+  if (rule === undefined || more.length > 0 || !failback || rule.id.startsWith('ha-group-')) return false;
+  const priorityOf = (name = ''): number => rule.nodes.find((node) => node.name === name)?.priority ?? -1;
+  return priorityOf(other.name) > priorityOf(state.nodes[nodeId ?? 0]?.name) && !failedNodeIds.includes(other.nodeId);
 }

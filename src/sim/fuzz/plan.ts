@@ -3,6 +3,7 @@
  */
 
 import type { TimedFault } from '../faults.js';
+import type { CorosyncTimes } from '../world/corosync.js';
 import type { NetworkOptions, SimNodeOptions } from '../world/options.js';
 import { Random, type Range } from '../world/time.js';
 import { type Draft, randomCommand, sidsOf, startingCommands } from './commands.js';
@@ -23,6 +24,8 @@ export interface FuzzPlan {
   readonly hasFenceDevices?: boolean;
   /** Virtual machines need storage and a network, see supply-faults.ts. */
   readonly hasSupplies?: boolean;
+  /** Absent: the short times that a `World` has by default. */
+  readonly times?: CorosyncTimes & { readonly bootMs: Range };
   readonly network: Partial<NetworkOptions>;
   /** Duration of a live migration. */
   readonly migrateMs: Range;
@@ -34,13 +37,17 @@ export interface FuzzPlan {
 }
 
 /** The nodes have formed a cluster by this time. */
-const bootstrapMs = 4_000;
+export const bootstrapMs = 4_000;
 const bounds = [15_000, 15_000, 15_000, 20_000, 36_000, 60_000] as const;
 /** With a quorum device the lease has to outlast the device's timeouts as well. */
 const deviceBounds = [20_000, 25_000, 60_000] as const;
 
-/** @param nodes the number of nodes, 1 to 9; if absent, the seed decides, mostly for 3 */
-export function newPlan(seed: number, nodes?: number): FuzzPlan {
+/**
+ * Returns a plain cluster under random faults. swarm.ts builds on it.
+ * @param nodes the number of nodes, 1 to 9; if absent, the seed decides, mostly for 3
+ * @param boundMs the fence bound; if absent, the seed decides, mostly for a short one
+ */
+export function newPlan(seed: number, nodes?: number, boundMs?: number): FuzzPlan {
   const random = new Random(seed + planSalt);
   // Drawn even if `nodes` is given. Otherwise all later draws would change, and a run would have another plan when it
   // is repeated with the number of nodes that it had.
@@ -50,7 +57,8 @@ export function newPlan(seed: number, nodes?: number): FuzzPlan {
   // If the device has one vote less than all nodes together, it forms a quorum with any single node. This is what the
   // algorithm lms does.
   const isLastManStanding = hasDevice && random.chance(0.2);
-  const fenceBoundMs = (hasDevice ? random.pick(deviceBounds) : random.pick(bounds)) ?? 15_000;
+  const drawnMs = (hasDevice ? random.pick(deviceBounds) : random.pick(bounds)) ?? 15_000;
+  const fenceBoundMs = boundMs ?? drawnMs;
   const machines = Array.from({ length: count }, (_, i) => newNode(i + 1, count, random));
   const nodeVotes = machines.reduce((sum, { votes = 1 }) => sum + votes, 0);
   const deviceVotes = hasDevice ? (isLastManStanding ? Math.max(1, nodeVotes - 1) : 1) : 0;

@@ -15,6 +15,8 @@ export interface Violation {
   readonly atMs: number;
   readonly rule: Rule;
   readonly text: string;
+  /** The resources that break the rule, if it is about resources. */
+  readonly sids?: readonly string[];
 }
 
 export type Rule =
@@ -106,6 +108,8 @@ const compareEvery = 64;
 
 export class Invariants {
   readonly violations: Violation[] = [];
+  /** The rules that have had something to check. */
+  readonly exercised = new Set<Rule>();
   /** The true log, from `baseIndex` + 1 on. */
   readonly trueLog: Entry[] = [];
   readonly baseIndex: number;
@@ -146,9 +150,9 @@ export class Invariants {
     this.#newest.splice(0, first === -1 ? this.#newest.length : first);
   }
 
-  violate(rule: Rule, text: string): void {
+  violate(rule: Rule, text: string, sids?: readonly string[]): void {
     if (this.violations.length >= limits.violations) return;
-    const violation = { atMs: this.#input.nowMs(), rule, text };
+    const violation = { atMs: this.#input.nowMs(), rule, text, ...(sids && { sids }) };
     this.violations.push(violation);
     this.#input.onViolation(violation);
   }
@@ -159,8 +163,9 @@ export class Invariants {
     const others = this.#input.witnesses().filter((node) => node !== on && node.running.has(sid));
     this.#overlaps.set(copyKey(sid, on), new Set(others.map(({ bootId }) => bootId)));
     for (const node of others) this.#overlaps.get(copyKey(sid, node))?.add(on.bootId);
+    this.exercised.add('runs-twice');
     const [other] = others;
-    if (other !== undefined) this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`);
+    if (other !== undefined) this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`, [sid]);
     if (!on.up) this.violate('acts-after-death', `${sid} begins to run on ${on.name}, which is off`);
   }
 
@@ -198,8 +203,10 @@ export class Invariants {
 
   /** The node disarms its watchdog. Its agent knew the log up to `knownIndex` when it decided to. */
   releases(node: Witness, knownIndex: number): void {
+    this.exercised.add('disarmed');
     const watched = this.watched(node, knownIndex);
-    if (watched.length > 0) this.violate('disarmed', `${node.name} disarms while it runs ${watched.join(' ')}`);
+    if (watched.length > 0)
+      this.violate('disarmed', `${node.name} disarms while it runs ${watched.join(' ')}`, watched);
   }
 
   // ---- the log ----
@@ -218,6 +225,7 @@ export class Invariants {
   #committed(node: Witness, index: number, entry: Entry | undefined, to: number): void {
     const first = this.trueLog[index - this.baseIndex - 1];
     if (first !== undefined) {
+      this.exercised.add('log-changed');
       if (entry !== undefined && !sameEntry(entry, first)) {
         this.violate('log-changed', `${node.name} commits an entry ${index} that is not the one committed before`);
       }
@@ -250,6 +258,7 @@ export class Invariants {
    * the electorate changes, the entry needs a quorum of the old one and of the new one.
    */
   #checkStored(node: Witness, entry: Entry): void {
+    this.exercised.add('commit-without-quorum');
     const holders = new Set<number>();
     for (const { nodeId, stored, hasLostStore } of this.#input.witnesses()) {
       // A node that has lost its store may have stored the entry before. It is not part of any quorum until the others
@@ -306,17 +315,24 @@ export class Invariants {
     this.#input.onDeclared(nodeId, bootId, index);
     const node = this.#alive(nodeId, bootId);
     if (node === undefined) return;
+    this.exercised.add('fenced-alive');
     const watched = this.watched(node);
     if (watched.length === 0 && !node.isWatchdogArmed) return;
     const what = watched.length > 0 ? `runs ${watched.join(' ')}` : 'has an armed watchdog';
-    this.violate('fenced-alive', `${node.name} is declared fenced (entry ${index}) while it lives and ${what}`);
+    this.violate(
+      'fenced-alive',
+      `${node.name} is declared fenced (entry ${index}) while it lives and ${what}`,
+      watched,
+    );
   }
 
   #released(nodeId: number, bootId: string): void {
     const node = this.#alive(nodeId, bootId);
-    const watched = node === undefined ? [] : this.watched(node);
+    if (node === undefined) return;
+    this.exercised.add('fenced-alive');
+    const watched = this.watched(node);
     if (watched.length > 0)
-      this.violate('fenced-alive', `${node?.name} reports that it runs nothing, and runs ${watched.join(' ')}`);
+      this.violate('fenced-alive', `${node.name} reports that it runs nothing, and runs ${watched.join(' ')}`, watched);
   }
 
   #alive(nodeId: number, bootId: string): Witness | undefined {
@@ -328,12 +344,17 @@ export class Invariants {
   /** An agent that knows the log up to `commitIndex` begins an operation. */
   operates(node: Witness, operation: 'start' | 'stop' | 'migrate', sid: string, commitIndex: number): void {
     const service = this.#serviceAt(sid, commitIndex);
+    this.exercised.add('unjustified');
+    if (operation === 'stop' && service?.state === 'started' && !belongsTo(service, node) && !node.stopsAll)
+      this.exercised.add('no-second-copy');
     const isCleanUp =
       operation === 'stop' && service !== undefined && (node.stopsAll || this.#isSecondCopy(service, node));
     if (!isCleanUp && (service === undefined || !belongsTo(service, node))) {
       const place = service === undefined ? 'unknown' : `${service.state} on node ${service.nodeId}`;
       const text = `${node.name} begins to ${operation} ${sid}, which is ${place} at entry ${commitIndex}`;
-      this.violate(operation === 'stop' && service?.state === 'started' ? 'no-second-copy' : 'unjustified', text);
+      this.violate(operation === 'stop' && service?.state === 'started' ? 'no-second-copy' : 'unjustified', text, [
+        sid,
+      ]);
     }
     if (operation === 'start' && this.#isFenced(node)) {
       this.violate('unjustified', `${node.name} begins to start ${sid} in a boot that was declared fenced`);

@@ -88,14 +88,14 @@ export function isAt(service: ServiceRecord | undefined, nodeId: number): boolea
  * there is not placed. So a change of the rules only matters for services that are placed after it.
  */
 export class PlacementJudge {
-  readonly #violate: (text: string) => void;
+  readonly #violate: (text: string, sid: string) => void;
   readonly #wasFoundOn: (sid: string, nodeId: number) => boolean;
   readonly #before = new Map<string, ServiceRecord>();
   #rules: RulesInForce | null = null;
   #rulesOf = '';
 
   /** @param wasFoundOn returns true if the service truly runs on that node, or did a moment ago */
-  constructor(violate: (text: string) => void, wasFoundOn: (sid: string, nodeId: number) => boolean) {
+  constructor(violate: (text: string, sid: string) => void, wasFoundOn: (sid: string, nodeId: number) => boolean) {
     this.#violate = violate;
     this.#wasFoundOn = wasFoundOn;
   }
@@ -116,7 +116,7 @@ export class PlacementJudge {
     const nodeId = newPlace(before, service);
     if (nodeId === null || this.#wasFoundOn(service.sid, nodeId)) return;
     const breach = breachAt(state, this.#current(state), service.sid, nodeId);
-    if (breach !== null) this.#violate(`entry ${index} breaks a rule: ${breach}`);
+    if (breach !== null) this.#violate(`entry ${index} breaks a rule: ${breach}`, service.sid);
   }
 
   #current(state: ClusterState): RulesInForce {

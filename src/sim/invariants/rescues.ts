@@ -9,7 +9,10 @@ import { areQuorate } from '../world/corosync.js';
 import type { Reset } from '../world/options.js';
 import { needsSupplies, storageOf, storages } from '../world/supplies.js';
 import type { World } from '../world/world.js';
+import { matesOf } from './eligibility.js';
+import type { Pleas } from './excuses.js';
 import { breachAt, rulesInForce } from './placement.js';
+import type { Verdict } from './rules.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
@@ -24,23 +27,28 @@ interface Move {
   readonly isLive: boolean;
   /** The move as a clause. */
   readonly what: string;
+  readonly pleas: Pleas;
 }
 
-export class RescueJudge {
+export class RescueChecker {
   readonly #world: World;
-  readonly #violate: (text: string) => void;
+  readonly #verdict: Verdict;
   /** By node and supply, the last time at which a trouble had lasted for `soonestMs`. */
   readonly #lastedMs = new Map<string, number>();
   /** The same, if the other nodes could know of the trouble. */
   readonly #knownMs = new Map<string, number>();
 
-  constructor(world: World, violate: (text: string) => void) {
+  constructor(world: World, verdict: Verdict) {
     this.#world = world;
-    this.#violate = violate;
+    this.#verdict = verdict;
+  }
+
+  #violate(text: string, pleas: Pleas = {}): void {
+    this.#verdict.alarm('harmful-rescue', text, pleas);
   }
 
   /** Call this every two seconds. */
-  look(): void {
+  sample(): void {
     for (const { nodeId } of this.#world.nodes) {
       for (const [name, forMs] of this.#troubles(nodeId)) {
         if (forMs < soonestMs) continue;
@@ -51,21 +59,28 @@ export class RescueJudge {
     }
   }
 
-  /** @param before the service before the entry */
-  committed({ command, epoch }: Entry, before: ServiceRecord | undefined, state: ClusterState): void {
+  /**
+   * @param before the service before the entry
+   * @param isStale a later view commits the entry, perhaps after minutes without a quorum
+   */
+  committed({ command }: Entry, before: ServiceRecord | undefined, isStale: boolean): void {
+    const { state } = this.#world;
     if (command.type !== 'service-state' || before === undefined) return;
     const { sid, targetId, nodeId, state: next } = command;
     if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
     const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
-    const mates = matesOf(sid, state);
-    // A later view may commit the decision after minutes without a quorum. The world of now says nothing about it.
-    const isRecent = this.#world.nodes.some(({ agent }) => agent?.node.cluster?.replica.view?.epoch === epoch);
-    const move = { sid, nodeId, targetId, mates, what, isLive: command.memo.rescue !== 'kill' };
+    const mates = matesOf(sid, rulesInForce(state));
+    const pleas = { 'stale-move': isStale };
+    const move = { sid, nodeId, targetId, mates, what, pleas, isLive: command.memo.rescue !== 'kill' };
     if (command.memo.rescue === undefined) {
-      if (isRecent && mates.length === 0 && this.#couldStay(before, state)) this.#judgeTarget(move);
+      this.#judgeTarget(
+        move,
+        ![before, ...mates.flatMap((mate) => state.services[mate] ?? [])].every((each) => this.#couldStay(each, state)),
+      );
       return;
     }
-    if (isRecent) this.#judgeSupplies(move);
+    this.#verdict.exercised.add('harmful-rescue');
+    this.#judgeSupplies(move);
     if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
     const moving = Object.values(state.services).filter(
       (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
@@ -78,34 +93,43 @@ export class RescueJudge {
   #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
     if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
     const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
-    const goesOn = this.#world.node(nodeId).agent?.node.shutdown === null && !mayBeReset;
+    const goesOn = this.#world.node(nodeId).agent?.toldToEnd === null && !mayBeReset;
     return goesOn && breachAt(state, rulesInForce(state), sid, nodeId) === null;
   }
 
   /** A failback or a balancing move can wait, so it must not lead to a node that has long been without a supply. */
-  #judgeTarget({ sid, nodeId, targetId, what }: Move): void {
-    // A network that no node has is no reason to avoid one.
+  #judgeTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
-    const [lost] = this.#longLost(sid, targetId).filter((name) => name !== 'uplink' || hasOwnNetwork);
-    if (lost !== undefined) this.#violate(`${what}, which has no ${lost}, although it could stay`);
+    for (const name of this.#longLost(sid, targetId)) {
+      this.#violate(`${what}, which has no ${name}, although it could stay`, {
+        ...pleas,
+        'must-leave': mustLeave,
+        'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
+        'mute-switch': this.#seemsWell(targetId, name),
+      });
+    }
   }
 
   /** Returns what the service needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
     const troubles = this.#troubles(nodeId);
-    return needsOf(sid).filter((name) => (troubles.get(name) ?? 0) >= noticedMs && !this.#seemsWell(nodeId, name));
+    return needsOf(sid).filter((name) => (troubles.get(name) ?? 0) >= noticedMs);
   }
 
   /** Compares the move with what its two nodes can use. */
-  #judgeSupplies({ sid, nodeId, targetId, mates, what, isLive }: Move): void {
+  #judgeSupplies({ sid, nodeId, targetId, mates, what, pleas, isLive }: Move): void {
     const needs = needsOf(sid);
     const here = this.#troubles(nodeId);
     const there = this.#longLost(sid, targetId);
     const lost = needs.filter((name) => here.has(name));
+    const isUnseen = (names: readonly string[]): Pleas => ({
+      ...pleas,
+      'mute-switch': names.some((name) => this.#seemsWell(targetId, name)),
+    });
     if (lost.length > 0 && lost.every((name) => there.includes(name)))
-      this.#violate(`${what}, which has lost the same`);
-    const worse = there.find((name) => !lost.includes(name));
-    if (worse !== undefined) this.#violate(`${what}, which has no ${worse}`);
+      this.#violate(`${what}, which has lost the same`, isUnseen(lost));
+    for (const name of there)
+      if (!lost.includes(name)) this.#violate(`${what}, which has no ${name}`, isUnseen([name]));
     // The nodes that report the end of an outage last only seem to be useless.
     const over = needs.filter((name) => !here.has(name) && this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     const isBack = (name: string): boolean =>
@@ -113,22 +137,23 @@ export class RescueJudge {
     const isOldNews = over.length > 0 && over.every(isBack);
     // A mate may be the reason to move.
     if (isOldNews && lost.length === 0 && mates.length === 0)
-      this.#violate(`${what}, where ${over[0]} has only just come back, too`);
+      this.#violate(`${what}, where ${over[0]} has only just come back, too`, pleas);
     const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);
     const isTroubled = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
-    if (!isTroubled) this.#violate(`${what}, where nothing was wrong`);
+    if (!isTroubled) this.#violate(`${what}, where nothing was wrong`, pleas);
     if (isLive && this.#hangsMs(nodeId, sid) >= noticedMs) {
-      this.#violate(`${what} live, although its storage hangs`);
+      this.#violate(`${what} live, although its storage hangs`, pleas);
     }
   }
 
   /** A node may be reset for a service that it cannot stop, but not if the others lose their quorum by that. */
-  noteReset({ nodeId, node, why }: Reset): void {
-    if (!why.includes('cannot be stopped here')) return;
+  noteReset({ nodeId, node, why, forSid }: Reset): void {
+    if (forSid === null) return;
     const others = this.#world.nodes.filter((each) => each.nodeId !== nodeId && each.up);
     const [first] = others;
     const ids = others.map((each) => each.nodeId);
-    if (first !== undefined && (first.corosync.conf.deviceVotes > 0 || areQuorate(first.corosync.conf, ids))) return;
+    const hasVote = this.#world.quorumDevice.mayVoteFor(others.map(({ corosync }) => corosync));
+    if (first !== undefined && areQuorate(first.corosync.conf, ids, hasVote)) return;
     this.#violate(`${node} is reset (${why}), and the others have no quorum without it`);
   }
 
@@ -146,9 +171,10 @@ export class RescueJudge {
   #seemsWell(targetId: number, name: string): boolean {
     const { supplies } = this.#world;
     if (name !== 'uplink' || supplies.uplink(targetId).state !== 'mute') return false;
-    const view = this.#world.node(targetId).agent?.node.cluster?.replica.view;
-    const isHeard = ({ nodeId }: { readonly nodeId: number }): boolean => supplies.uplink(nodeId).state === 'works';
-    return (view?.members ?? []).filter(isHeard).length < 2;
+    const members = this.#world.node(targetId).corosync.ring?.members ?? [];
+    const isHeard = ({ nodeId }: { readonly nodeId: number }): boolean =>
+      supplies.uplink(nodeId).state === 'works' && this.#world.node(nodeId).agent !== null;
+    return members.filter(isHeard).length < 2;
   }
 
   #age(timesMs: ReadonlyMap<string, number>, nodeId: number, name: string): number {
@@ -164,15 +190,4 @@ export class RescueJudge {
 
 function needsOf(sid: string): string[] {
   return needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
-}
-
-/** Returns the services that rules keep together with this one, also by way of another service. */
-function matesOf(sid: string, state: ClusterState): string[] {
-  const { together } = rulesInForce(state);
-  // The loop also visits what it adds to the set.
-  const all = new Set([sid]);
-  for (const each of all) {
-    for (const { resources } of together) if (resources.includes(each)) for (const mate of resources) all.add(mate);
-  }
-  return [...all].filter((each) => each !== sid);
 }

@@ -11,7 +11,7 @@ import { follow, type Lrm, monitorGapMs, reconcile } from '../../core/lrm/lrm.js
 import { answersOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
 import { decideInFull, goesOn } from '../../core/manager/services.js';
-import type { ClusterPart, NodeEvent, NodeOptions } from '../../core/node/local-node.js';
+import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { mayPropose } from '../../core/state/proposers.js';
@@ -39,6 +39,8 @@ const mostDerived = 32;
 export class HostedAgent extends Agent {
   /** Commit index at which the agent decided to disarm its watchdog, while that is under way; null otherwise. */
   releasingIndex: number | null = null;
+  /** How the agent was told to end; null if it was not. */
+  toldToEnd: ShutdownKind | null = null;
   readonly #watch: AgentWatch;
   readonly #ports: AgentPorts;
   readonly #nowMs: () => number;
@@ -64,6 +66,7 @@ export class HostedAgent extends Agent {
   }
 
   override dispatch(event: NodeEvent): void {
+    if (event.type === 'shutdown') this.toldToEnd ??= event.kind;
     super.dispatch(event);
     this.observe();
     const { cluster, log } = this.node;

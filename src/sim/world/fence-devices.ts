@@ -36,7 +36,7 @@ const loginMs = [60, 250] as const;
 /** After this time, a fence agent gives up on a BMC that does not answer or does not obey. */
 const giveUpMs = 20_000;
 
-/** The names of a machine that is about to be switched off by a fence device, and of the node that has asked for it. */
+/** The names of the machine whose power state a fence device is about to change, and of the node that has asked for it. */
 export interface SimShot {
   readonly by: string;
   readonly target: string;
@@ -45,14 +45,14 @@ export interface SimShot {
 interface Machine {
   readonly up: boolean;
   powerOn(): void;
-  powerOff(): void;
+  holdOff(): void;
 }
 
 export interface BmcSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
   readonly machineOf: (name: string) => Machine | undefined;
-  readonly onShot: (shot: SimShot) => void;
+  readonly onCommand: (action: 'on' | 'off', command: SimShot) => void;
 }
 
 export class SimBmcs {
@@ -69,7 +69,7 @@ export class SimBmcs {
   /** Changes the BMC of a machine; null: it is healthy again. */
   behave(name: string, change: Partial<BmcBehaviour> | null): void {
     if (change === null) this.#behaviour.delete(name);
-    else this.#behaviour.set(name, { ...this.#behaviourOf(name), ...change });
+    else this.#behaviour.set(name, { ...this.behaviourOf(name), ...change });
   }
 
   /** Another machine has the place of that one, with a BMC that nobody has set up. */
@@ -78,10 +78,17 @@ export class SimBmcs {
   }
 
   isSilent(name: string): boolean {
-    return this.#behaviourOf(name).silent;
+    return this.behaviourOf(name).silent;
   }
 
-  #behaviourOf(name: string): BmcBehaviour {
+  /** True if the BMC answers now, and carries out commands on its own machine. It may be slow. */
+  works(name: string): boolean {
+    const { silent, refuses, lies, switches } = this.behaviourOf(name);
+    const hasLink = this.#world.timeline.nowMs >= (this.#linkUpMs.get(name) ?? 0);
+    return !silent && !refuses && !lies && switches === null && hasLink && !this.#strangers.has(name);
+  }
+
+  behaviourOf(name: string): BmcBehaviour {
     return this.#behaviour.get(name) ?? (name === 'liar' ? { ...healthy, lies: true } : healthy);
   }
 
@@ -103,9 +110,9 @@ export class SimBmcs {
     limitMs: number,
     answer: (answer: PowerAnswer) => void,
   ): void {
-    const { timeline, random, machineOf, onShot } = this.#world;
+    const { timeline, random, machineOf, onCommand } = this.#world;
     const { ip = '' } = parameters;
-    const behaviour = this.#behaviourOf(ip);
+    const behaviour = this.behaviourOf(ip);
     const target = machineOf(behaviour.switches ?? ip);
     const beganMs = timeline.nowMs;
     const isInTime = (): boolean => timeline.nowMs - beganMs < limitMs;
@@ -126,14 +133,13 @@ export class SimBmcs {
     }
     const read = (): PowerAnswer => ({ power: target.up ? 'on' : 'off' });
     timeline.after(random.within(loginMs), () => {
-      const isSwitched = action === 'status' || target.up === (action === 'on');
       if (!isInTime()) return tooLate();
-      if (isSwitched) return answer(read());
+      if (action === 'status' || target.up === (action === 'on')) return answer(read());
       if (behaviour.refuses) return giveUp();
-      if (action === 'off') onShot({ by, target: behaviour.switches ?? ip });
+      onCommand(action, { by, target: behaviour.switches ?? ip });
       timeline.after(behaviour.lagMs, () => {
         if (action === 'on') target.powerOn();
-        else target.powerOff();
+        else target.holdOff();
         this.#linkUpMs.set(ip, timeline.nowMs + behaviour.linkOutageMs);
         if (!isInTime()) return;
         if (behaviour.linkOutageMs > 0) giveUp();

@@ -373,6 +373,12 @@ export class SimQuorumDevice {
     return this.up && nodes.some((node) => this.#isReachedBy(node));
   }
 
+  /** True if the device votes for the ring of this node, or is about to. */
+  votesFor(node: SimCorosync): boolean {
+    const isRival = (ring: Ring): boolean => ring.hasDeviceVotes && !ring.members.includes(node);
+    return this.mayVoteFor([node]) && ![...this.#world.rings()].some(isRival);
+  }
+
   #isReachedBy({ nodeId, conf, unplugged }: SimCorosync): boolean {
     return conf.deviceVotes > 0 && !unplugged && !this.#cutOff.has(nodeId);
   }

@@ -89,6 +89,8 @@ export class SimNode implements Witness {
   readonly watchdog: SimWatchdogDevice | null;
   up = false;
   boots = 0;
+  /** A fence device has powered the machine off, so it does not boot by itself. */
+  isHeldOff = false;
   /** The bound that the next agent is configured with. */
   fenceBoundMs: number;
   /** The protocol version of the next agent that starts here. Changing it is an upgrade or a downgrade. */
@@ -109,6 +111,9 @@ export class SimNode implements Witness {
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
+  readonly #unstopped = new Set<string>();
+  /** See `Reset.forSid`. */
+  #resetForSid: string | null = null;
   readonly #writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a pulse disk yet. */
@@ -229,6 +234,11 @@ export class SimNode implements Witness {
     return state !== undefined && (state.stopped || state.stalledUntilMs > this.#world.timeline.nowMs);
   }
 
+  /** The record on its disk while its own agent keeps corosync stopped; null at other times. */
+  get aside(): AsideMemory | null {
+    return this.up && this.corosync.state === 'down' ? this.#aside : null;
+  }
+
   /** The generation of the machine that gets this node id next. */
   get nextGeneration(): number {
     return this.#generation + 1;
@@ -242,6 +252,9 @@ export class SimNode implements Witness {
     const { timeline, random, bootMs } = this.#world;
     this.up = true;
     this.boots++;
+    this.isHeldOff = false;
+    this.#resetForSid = null;
+    this.#unstopped.clear();
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
@@ -278,17 +291,23 @@ export class SimNode implements Witness {
     network.changed();
   }
 
+  holdOff(): void {
+    this.powerOff();
+    this.isHeldOff = true;
+  }
+
   reset(why: string): void {
     if (!this.up) return;
     const { timeline, random, offAfterResetMs, onReset } = this.#world;
     const sincePetMs = this.watchdog === null ? 0 : timeline.nowMs - this.watchdog.petMs;
     const { nodeId, name, bootId } = this;
+    const resources = { ran: [...this.#running], unstopped: [...this.#unstopped], forSid: this.#resetForSid };
     this.powerOff();
-    onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why });
+    onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
     const { boots } = this;
     if (offAfterResetMs === null) return;
     timeline.after(random.within(offAfterResetMs), () => {
-      if (!this.up && this.boots === boots) this.powerOn();
+      if (!this.isHeldOff && this.boots === boots) this.powerOn();
     });
   }
 
@@ -491,6 +510,7 @@ export class SimNode implements Witness {
       nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
       busyUntilMs: this.#busyUntilMs,
       writesUntilMs: this.#writesUntilMs,
+      unstopped: this.#unstopped,
       isRunning: (sid) => this.#running.has(sid),
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.up && this.boots === boots ? this.#truth : null),
@@ -553,7 +573,9 @@ export class SimNode implements Witness {
       requestReset: (reason) => {
         const node = this.agent?.node;
         const earlier = node === undefined ? [] : recentResets(node, this.clock.bootMs());
-        const resets = resetsToRemember(earlier, node?.cluster?.unstoppable.due ?? null);
+        const due = node?.cluster?.unstoppable.due ?? null;
+        const resets = resetsToRemember(earlier, due);
+        this.#resetForSid ??= due?.sid ?? null;
         this.#selfResets = resets.map(({ sid, atMs }) => ({ sid, atMs: atMs + this.#clockLeadMs }));
         if (this.resetWorks) this.reset(reason);
         return this.resetWorks;
@@ -582,6 +604,7 @@ export class SimNode implements Witness {
     this.longestBoundMs = Math.max(this.longestBoundMs, cluster?.boundMs ?? 0);
     const doomed = cluster !== null && log.committed.nodes[this.nodeId]?.fencedBootIds.includes(options.bootId);
     if (!doomed || options.bootId !== this.bootId) return;
+    invariants.exercised.add('fenced-goes-on');
     timeline.after(0, () => {
       const goesOn = this.up && this.bootId === options.bootId && this.resetWorks && this.#process?.agent === agent;
       if (goesOn)
@@ -598,6 +621,7 @@ export class SimNode implements Witness {
 
   #checkLease(what: string): void {
     const { invariants } = this.#world;
+    invariants.exercised.add('unprotected');
     const keeper = this.#process?.keeper?.stats();
     const onLease = keeper?.state === 'armed' && keeper.leaseDeadlineMs > this.clock.exactMs();
     if (this.isWatchdogArmed && onLease) return;
@@ -606,7 +630,9 @@ export class SimNode implements Witness {
 
   #log(level: LogLine['level'], detail: object, text: string): void {
     const { timeline, onLog, invariants } = this.#world;
-    if (level === 'warn' && 'refusedFrom' in detail) invariants.violate('message-refused', `${this.name}: ${text}`);
+    // An older agent is right to refuse a log that it cannot read.
+    const isRefusal = level === 'warn' && 'refusedFrom' in detail && this.protocol >= protocolVersion;
+    if (isRefusal) invariants.violate('message-refused', `${this.name}: ${text}`);
     onLog({ atMs: timeline.nowMs, nodeId: this.nodeId, node: this.name, level, text, detail });
   }
 

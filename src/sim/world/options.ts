@@ -137,6 +137,12 @@ export interface Reset {
    * `watchdog` if the device did it by itself. Otherwise the reason that the keeper gave, `lease expired` for example.
    */
   readonly why: string;
+  /** The resources that ran there. */
+  readonly ran: readonly string[];
+  /** The resources whose last stop in that boot has failed, or has not ended. */
+  readonly unstopped: readonly string[];
+  /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
+  readonly forSid: string | null;
 }
 
 /** A `node-fenced` command was committed. */
@@ -152,6 +158,8 @@ export interface WorldObserver {
   truth?(change: TruthChange): void;
   reset?(reset: Reset): void;
   shot?(shot: SimShot): void;
+  /** A BMC has accepted a command to power on a machine that is off. */
+  poweredOn?(command: SimShot): void;
   /** Called when the first agent commits an entry. `result` is that of applying the entry to the true state. */
   committed?(entry: Entry, result: ApplyResult): void;
   declared?(declaration: Declaration): void;

@@ -110,6 +110,8 @@ export interface DriverSurroundings {
   readonly busyUntilMs: Map<string, number>;
   /** Until when the last writes of killed resources may arrive. */
   readonly writesUntilMs: Map<string, number>;
+  /** The resources whose last stop has failed, or has not ended. */
+  readonly unstopped: Set<string>;
   readonly isRunning: (sid: string) => boolean;
   /** Null: there is no such machine, or it is still booting. */
   readonly bootIdOf: (node: string) => string | null;
@@ -188,9 +190,11 @@ class SimDriver implements ResourceDriver {
     hard: boolean,
     cancelled?: AbortSignal,
   ): Promise<OperationResult> {
-    const { timeline, random, resources, busyUntilMs, bootIdOf, onOperation, isAlive, deliver } = this.#world;
+    const { timeline, random, resources, busyUntilMs, unstopped, bootIdOf, onOperation, isAlive, deliver } =
+      this.#world;
     if (!isAlive()) return new Promise(() => undefined);
     if (operation !== 'monitor') onOperation(operation, sid);
+    if (operation === 'stop') unstopped.add(sid);
     const target = targetNode === null ? null : { node: targetNode, bootId: bootIdOf(targetNode) };
     const behaviour = resources.behaviour(sid);
     const startMs = timeline.nowMs;
@@ -199,8 +203,10 @@ class SimDriver implements ResourceDriver {
     const endsMs = beginsMs + (hard ? 0 : random.within(behaviour[`${operation}Ms`]));
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
     return new Promise((resolve) => {
-      const answer: Answer = (result) =>
+      const answer: Answer = (result) => {
+        if (result.outcome === 'stopped') unstopped.delete(sid);
         deliver(() => resolve({ ...result, durationMs: Math.round(timeline.nowMs - startMs) }));
+      };
       timeline.at(endsMs, () => {
         if (cancelled?.aborted) answer(said(this.#world.isRunning(sid) ? 'running' : 'failed', 'simulated: cancelled'));
         else this.#end(operation, sid, target, answer);

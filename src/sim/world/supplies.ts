@@ -26,7 +26,7 @@ interface Since<State> {
   readonly badSinceMs: number | null;
 }
 
-const well = { state: 'works', sinceMs: 0, badSinceMs: null } as const;
+const well = { state: 'works', sinceMs: Number.NEGATIVE_INFINITY, badSinceMs: null } as const;
 
 interface Arrival {
   /** The boot of the node that the machine has left. */
@@ -49,8 +49,6 @@ export class SimSupplies {
   readonly #linkUps = new Map<number, number>();
   /** Machines that have arrived paused, and whose node has not let them go on yet. */
   readonly suspended = new Map<string, Arrival>();
-  /** The storages that have ever kept a guest from being killed. */
-  readonly #sticky = new Set<string>();
 
   constructor(timeline: Timeline) {
     this.#timeline = timeline;
@@ -59,7 +57,6 @@ export class SimSupplies {
   setStorage(nodeId: number, name: StorageName, state: StorageState): void {
     const before = this.storage(nodeId, name);
     if (before.state !== state) this.#storage.set(`${nodeId} ${name}`, this.#next(before, state));
-    if (state === 'sticks') this.#sticky.add(name);
   }
 
   setUplink(nodeId: number, state: UplinkState): void {
@@ -82,14 +79,11 @@ export class SimSupplies {
     return this.#uplinks.get(nodeId) ?? well;
   }
 
-  /** True if any node has ever lost something. */
-  get haveFailed(): boolean {
-    return this.#storage.size > 0 || this.#uplinks.size > 0;
-  }
-
-  /** True if a node may have been unable to stop the service. */
-  hasStuck(sid: string): boolean {
-    return needsSupplies(sid) && this.#sticky.has(storageOf(sid));
+  /** Returns for how long the node has had all that the resource needs; 0 if it lacks something now. */
+  suppliedMs(sid: string, nodeId: number): number {
+    const needs = needsSupplies(sid) ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)] : [];
+    const sinceMs = needs.map((each) => (each.state === 'works' ? each.sinceMs : this.#timeline.nowMs));
+    return this.#timeline.nowMs - Math.max(...sinceMs);
   }
 
   // ---- operations ----

@@ -92,7 +92,7 @@ export class World {
       timeline: this.#timeline,
       random: this.random,
       machineOf: (name) => this.nodes.find((node) => node.name === name),
-      onShot: (shot) => options.observer?.shot?.(shot),
+      onCommand: (action, command) => options.observer?.[action === 'off' ? 'shot' : 'poweredOn']?.(command),
     });
     this.#firstConf = {
       nodes: options.nodes
@@ -222,6 +222,10 @@ export class World {
   ): void {
     for (const which of on) this.node(which).corosync.configure(change);
     this.network.changed();
+  }
+
+  get times(): Readonly<CorosyncTimes> {
+    return this.#times;
   }
 
   /** Changes the times in corosync.conf everywhere, and reloads it. */
@@ -441,6 +445,7 @@ export class World {
       node.cutSinceMs = null;
       return;
     }
+    if (node.running.size > 0) this.invariants.exercised.add('outlives-bound');
     if (node.cutSinceMs === null) node.cutIndex = Math.min(node.commitIndex, this.invariants.settledIndex);
     const sinceMs = node.cutSinceMs === null ? this.nowMs : Math.max(node.cutSinceMs, lastGrantMs);
     if (sinceMs === node.cutSinceMs) return;
@@ -483,7 +488,7 @@ export class World {
     const outlives = this.invariants.mustHaveEnded(node, node.cutIndex);
     if (outMs < node.longestBoundMs || outlives.length === 0) return;
     const what = `${node.name} has been out of quorum for ${outMs} ms and runs ${outlives.join(' ')}`;
-    this.invariants.violate('outlives-bound', what);
+    this.invariants.violate('outlives-bound', what, outlives);
   }
 
   // ---- its parts ----

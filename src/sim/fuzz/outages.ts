@@ -1,0 +1,239 @@
+/**
+ * Outages that last, and faults that strike at a step of the protocol. Each pattern leaves the cluster alone for long enough that
+ * the checker can hold it to its promises.
+ */
+
+import type { Command } from '../../core/state/cluster-state.js';
+import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
+import { storages } from '../world/supplies.js';
+import type { Random } from '../world/time.js';
+import type { FuzzPlan } from './plan.js';
+
+/** The cast of one outage. With fewer than three nodes, some roles fall to the same one. */
+interface Scene {
+  readonly random: Random;
+  readonly plan: FuzzPlan;
+  readonly victim: number;
+  /** The node that leads without the victim. */
+  readonly leader: number;
+  readonly bystander: number;
+}
+
+/** Times count from the beginning of the outage. */
+type Pattern = (scene: Scene) => TimedFault[];
+
+/** What a cluster has. Absent: the seed decides. */
+export interface Features {
+  readonly hasPulseDisk?: boolean;
+  readonly hasFenceDevices?: boolean;
+  readonly hasSupplies?: boolean;
+  readonly hasOlderAgents?: boolean;
+  /** The option `isolated=keep`. */
+  readonly keepsIsolated?: boolean;
+  /** Corosync's default times. */
+  readonly hasDefaultTimes?: boolean;
+}
+
+export interface Outage {
+  readonly draw: Pattern;
+  /** The cluster in which it is most dangerous. A seed that begins with this outage gets that one. */
+  readonly needs: Features;
+}
+
+const withBmcs = { hasFenceDevices: true } as const;
+/** Without a heartbeat disk, an isolated node is silent on every path, and so is powered off. */
+const withBmcsOnly = { hasFenceDevices: true, hasPulseDisk: false } as const;
+
+export const outages: readonly Outage[] = [
+  { draw: lostNode, needs: {} },
+  { draw: lostNode, needs: withBmcsOnly },
+  { draw: strikeAtStep, needs: {} },
+  { draw: strikeAtStep, needs: { hasPulseDisk: true } },
+  { draw: strikeAtStep, needs: withBmcs },
+  { draw: switchReboot, needs: withBmcsOnly },
+  { draw: looseCable, needs: { hasPulseDisk: true, keepsIsolated: false, hasDefaultTimes: true } },
+  { draw: crashWhileIsolated, needs: { hasPulseDisk: true, keepsIsolated: true } },
+  { draw: slowBmc, needs: withBmcsOnly },
+  { draw: validation, needs: withBmcs },
+  { draw: repair, needs: withBmcs },
+  { draw: stalledPowerCycle, needs: withBmcsOnly },
+  { draw: stalledPowerCycle, needs: withBmcsOnly },
+  { draw: degradedNode, needs: { hasSupplies: true } },
+  {
+    draw: degradedNode,
+    needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
+  },
+  { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
+];
+
+/** Returns the outages that make sense in this cluster. */
+export function outagesFor(plan: FuzzPlan): Outage[] {
+  const hardware = ['hasPulseDisk', 'hasFenceDevices', 'hasSupplies'] as const;
+  return outages.filter(({ needs }) => hardware.every((name) => needs[name] !== true || plan[name] === true));
+}
+
+export function drawOutage({ draw }: Outage, plan: FuzzPlan, random: Random): TimedFault[] {
+  const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
+  // The first two nodes nearly always run something, and the first one leads.
+  const victim = random.pick(random.chance(0.6) ? nodeIds.slice(0, 2) : nodeIds) ?? 1;
+  const [leader = victim, ...rest] = nodeIds.filter((nodeId) => nodeId !== victim);
+  return draw({ random, plan, victim, leader, bystander: random.pick(rest) ?? leader });
+}
+
+function at(atMs: number, ...faults: readonly Fault[]): TimedFault[] {
+  return faults.map((fault) => ({ atMs, fault }));
+}
+
+/** A message takes a few milliseconds and a write to disk up to 30, so most of what can go wrong does so early. */
+function atStep(atMs: number, step: ProtocolStep, fault: Fault, random: Random): TimedFault {
+  return { atMs, fault, trigger: { step, delayMs: random.int(0, random.pick([5, 20, 50]) ?? 50) } };
+}
+
+function cable(node: number, plugged: boolean): Fault {
+  return { kind: 'cable', node, plugged };
+}
+
+function ask(node: number, command: Command): Fault {
+  return { kind: 'ask', node, command };
+}
+
+function loss({ random, victim }: Scene): Fault {
+  return random.chance(0.5) ? cable(victim, false) : { kind: 'power-off', nodes: [victim] };
+}
+
+function lostNode(scene: Scene): TimedFault[] {
+  const { random, victim: node } = scene;
+  const rare: Fault[] = [
+    { kind: 'corosync', node, runs: false },
+    { kind: 'kill-agent', node, restartMs: null },
+    { kind: 'disk-full', node, full: true },
+    { kind: 'link', from: node, to: scene.leader, works: false },
+  ];
+  return at(0, (random.chance(0.3) ? random.pick(rare) : undefined) ?? loss(scene));
+}
+
+function crashWhileIsolated({ random, plan, victim }: Scene): TimedFault[] {
+  const crashes = plan.sids.map((sid): Fault => ({ kind: 'resource-dies', sid }));
+  return [...at(0, cable(victim, false)), ...at(random.int(0, plan.fenceBoundMs), ...crashes)];
+}
+
+/** The ports of a switch begin to forward one after the other. */
+function switchReboot({ random, plan }: Scene): TimedFault[] {
+  const backMs = random.int(3_000, plan.fenceBoundMs / 2);
+  const ports = plan.nodes.flatMap(({ nodeId }) =>
+    at(backMs + (random.chance(0.5) ? 0 : random.int(0, 4_000)), cable(nodeId, true)),
+  );
+  return [...at(0, { kind: 'switch', works: false }), ...ports];
+}
+
+/** The victim is back for the first milliseconds of a view. */
+function looseCable({ random, plan, victim }: Scene): TimedFault[] {
+  const steps = at(0, cable(victim, false));
+  let atMs = 0;
+  for (let i = random.int(1, 3); i > 0; i--) {
+    atMs += random.int(plan.fenceBoundMs / 4, plan.fenceBoundMs);
+    steps.push(...at(atMs, cable(victim, true)), atStep(atMs, 'start-view', cable(victim, false), random));
+  }
+  return steps;
+}
+
+/** A second fault strikes in the middle of the failover after the first one. */
+function strikeAtStep(scene: Scene): TimedFault[] {
+  const { random, plan, victim, leader, bystander } = scene;
+  const node = random.pick([victim, leader, leader, bystander]) ?? leader;
+  const strikes: readonly (readonly [strike: Fault, fix: Fault])[] = [
+    [cable(node, false), cable(node, true)],
+    [cable(victim, true), cable(victim, true)],
+    [
+      { kind: 'power-off', nodes: [node] },
+      { kind: 'power-on', nodes: [node] },
+    ],
+    [
+      { kind: 'kill-agent', node, restartMs: random.int(100, 2_000) },
+      { kind: 'start-agent', node },
+    ],
+    [
+      { kind: 'disk-full', node, full: true },
+      { kind: 'disk-full', node, full: false },
+    ],
+    [
+      { kind: 'switch', works: false },
+      { kind: 'switch', works: true },
+    ],
+  ];
+  const [strike, fix] = random.pick(strikes) ?? [];
+  const isPossible = (step: ProtocolStep): boolean =>
+    step === 'node-power' || step === 'power-command' ? plan.hasFenceDevices === true : true;
+  const step = random.pick(protocolSteps.filter(isPossible)) ?? 'start-view';
+  if (strike === undefined || fix === undefined) return [];
+  const shutdown: Fault = { kind: 'shutdown', nodes: [victim], how: 'poweroff', offMs: plan.fenceBoundMs };
+  const release = plan.hasPulseDisk ? cable(victim, false) : shutdown;
+  return [
+    atStep(0, step, strike, random),
+    ...at(0, step === 'node-released' ? release : loss(scene)),
+    ...(random.chance(0.7) ? at(random.int(5_000, 2 * plan.fenceBoundMs), fix) : []),
+  ];
+}
+
+function slowBmc({ random, victim }: Scene): TimedFault[] {
+  const how = random.pick(['slow', 'very-slow'] as const) ?? 'slow';
+  return [...at(0, { kind: 'bmc', node: victim, how }), ...at(20_000, cable(victim, false))];
+}
+
+function validation({ random, victim: node, leader }: Scene): TimedFault[] {
+  const how = random.pick(['works', 'slow', 'very-slow', 'very-slow', 'shared-nic'] as const) ?? 'works';
+  const maintenance = (enabled: boolean): Fault => ask(leader, { type: 'node-maintenance', nodeId: node, enabled });
+  return [
+    ...at(0, { kind: 'bmc', node, how }, maintenance(true)),
+    ...at(30_000, { kind: 'test-bmc', node }),
+    ...at(200_000, maintenance(false)),
+  ];
+}
+
+/** The victim dies with its power supply. An operator puts it into maintenance, and later plugs it in. */
+function repair({ random, victim: node, leader }: Scene): TimedFault[] {
+  const maintenanceMs = random.int(20_000, 150_000);
+  return [
+    ...at(0, { kind: 'bmc', node, how: 'silent' }, { kind: 'power-off', nodes: [node] }),
+    ...at(maintenanceMs, ask(leader, { type: 'node-maintenance', nodeId: node, enabled: true })),
+    ...at(maintenanceMs + random.int(10_000, 60_000), { kind: 'bmc', node, how: 'works' }),
+  ];
+}
+
+/** The others stop committing while the victim is being powered off. Much later, an operator may shut the victim down. */
+function stalledPowerCycle({ random, victim, bystander: node }: Scene): TimedFault[] {
+  const strike: Fault = random.chance(0.5) ? cable(node, false) : { kind: 'disk-full', node, full: true };
+  const laterMs = random.int(300_000, 400_000);
+  return [
+    ...at(0, cable(victim, false)),
+    atStep(0, 'power-command', strike, random),
+    atStep(0, 'power-command', cable(victim, true), random),
+    ...at(laterMs, { kind: 'power-off', nodes: [victim] }),
+  ];
+}
+
+function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] {
+  const faults: Fault[] = random.chance(0.5)
+    ? storages.map((name) => ({ kind: 'storage', node, name, how: 'fails' }))
+    : [{ kind: 'uplink', node, how: 'unplugged' }];
+  const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
+  // The last step only lets the fault last.
+  return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
+}
+
+/** The victim is off while the others are upgraded and begin to use a new option. */
+function missedUpgrade({ random, plan, victim, leader }: Scene): TimedFault[] {
+  const others = plan.nodes.filter(({ nodeId }) => nodeId !== victim);
+  const usedMs = 10_000 * others.length + 1.3 * plan.fenceBoundMs;
+  const [sid = ''] = plan.sids;
+  return [
+    ...at(0, ask(leader, { type: 'options-set', changes: { isolated: 'stop' } })),
+    ...at(1_000, { kind: 'power-off', nodes: [victim] }),
+    ...others.flatMap(({ nodeId: node }, i) => at(10_000 * (i + 1), { kind: 'upgrade', node })),
+    ...at(usedMs, ask(leader, { type: 'resource-set', sid, changes: { onStopFailure: 'error' }, unset: [] })),
+    ...(random.chance(0.8) ? at(usedMs + 1_000, ask(leader, { type: 'cluster-version', version: 3 })) : []),
+    ...at(usedMs + random.int(2_000, 10_000), { kind: 'power-on', nodes: [victim] }),
+    // This only lets the fault last.
+    ...at(usedMs + 70_000, { kind: 'start-agent', node: victim }),
+  ];
+}

@@ -1,0 +1,122 @@
+/**
+ * Swarm testing: each seed draws its own mix of features, versions, options and timings, and then faults that fit them. A
+ * feature that is always on hides the bugs that need its absence, and the reverse.
+ */
+
+import type { Command } from '../../core/state/cluster-state.js';
+import type { ClusterOptions } from '../../core/state/settings.js';
+import { protocolVersion } from '../../core/versions.js';
+import type { TimedFault } from '../faults.js';
+import { Random } from '../world/time.js';
+import { withPulseDisk } from './disk-faults.js';
+import { drawOutage, type Features, type Outage, outages, outagesFor } from './outages.js';
+import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
+import { withFenceDevices } from './power-faults.js';
+import { withSupplies } from './supply-faults.js';
+
+/** What every seed has, whatever it draws. */
+export interface FuzzMix {
+  readonly nodes?: number;
+  readonly hasPulseDisk?: boolean;
+  readonly hasFenceDevices?: boolean;
+  /** VMs can lose their storage and their networks. */
+  readonly hasSupplies?: boolean;
+}
+
+/** Keeps these draws apart from those of the plan and of the world. */
+const swarmSalt = 19 * 2 ** 32;
+/** The resources are running by then. */
+const startedMs = bootstrapMs + 16_000;
+
+export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
+  const random = new Random(seed + swarmSalt);
+  const outage = random.chance(0.5) ? random.pick(outages) : undefined;
+  const drawn: Required<Features> = {
+    hasPulseDisk: random.chance(0.4),
+    hasFenceDevices: random.chance(0.35),
+    hasSupplies: random.chance(0.2),
+    hasOlderAgents: random.chance(0.1),
+    keepsIsolated: random.chance(0.3),
+    hasDefaultTimes: random.chance(0.35),
+    ...outage?.needs,
+  };
+  const hardware = {
+    hasPulseDisk: mix.hasPulseDisk === true || drawn.hasPulseDisk,
+    hasFenceDevices: mix.hasFenceDevices === true || drawn.hasFenceDevices,
+    hasSupplies: mix.hasSupplies === true || drawn.hasSupplies,
+  };
+  // A short bound packs more faults into a storm, and leaves no time for a fence device.
+  const hasDefaultBound = random.chance(drawn.hasDefaultTimes || outage !== undefined ? 0.8 : 0.1);
+  let plan: FuzzPlan = { ...newPlan(seed, mix.nodes, hasDefaultBound ? 60_000 : undefined), ...hardware };
+  if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
+  if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
+  plan = withOptions(plan, drawn, random);
+  return afterBoot(outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random));
+}
+
+/** Corosync's defaults, and servers that may need a while to boot. */
+function realTimes({ nodes }: FuzzPlan, random: Random): NonNullable<FuzzPlan['times']> {
+  const tokenMs = 3_000 + 650 * Math.max(0, nodes.length - 2);
+  const bootMs = random.chance(0.5) ? ([500, 1_500] as const) : ([10_000, 40_000] as const);
+  return { tokenMs, consensusMs: 1.2 * tokenMs, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000, bootMs };
+}
+
+/** A cluster in the middle of an upgrade. Fence devices came with the second version. */
+function withOlderAgents(plan: FuzzPlan, random: Random): FuzzPlan {
+  const protocol = random.int(plan.hasFenceDevices || plan.hasPulseDisk ? 2 : 1, protocolVersion - 1);
+  return { ...plan, nodes: plan.nodes.map((node) => (random.chance(0.7) ? { ...node, protocol } : node)) };
+}
+
+function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features, random: Random): FuzzPlan {
+  const changes: Partial<ClusterOptions> = {
+    ...(plan.hasPulseDisk && keepsIsolated && { isolated: 'keep' }),
+    ...(plan.hasFenceDevices && random.chance(0.2) && { fenceSilenceS: random.int(5, 20) }),
+    ...(random.chance(0.05) && { retryErrors: false }),
+  };
+  const network = random.chance(0.03) ? { ...plan.network, blocksPulses: true } : plan.network;
+  const commands: Command[] = Object.keys(changes).length === 0 ? [] : [{ type: 'options-set', changes }];
+  // A cluster that begins with fence devices is not new, and would wait an hour before it raises its version.
+  if (plan.hasFenceDevices && !hasOlderAgents) commands.push({ type: 'cluster-version', version: protocolVersion });
+  const asked = commands.map(
+    (command): TimedFault => ({ atMs: bootstrapMs, fault: { kind: 'ask', node: 1, command } }),
+  );
+  return { ...plan, network, faults: [...asked, ...plan.faults] };
+}
+
+/** Many faults that pile up, of every feature that the cluster has. */
+function withStorm(plan: FuzzPlan, random: Random): FuzzPlan {
+  // The supplies come first, because they may drop the other faults.
+  let storm = plan.hasSupplies ? withSupplies(plan) : plan;
+  if (plan.hasPulseDisk) storm = withPulseDisk(storm);
+  if (plan.hasFenceDevices) storm = withFenceDevices(storm);
+  const outage = random.chance(0.3) ? later(random.int(bootstrapMs, storm.faultsEndMs), anyOutage(storm, random)) : [];
+  const faults = [...storm.faults, ...outage].filter(({ atMs }) => atMs < storm.faultsEndMs);
+  return { ...storm, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** One or two outages in a cluster that is otherwise left alone, until the failover has to be over. */
+function withOutages(plan: FuzzPlan, first: Outage, random: Random): FuzzPlan {
+  const faults = plan.faults.filter(({ atMs, fault }) => atMs === bootstrapMs && fault.kind === 'ask');
+  const lastMs = (): number => Math.max(startedMs, ...faults.map(({ atMs }) => atMs));
+  faults.push(...later(lastMs() + random.int(0, 5_000), drawOutage(first, plan, random)));
+  if (random.chance(0.2)) faults.push(...later(lastMs() + random.int(0, 60_000), anyOutage(plan, random)));
+  const { tokenMs = 0, consensusMs = 0, deviceTimeoutMs = 0, deviceSyncTimeoutMs = 0 } = plan.times ?? {};
+  const deviceMs = plan.deviceVotes > 0 ? deviceTimeoutMs + deviceSyncTimeoutMs : 0;
+  const faultsEndMs = lastMs() + tokenMs + consensusMs + plan.fenceBoundMs + 2 * deviceMs + 35_000;
+  return { ...plan, spares: [], faults: faults.sort((a, b) => a.atMs - b.atMs), faultsEndMs };
+}
+
+function anyOutage(plan: FuzzPlan, random: Random): TimedFault[] {
+  const outage = random.pick(outagesFor(plan));
+  return outage === undefined ? [] : drawOutage(outage, plan, random);
+}
+
+/** The schedule begins when the slowest node has booted. */
+function afterBoot(plan: FuzzPlan): FuzzPlan {
+  const byMs = plan.times?.bootMs[1] ?? 0;
+  return { ...plan, faults: later(byMs, plan.faults), faultsEndMs: plan.faultsEndMs + byMs };
+}
+
+function later(byMs: number, faults: readonly TimedFault[]): TimedFault[] {
+  return faults.map((timed) => ({ ...timed, atMs: timed.atMs + byMs }));
+}

@@ -1,0 +1,39 @@
+/** Injects the faults of a plan: most by the clock, some within milliseconds of a step of the protocol. */
+
+import type { Message } from '../../core/log/messages.js';
+import type { Fault, TimedFault } from '../faults.js';
+import type { World } from '../world/world.js';
+
+export class Triggers {
+  readonly #world: World;
+  readonly #inject: (fault: Fault) => void;
+  #armed: TimedFault[] = [];
+  #isOver = false;
+
+  constructor(world: World, faults: readonly TimedFault[], inject: (fault: Fault) => void) {
+    this.#world = world;
+    this.#inject = inject;
+    for (const timed of faults) {
+      world.at(timed.atMs, () => (timed.trigger === undefined ? inject(timed.fault) : this.#armed.push(timed)));
+    }
+  }
+
+  noteMessage(message: Message): void {
+    if (this.#armed.length === 0) return;
+    if (message.type === 'start-view') this.noteStep(message.type);
+    if (message.type === 'append') for (const { command } of message.entries) this.noteStep(command.type);
+  }
+
+  /** @param step a `ProtocolStep`; anything else triggers nothing */
+  noteStep(step: string): void {
+    const due = this.#armed.filter(({ trigger }) => trigger?.step === step);
+    this.#armed = this.#armed.filter((timed) => !due.includes(timed));
+    for (const { fault, trigger } of due) {
+      this.#world.after(trigger?.delayMs ?? 0, () => this.#isOver || this.#inject(fault));
+    }
+  }
+
+  disarm(): void {
+    this.#isOver = true;
+  }
+}

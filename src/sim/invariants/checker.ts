@@ -1,0 +1,146 @@
+/** The checker of a random run. It passes what happens in the world on to the checks, which share one verdict. */
+
+import type { Entry, Message } from '../../core/log/messages.js';
+import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
+import type { Fault, FaultInjection } from '../faults.js';
+import type { Reset, TruthChange } from '../world/options.js';
+import type { World } from '../world/world.js';
+import { Conditions } from './conditions.js';
+import { DecisionChecker } from './decisions.js';
+import type { Pleas } from './excuses.js';
+import { FailoverChecker } from './failover.js';
+import type { Rule, Violation } from './invariants.js';
+import { PlacementJudge } from './placement.js';
+import { PowerChecker } from './power.js';
+import { RescueChecker } from './rescues.js';
+import { ResetChecker } from './resets.js';
+import { Verdict } from './rules.js';
+import { UnseenCopies } from './unseen-copies.js';
+
+/** A service that ran on a node this recently may be found there. That is not a placement. */
+const foundMs = 30_000;
+/** An entry that is committed later than this after it was sent has waited for a new view. */
+const commitMs = 5_000;
+
+/**
+ * Rules that a resource may break if it reports a wrong state. A node that believes it stopped releases its watchdog, and one
+ * that claims to run on two nodes looks like a second copy.
+ */
+const brokenByLies: ReadonlySet<Rule> = new Set<Rule>([
+  'runs-twice',
+  'no-second-copy',
+  'outlives-bound',
+  'disarmed',
+  'fenced-alive',
+]);
+
+export class Checker {
+  readonly verdict: Verdict;
+  readonly power: PowerChecker;
+  readonly #world: World;
+  readonly #liars: ReadonlySet<string>;
+  readonly #conditions: Conditions;
+  readonly #unseen: UnseenCopies;
+  readonly #placement: PlacementJudge;
+  readonly #resets: ResetChecker;
+  readonly #decisions: DecisionChecker;
+  readonly #failover: FailoverChecker;
+  readonly #rescues: RescueChecker;
+  /** All services before the newest entry. */
+  #before: Readonly<Record<string, ServiceRecord>> = {};
+  /** By index, when a leader last sent a new entry. */
+  readonly #sentMs = new Map<number, number>();
+  /** Time at which each `sid/nodeId` ended last. */
+  readonly #endedMs = new Map<string, number>();
+
+  constructor(world: World, { liars, hidden, failedMs }: Pick<FaultInjection, 'liars' | 'hidden' | 'failedMs'>) {
+    const verdict = new Verdict(() => world.nowMs);
+    const conditions = new Conditions(world);
+    this.verdict = verdict;
+    this.power = new PowerChecker(world, conditions, verdict);
+    this.#world = world;
+    this.#liars = liars;
+    this.#conditions = conditions;
+    this.#unseen = new UnseenCopies(world, hidden);
+    this.#placement = new PlacementJudge(
+      (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': liars.has(sid) }),
+      (sid, nodeId) => this.#wasFoundOn(sid, nodeId),
+    );
+    this.#resets = new ResetChecker(world, conditions, verdict);
+    this.#decisions = new DecisionChecker(world, conditions, verdict);
+    this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
+    this.#rescues = new RescueChecker(world, verdict);
+  }
+
+  /** Call this every two seconds. */
+  check(): void {
+    this.#conditions.sample();
+    this.#rescues.sample();
+    this.#decisions.check();
+    this.#failover.check();
+    this.power.check();
+  }
+
+  /** Call this when the fault has happened. */
+  noteFault(fault: Fault): void {
+    this.#conditions.noteFault(fault);
+    this.#failover.noteFault(fault);
+    this.power.noteFault(fault);
+  }
+
+  noteViolation({ rule, text, sids = [] }: Violation): void {
+    const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
+    this.verdict.alarm(rule, text, {
+      'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#liars.has(sid)),
+      'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
+    });
+  }
+
+  noteCommit(entry: Entry, result: ApplyResult): void {
+    const { state } = this.#world;
+    const { command } = entry;
+    const before = 'sid' in command ? this.#before[command.sid] : undefined;
+    this.#decisions.noteCommit();
+    if (!result.ok) return;
+    this.#noteProof(entry);
+    this.power.noteCommit(entry);
+    this.#unseen.noteCommit(entry, before);
+    if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
+      this.verdict.exercised.add('rule-broken');
+    this.#placement.committed(entry, state);
+    this.#rescues.committed(entry, before, this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs);
+    this.#before = { ...state.services };
+  }
+
+  noteMessage(message: Message): void {
+    if (message.type === 'append') for (const { index } of message.entries) this.#sentMs.set(index, this.#world.nowMs);
+  }
+
+  noteReset(reset: Reset): void {
+    this.#rescues.noteReset(reset);
+    this.#resets.noteReset(reset);
+  }
+
+  noteTruth({ sid, nodeId, runs }: TruthChange): void {
+    if (runs) return;
+    this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);
+    this.#unseen.noteEnd(sid, nodeId);
+  }
+
+  /** Returns the excuses that cover everything about a resource. */
+  pleasOf(sid: string): Pleas {
+    return { 'lying-resource': this.#liars.has(sid), 'started-unseen': this.#unseen.has(sid) };
+  }
+
+  #noteProof({ command }: Entry): void {
+    if (command.type === 'node-fenced') this.verdict.proofs.add(command.proof);
+    if (command.type !== 'node-released') return;
+    this.verdict.proofs.add(this.#world.node(command.nodeId).agent?.toldToEnd === null ? 'hand-over' : 'shutdown');
+  }
+
+  /** A service that was found running on a node was not placed there. */
+  #wasFoundOn(sid: string, nodeId: number): boolean {
+    const endedMs = this.#endedMs.get(`${sid}/${nodeId}`) ?? Number.NEGATIVE_INFINITY;
+    return this.#world.node(nodeId).running.has(sid) || this.#world.nowMs - endedMs < foundMs;
+  }
+}

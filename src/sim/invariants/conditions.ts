@@ -1,0 +1,214 @@
+/**
+ * The condition of nodes and links over time: who is healthy, who reaches whom, and for how long. All of it comes from the
+ * simulated machines and the true log, never from what an agent believes.
+ */
+
+import { isDeviceQuorum, isQuorum, isVoter } from '../../core/state/electorate.js';
+import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
+import type { Fault } from '../faults.js';
+import { areQuorate } from '../world/corosync.js';
+import type { SimNode } from '../world/node.js';
+import type { World } from '../world/world.js';
+import { Spans } from './spans.js';
+
+/** Pulses and heartbeats get through for sure if a node loses no larger share of its packets than this. */
+export const harmlessLoss = 0.1;
+/** Corosync needs a fast network. If it orders fewer than 20 messages a second, its queues are full. */
+const slowOrderMs = 50;
+/** A disk that needs longer for a write counts as broken. */
+const slowDiskMs = 500;
+
+/** Node ids, in ascending order. */
+export type Group = readonly number[];
+
+export class Conditions {
+  readonly healthy: Spans<number>;
+  /** Its agent and its corosync run, however badly. Others may form a view with it. */
+  readonly present: Spans<number>;
+  /** Its agent keeps its corosync stopped. */
+  readonly aside: Spans<number>;
+  /** The heartbeat disk works there. */
+  readonly onDisk: Spans<number>;
+  /** The quorum device votes for its partition. */
+  readonly voted: Spans<number>;
+  /** By `linkOf`: the link is good in both directions. */
+  readonly linked: Spans<string>;
+  /** By `linkOf`: the link is good, or no agent at one end could notice that it is not. */
+  readonly unsuspected: Spans<string>;
+  /** By `linkOf`: both are healthy, and in one ring. */
+  readonly #together: Spans<string>;
+  readonly #world: World;
+  /** The protocol version that the true log needs, up to this many entries. */
+  readonly #log = { version: 1, length: 0 };
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#log.version = versionOfState(world.state);
+    this.healthy = new Spans(world);
+    this.present = new Spans(world);
+    this.aside = new Spans(world);
+    this.onDisk = new Spans(world);
+    this.voted = new Spans(world);
+    this.linked = new Spans(world);
+    this.unsuspected = new Spans(world);
+    this.#together = new Spans(world);
+  }
+
+  /** Call this at least every two seconds. */
+  sample(): void {
+    const { nodes, trueLog, quorumDevice } = this.#world;
+    for (const { command } of trueLog.slice(this.#log.length))
+      this.#log.version = Math.max(this.#log.version, versionNeededBy(command));
+    this.#log.length = trueLog.length;
+    for (const node of nodes) {
+      const { nodeId, agent, corosync } = node;
+      this.healthy.note(nodeId, this.#isHealthy(node));
+      this.healthy.restart(nodeId, node.agentSinceMs);
+      this.present.note(nodeId, agent !== null && corosync.state === 'running');
+      this.aside.note(nodeId, node.aside !== null);
+      this.onDisk.note(nodeId, this.#isOnDisk(node));
+      this.voted.note(nodeId, quorumDevice.votesFor(corosync));
+      for (const other of nodes) {
+        if (other.nodeId <= nodeId) continue;
+        const [link, isLinked] = [linkOf(nodeId, other.nodeId), this.#areLinked(node, other)];
+        this.linked.note(link, isLinked);
+        const isInRing = corosync.ring?.whole === true && corosync.ring === other.corosync.ring;
+        this.#together.note(link, isInRing && this.#isHealthy(node) && this.#isHealthy(other));
+        this.unsuspected.note(link, isLinked || agent === null || other.agent === null);
+      }
+    }
+  }
+
+  /** Call this after each fault. It may be over before the next sample. */
+  noteFault(fault: Fault): void {
+    this.sample();
+    const lastsMs = 'whileMs' in fault ? fault.whileMs : 'restartMs' in fault ? (fault.restartMs ?? 0) : 0;
+    if (sparesNode.has(fault.kind)) return;
+    for (const nodeId of nodesHitBy(fault)) this.healthy.restart(nodeId, this.#world.nowMs + lastsMs);
+  }
+
+  /** Returns the quorums whose nodes have been healthy and have reached each other for this long, the largest first. */
+  healthyQuorums(forMs: number): Group[] {
+    return this.quorums(
+      (nodeId) => this.healthy.hasHeld(nodeId, forMs),
+      (link) => this.linked.hasHeld(link, forMs),
+      (nodeId) => this.voted.hasHeld(nodeId, forMs),
+    );
+  }
+
+  /** Returns the quorums of the true log whose nodes all count and whose links are all good, the largest first. */
+  quorums(
+    counts: (nodeId: number) => boolean,
+    isGood: (link: string) => boolean,
+    hasVote: (nodeId: number) => boolean,
+  ): Group[] {
+    const { state, nodes } = this.#world;
+    const { electorate } = state;
+    if (electorate === undefined) return [];
+    let groups: Group[] = [[]];
+    for (const { nodeId } of nodes.filter((node) => isVoter(electorate, node.nodeId) && counts(node.nodeId))) {
+      const joinable = groups.filter((group) => group.every((other) => isGood(linkOf(other, nodeId))));
+      groups = [...groups, ...joinable.map((group) => [...group, nodeId])];
+    }
+    const isQuorate = (group: Group): boolean =>
+      isQuorum(electorate, group) || (group.length > 0 && isDeviceQuorum(electorate, group) && group.every(hasVote));
+    return groups.filter(isQuorate).sort((a, b) => b.length - a.length);
+  }
+
+  needsDevice(group: Group): boolean {
+    const { electorate } = this.#world.state;
+    return electorate !== undefined && !isQuorum(electorate, group);
+  }
+
+  /**
+   * Corosync uses its own configuration, which may have changed while the log could not follow. It forms no stable ring of nodes
+   * whose configurations list different nodes.
+   */
+  isConfigured(group: Group): boolean {
+    const confs = group.map((nodeId) => this.#world.node(nodeId).corosync.conf);
+    const isQuorate = confs.every((conf) => areQuorate(conf, group, this.needsDevice(group)));
+    return isQuorate && new Set(confs.map(({ nodes }) => JSON.stringify(nodes))).size === 1;
+  }
+
+  /**
+   * True if the group cannot know that it has the newest log: it needs the quorum device, which stores nothing, and it has not
+   * had the vote ever since the last view of a node that is absent now.
+   */
+  mayBeStale(group: Group): boolean {
+    if (!this.needsDevice(group)) return false;
+    const { state, invariants } = this.#world;
+    const newest = Math.max(...group.map((nodeId) => this.#world.node(nodeId).commitIndex));
+    const absent = state.electorate?.nodes.filter(({ nodeId }) => !group.includes(nodeId)) ?? [];
+    const wasMember = absent.filter(({ nodeId }) => (state.nodes[nodeId]?.state ?? 'online') === 'online');
+    const isUnbroken = (nodeId: number): boolean =>
+      wasMember.every((other) => {
+        const apartMs = this.#together.ageMs(linkOf(nodeId, other.nodeId));
+        return this.healthy.hasHeld(nodeId, apartMs) && this.voted.hasHeld(nodeId, apartMs);
+      });
+    return newest < invariants.committedIndex || !group.some(isUnbroken);
+  }
+
+  /** True if something passes between the two nodes in both directions, even if much is lost. */
+  carries(a: number, b: number): boolean {
+    return this.#world.network.isLinked(a, b) && this.#world.network.isLinked(b, a);
+  }
+
+  /** True if the agent of the node has some path to that of the other one, however bad. */
+  mayBeHeard(node: SimNode, byId: number): boolean {
+    const { network, pulseDisk } = this.#world;
+    if (node.agent === null || node.corosync.unplugged) return false;
+    return network.isLinked(node.nodeId, byId) || pulseDisk?.connects(node.nodeId, byId) === true;
+  }
+
+  names(group: Group): string {
+    return group.map((nodeId) => this.#world.node(nodeId).name).join(' ');
+  }
+
+  #isHealthy(node: SimNode): boolean {
+    const { agent, agentIsStuck, corosync, watchdog, disk, hasLostStore, protocol } = node;
+    if (agent === null || agentIsStuck || agent.toldToEnd !== null || hasLostStore) return false;
+    const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
+    const votes = disk.record?.valid === true && protocol >= this.#log.version;
+    const writes = !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
+    return isInOrder && votes && writes && watchdog !== null && watchdog.trouble === null;
+  }
+
+  #isOnDisk({ nodeId, agent }: SimNode): boolean {
+    const { pulseDisk } = this.#world;
+    if (pulseDisk === null || agent === null) return false;
+    const { fails, hangs, writeMs, tornRate } = pulseDisk.behaviourOn(nodeId);
+    return !fails && !hangs && writeMs <= slowDiskMs && tornRate === 0;
+  }
+
+  #areLinked(a: SimNode, b: SimNode): boolean {
+    const { network } = this.#world;
+    const loss = Math.max(network.lossOf(a.nodeId), network.lossOf(b.nodeId));
+    const isFast = network.options.orderMs[1] <= slowOrderMs;
+    const areListed = a.corosync.lists(b.nodeId) && b.corosync.lists(a.nodeId);
+    return this.carries(a.nodeId, b.nodeId) && isFast && loss <= harmlessLoss && areListed;
+  }
+}
+
+/** Faults that name a node and leave its health alone. Each has a condition of its own, or none. */
+const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
+  'ask',
+  'bmc',
+  'by-hand',
+  'cable',
+  'confirm-off',
+  'device-reach',
+  'loss',
+  'pulse-disk',
+  'storage',
+  'test-bmc',
+  'uplink',
+  'wall-clock',
+]);
+
+export function nodesHitBy(fault: Fault): readonly number[] {
+  return 'nodes' in fault ? fault.nodes : 'node' in fault && fault.kind !== 'ask' ? [fault.node] : [];
+}
+
+export function linkOf(a: number, b: number): string {
+  return a < b ? `${a}/${b}` : `${b}/${a}`;
+}

@@ -1,0 +1,98 @@
+/** Checks that a healthy quorum can commit, whatever happens to the other nodes. It asks as a user would. */
+
+import type { Command } from '../../core/state/cluster-state.js';
+import type { World } from '../world/world.js';
+import { type Conditions, type Group, linkOf } from './conditions.js';
+import { deviceMs, newViewMs } from './promises.js';
+import type { Verdict } from './rules.js';
+
+/** It is committed like any other command, and changes nothing because there is no such group. */
+const probe: Command = { type: 'group-remove', name: 'probe' };
+const probeEveryMs = 10_000;
+/** A probe has succeeded if anything is committed within this time. */
+const answerMs = 4_000;
+/** More than a third of the probes in this time have to succeed. */
+const windowMs = 90_000;
+/** The agents need up to this time to notice that large packets are lost, and to make corosync use small ones. */
+const adaptMs = 60_000;
+
+export class DecisionChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+  #probes: { readonly atMs: number; isAnswered: boolean }[] = [];
+
+  constructor(world: World, conditions: Conditions, verdict: Verdict) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+  }
+
+  noteCommit(): void {
+    const last = this.#probes.at(-1);
+    if (last !== undefined && this.#world.nowMs - last.atMs <= answerMs) last.isAnswered = true;
+  }
+
+  check(): void {
+    const world = this.#world;
+    const { nowMs } = world;
+    if (nowMs - (this.#probes.at(-1)?.atMs ?? 0) < probeEveryMs) return;
+    this.#probes = this.#probes.filter(({ atMs }) => nowMs - atMs <= windowMs);
+    this.#checkProbes();
+    const [group] = this.#conditions.healthyQuorums(0);
+    // A cluster without a fault is judged after the repair. Probes might wake a manager that has overlooked something.
+    if (group === undefined || group.length === world.state.electorate?.nodes.length) return;
+    if (this.#waitsForDevice(group)) return;
+    this.#probes.push({ atMs: nowMs, isAnswered: false });
+    // A node that has left the ring is healthy, and cannot ask.
+    const inRing = world.nodes.filter(({ nodeId, corosync }) => corosync.state === 'running' && this.#isInSome(nodeId));
+    for (const { nodeId } of inRing.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
+  }
+
+  /** A view that needs the quorum device begins only when the absent nodes must have lost its vote. */
+  #waitsForDevice(group: Group): boolean {
+    const world = this.#world;
+    const formedMs = Math.max(...group.map((nodeId) => world.node(nodeId).corosync.ring?.freeMs ?? 0));
+    return this.#conditions.needsDevice(group) && world.nowMs - formedMs < newViewMs(world) + deviceMs(world);
+  }
+
+  #isInSome(nodeId: number): boolean {
+    return this.#conditions.healthyQuorums(0).some((group) => group.includes(nodeId));
+  }
+
+  #checkProbes(): void {
+    const world = this.#world;
+    const conditions = this.#conditions;
+    const groups = conditions.healthyQuorums(windowMs);
+    const [group] = groups;
+    if (group === undefined || this.#probes.length < windowMs / probeEveryMs - 1) return;
+    this.#verdict.exercised.add('undecided');
+    const answered = this.#probes.filter(({ isAnswered }) => isAnswered).length;
+    if (answered > this.#probes.length / 3) return;
+    const text = `${answered} of ${this.#probes.length} changes in ${windowMs / 1_000} s were committed, although these nodes are healthy: ${conditions.names(group)}`;
+    this.#verdict.alarm('undecided', text, {
+      'conf-differs': !groups.some((each) => conditions.isConfigured(each)),
+      'log-may-be-stale': conditions.mayBeStale(group),
+      'large-packets': world.nowMs - world.network.narrowedMs < adaptMs + windowMs,
+      'ring-disturbed': this.#isDisturbed(group),
+      'blocked-pulses': world.network.options.blocksPulses && this.#hasBadLink(group, () => true),
+    });
+  }
+
+  #isDisturbed(group: Group): boolean {
+    return this.#hasBadLink(group, (nodeId) => {
+      const { agent, agentIsStuck, agentSinceMs } = this.#world.node(nodeId);
+      return agent === null || agentIsStuck || this.#world.nowMs - agentSinceMs < windowMs;
+    });
+  }
+
+  /** True if corosync runs on such a node outside the group, and reaches a part of the group or loses packets. */
+  #hasBadLink(group: Group, isMeant: (nodeId: number) => boolean): boolean {
+    const conditions = this.#conditions;
+    return this.#world.nodes.some(({ nodeId, corosync }) => {
+      if (group.includes(nodeId) || corosync.state !== 'running' || !isMeant(nodeId)) return false;
+      const isGood = (id: number): boolean => conditions.linked.hasHeld(linkOf(id, nodeId), windowMs);
+      return group.some((id) => conditions.carries(id, nodeId)) && !group.every(isGood);
+    });
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Every case in which the checker sees a broken promise and raises no alarm. An excuse needs a reason that an operator would
+ * accept. Campaigns count them, because one that begins to fire more often is a finding.
+ */
+
+export const excuses = {
+  // Safety.
+  'lying-resource': 'its resource agent has reported a wrong state',
+  'started-unseen': 'it was started by hand on a node that could not be asked',
+
+  // The reset of a healthy node.
+  unstoppable: 'a stop has failed on the node, so only a reset ends the resource',
+  'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
+  'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
+  'recent-rival': 'such a group existed until a moment ago, and corosync needs time for a new ring',
+  'loss-unseen': 'its short lease ended before five lost pulses could show which node loses packets',
+  'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave the ring',
+  'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
+  'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring',
+  'blocked-pulses': 'a firewall blocks pulses, so leases depend on the ring; every status warns of that',
+
+  // Decisions and failover while a fault lasts.
+  'log-may-be-stale': 'the quorum needs the quorum device, and an absent node may have a newer log',
+  'ring-disturbed': 'a node without a working agent has bad links, and nothing can take it out of the ring',
+  'large-packets': 'a link has begun to drop large packets, which takes a minute to find and to work around',
+  'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
+  'unprotected-owner': 'its node was lost without an armed watchdog, so only an operator can prove it dead',
+  'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty',
+
+  // Fence devices.
+  'quorum-just-lost': 'the node that sent the power-off could not know yet that it had lost quorum',
+  'unheard-boot': 'the power-off hit a later boot that had not been heard yet',
+  'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
+
+  // Evacuation.
+  'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be taken back',
+  'no-network-anywhere': 'the VM has no network on its present node either',
+  'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
+  'must-leave': 'an operator, a strict rule or a shutdown makes the resource leave its node',
+
+  // Settling after the repair.
+  'reset-twice': 'two nodes were already reset for a resource that cannot be stopped',
+  'fails-for-good': 'the resource cannot be stopped, or fails to start more often than it is tried',
+  'move-backs-off': 'a move has failed, and the next attempt is minutes away',
+  'supply-on-probation': 'the better node lost its storage or network within the last ten minutes',
+  'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
+
+  // The repair does what only an operator can.
+  'operator-starts-corosync': 'after two returns in vain, a node would stay out of the ring for minutes',
+  'operator-confirms-off': 'a replaced machine had no armed watchdog',
+  'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
+  'operator-powers-on': 'Holdfast leaves a node off that is in maintenance, removed, or was replaced',
+} as const;
+
+export type Excuse = keyof typeof excuses;
+
+/** For each excuse that may apply to an alarm, whether it does. */
+export type Pleas = Partial<Record<Excuse, boolean>>;
+
+/** Returns the first excuse that applies. */
+export function excuseIn(pleas: Pleas): Excuse | undefined {
+  return (Object.keys(pleas) as Excuse[]).find((name) => pleas[name]);
+}

@@ -1,0 +1,173 @@
+/**
+ * Liveness while a fault lasts: once a healthy quorum has stood for the promised time, every resource that it could run is
+ * running, and no VM stays on a degraded node.
+ */
+
+import type { ServiceRecord } from '../../core/state/cluster-state.js';
+import type { Fault } from '../faults.js';
+import type { SimNode } from '../world/node.js';
+import { needsSupplies, storageOf } from '../world/supplies.js';
+import type { World } from '../world/world.js';
+import { type Conditions, type Group, nodesHitBy } from './conditions.js';
+import { couldTake, freeNodes, matesOf, shouldRun, without } from './eligibility.js';
+import type { Pleas } from './excuses.js';
+import { type RulesInForce, rulesInForce } from './placement.js';
+import { takeoverMs } from './promises.js';
+import type { Verdict } from './rules.js';
+import { Spans } from './spans.js';
+
+/** After the proof: a probe, a start, and two samples of the checker. */
+const startMs = 10_000;
+/** A monitor finds a crash within its interval. That is no part of a failover, but may take longer than the shortest one. */
+const restartMs = 25_000;
+/** The longest pause before a resource in error is tried again, and the start after it. */
+const backOffMs = 300_000;
+/** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
+const evacuationMs = 100_000;
+
+export class FailoverChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+  readonly #failedMs: ReadonlyMap<string, number>;
+  /** A quorum could run the resource, and it runs on no node that this quorum can hear. */
+  readonly #down: Spans<string>;
+  /** A quorum has a node with all that the VM needs, and its own node lacks something. */
+  readonly #degraded: Spans<string>;
+
+  /** @param failedMs when an operation on each resource last went wrong */
+  constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+    this.#failedMs = failedMs;
+    this.#down = new Spans(world);
+    this.#degraded = new Spans(world);
+  }
+
+  /** A new fault on the node of a resource begins a new failover. */
+  noteFault(fault: Fault): void {
+    const hit = nodesHitBy(fault);
+    for (const { sid, nodeId, targetId } of Object.values(this.#world.state.services)) {
+      if (hit.some((id) => id === nodeId || id === targetId)) this.#down.restart(sid);
+    }
+    this.check();
+  }
+
+  check(): void {
+    const { state } = this.#world;
+    const [group] = this.#inOneRing(0);
+    let known: RulesInForce | undefined;
+    const rules = (): RulesInForce => (known ??= rulesInForce(state));
+    for (const service of Object.values(state.services)) {
+      const { sid } = service;
+      const isWanted = group !== undefined && state.disarm === null && shouldRun(state, service);
+      // The shutdown policy has said that it waits for its node.
+      const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
+      this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
+      if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
+      const isDegraded = isWanted && this.#isDegraded(service, group);
+      this.#degraded.note(sid, isDegraded && this.#refuges(service, rules(), group).length > 0);
+      if (this.#degraded.hasHeld(sid)) this.#checkDegraded(service);
+    }
+  }
+
+  /** Returns the healthy quorums that have shared a ring for this long. That they get one is for `DecisionChecker` to see. */
+  #inOneRing(forMs: number): Group[] {
+    const world = this.#world;
+    return this.#conditions.healthyQuorums(forMs).filter((group) => {
+      const [ring, ...others] = new Set(group.map((nodeId) => world.node(nodeId).corosync.ring));
+      return others.length === 0 && ring?.whole === true && (forMs === 0 || world.nowMs - ring.freeMs >= forMs);
+    });
+  }
+
+  #isServed(sid: string, group: Group): boolean {
+    const isHeard = (node: SimNode): boolean =>
+      node.agent === null || group.some((id) => this.#conditions.mayBeHeard(node, id));
+    return this.#world.where(sid).some(isHeard);
+  }
+
+  #targets(service: ServiceRecord, rules: RulesInForce, group: Group): string[] {
+    const { state, supplies } = this.#world;
+    return freeNodes(state, rules, service)
+      .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance)
+      .filter(({ nodeId }) => supplies.suppliedMs(service.sid, nodeId) > 0)
+      .map(({ name }) => name);
+  }
+
+  #checkDown(service: ServiceRecord, rules: RulesInForce): void {
+    const world = this.#world;
+    const conditions = this.#conditions;
+    const { sid, nodeId, state, reason } = service;
+    const promisedMs = Math.max(restartMs, takeoverMs(world) + startMs);
+    if (nodeId !== null && !conditions.healthy.hasHeld(nodeId)) this.#verdict.exercised.add('no-failover');
+    if (!this.#down.hasHeld(sid, promisedMs)) return;
+    const [group] = this.#inOneRing(promisedMs);
+    const [target] = group === undefined ? [] : this.#targets(service, rules, group);
+    if (group === undefined || target === undefined) return;
+    const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
+    const isSick = ({ nodeId: id }: SimNode): boolean =>
+      conditions.present.heldWithin(id, promisedMs) &&
+      !conditions.healthy.hasHeld(id, promisedMs) &&
+      world.state.nodes[id]?.state === 'online';
+    const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
+    this.#verdict.alarm('no-failover', text, {
+      ...this.#pleasOf(service, rules, group),
+      'unprotected-owner': owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
+      'sick-owner': owners.some(isSick),
+    });
+  }
+
+  #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group): Pleas {
+    const { nodes, supplies, nowMs } = this.#world;
+    const hasFailed = (each: string): boolean =>
+      each.startsWith('fa:') || nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
+    const lackedStorage = nodes.some(({ nodeId }) => {
+      const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
+      return needsSupplies(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
+    });
+    const { state, failedStarts, stopFailed } = this.#world.state.services[sid] ?? {};
+    const hasTried = state === 'error' || failedStarts !== 0 || stopFailed === true;
+    return {
+      'conf-differs': !this.#conditions.isConfigured(group),
+      'log-may-be-stale': this.#conditions.mayBeStale(group),
+      'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || (lackedStorage && hasTried),
+    };
+  }
+
+  /** Only the faults that the default policy always acts on: a pulled cable, and a storage error that pauses the VM. */
+  #isDegraded({ sid, nodeId, state, rescue, failedMoves }: ServiceRecord, group: Group): boolean {
+    const { supplies } = this.#world;
+    if (!needsSupplies(sid) || nodeId === null || !group.includes(nodeId)) return false;
+    // A VM is evacuated at most once an hour.
+    if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
+    if (this.#world.state.options.uselessNodes === 'tell' || !this.#world.node(nodeId).running.has(sid)) return false;
+    const storage = supplies.storage(nodeId, storageOf(sid)).state;
+    return storage === 'fails' || (storage === 'works' && supplies.uplink(nodeId).state === 'unplugged');
+  }
+
+  #refuges({ sid, nodeId: hostId }: ServiceRecord, rules: RulesInForce, group: Group): number[] {
+    const { state, supplies } = this.#world;
+    const isFit = (nodeId: number): boolean =>
+      nodeId !== hostId && state.nodes[nodeId]?.maintenance === false && supplies.suppliedMs(sid, nodeId) > 0;
+    if (matesOf(sid, rules).length > 0) return [];
+    return group.filter((nodeId) => isFit(nodeId) && couldTake(without(state, sid), rules, sid, nodeId));
+  }
+
+  #checkDegraded(service: ServiceRecord): void {
+    const { state, supplies, nodes } = this.#world;
+    const { sid, nodeId } = service;
+    this.#verdict.exercised.add('no-evacuation');
+    // VMs move a few at a time, and each migration takes up to 6 s.
+    const promisedMs = evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
+    if (!this.#degraded.hasHeld(sid, promisedMs)) return;
+    const rules = rulesInForce(state);
+    const [group] = this.#inOneRing(promisedMs);
+    if (group === undefined || nodeId === null || !group.includes(nodeId)) return;
+    const refuge = this.#refuges(service, rules, group).find((id) => supplies.suppliedMs(sid, id) >= promisedMs);
+    // An agent of the first version cannot read an evacuation in the log.
+    if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
+    const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
+    this.#verdict.alarm('no-evacuation', text, this.#pleasOf(service, rules, group));
+  }
+}

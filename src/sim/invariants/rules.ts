@@ -1,0 +1,93 @@
+/** The rules of random runs that go beyond those of every simulation (`Rule` in invariants.ts), and the verdict of one run. */
+
+import { type Excuse, excuseIn, type Pleas } from './excuses.js';
+import type { Rule } from './invariants.js';
+
+const fuzzRules = [
+  /** A resource was placed against a strict rule. */
+  'rule-broken',
+  /** A user was told of a commit that is not in the log. */
+  'answer-lost',
+  /** A dry run accepts what the real request refuses. */
+  'dry-run-differs',
+  /** A healthy node was reset although it reached a quorum, over the network or the heartbeat disk. */
+  'reset-healthy',
+  /** A healthy quorum cannot commit. */
+  'undecided',
+  /** A healthy quorum has stood for the promised time, and a resource that it could run does not run. */
+  'no-failover',
+  /** A lost node with a working fence device was not proved dead in the promised time. */
+  'no-power-off',
+  /** A fence device was used against a node that could be heard, or without a quorum. */
+  'shot-alive',
+  /** A node that a fence device has powered off stays off. */
+  'left-off',
+  /** A node was powered on although it is in maintenance, or long after its power cycle. */
+  'powered-on-wrongly',
+  /** A working fence device has failed its validation. */
+  'not-validated',
+  /** A VM stays on a degraded node although another one could take it. */
+  'no-evacuation',
+  /** A resource left a node, or a node was reset, in a way that makes things worse. */
+  'harmful-rescue',
+  /** Five minutes after the repair, a resource that some node could run does not run. */
+  'stays-off',
+  /** The cluster does not settle after the repair. */
+  'liveness',
+] as const;
+
+export type FuzzRule = Rule | (typeof fuzzRules)[number];
+
+/** The rules that only some runs put to the test. The others are checked at every event. */
+export const countedRules: readonly FuzzRule[] = [
+  'runs-twice',
+  'outlives-bound',
+  'fenced-alive',
+  'fenced-goes-on',
+  'log-changed',
+  'commit-without-quorum',
+  'state-differs',
+  'unjustified',
+  'no-second-copy',
+  'unprotected',
+  'disarmed',
+  ...fuzzRules,
+];
+
+export interface FuzzViolation {
+  readonly atMs: number;
+  readonly rule: FuzzRule;
+  readonly text: string;
+}
+
+/** The ways in which a boot is proved to run nothing (core/README.md, §2.4). */
+export const proofs = ['takeover', 'reboot', 'operator', 'device', 'shutdown', 'hand-over'] as const;
+export type Proof = (typeof proofs)[number];
+
+export class Verdict {
+  /** The first violation. */
+  violation: FuzzViolation | null = null;
+  /** The excuses without which there would have been an alarm. */
+  readonly excuses = new Set<Excuse>();
+  /** The rules that have had something to check. */
+  readonly exercised = new Set<FuzzRule>();
+  readonly proofs = new Set<Proof>();
+  readonly #nowMs: () => number;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** Raises an alarm, unless one of the excuses applies. */
+  alarm(rule: FuzzRule, text: string, pleas: Pleas = {}): void {
+    this.exercised.add(rule);
+    if (!this.isExcused(pleas)) this.violation ??= { atMs: this.#nowMs(), rule, text };
+  }
+
+  /** Call this only where an alarm would follow otherwise, because it counts the excuse. */
+  isExcused(pleas: Pleas): boolean {
+    const excuse = excuseIn(pleas);
+    if (excuse !== undefined) this.excuses.add(excuse);
+    return excuse !== undefined;
+  }
+}
