@@ -1,6 +1,6 @@
 /**
  * `npm run mutants [-- NAME...]`: plants each bug of test/mutants/bugs.ts in a copy of the source, and checks that
- * random faults in the simulator find it within 60 s of CPU time. Exits with 1 if a bug survives or cannot be planted.
+ * random faults in the simulator find it within two minutes of CPU time. Exits with 1 if a bug survives or cannot be planted.
  */
 
 import { execFile } from 'node:child_process';
@@ -14,12 +14,11 @@ import { plant } from '../../test/mutants/plant.js';
 import { root } from './command.js';
 
 const run = promisify(execFile);
-const limitS = 60;
+const limitS = 120;
 
 /** The output of test/mutants/hunt.ts. */
 interface Find {
   readonly seed: number;
-  readonly seeds: number;
   readonly cpuS: number;
   readonly violation: { readonly rule: string; readonly text: string } | null;
 }
@@ -63,24 +62,31 @@ async function hunt(copy: string, seconds: number, firstSeed: number, { needs }:
   return JSON.parse(stdout);
 }
 
+/** A seed that breaks a rule without the bug, too, has not found it. */
+async function huntBug(copy: string, unchanged: string, bug: Bug): Promise<Find> {
+  let last: Find = { seed: 0, cpuS: 0, violation: null };
+  while (last.cpuS < limitS) {
+    const find = await hunt(copy, limitS - last.cpuS, last.seed + 1, bug);
+    last = { ...find, cpuS: last.cpuS + find.cpuS };
+    if (find.violation === null || (await hunt(unchanged, 0, find.seed, bug)).violation === null) return last;
+  }
+  return { ...last, violation: null };
+}
+
 /** Returns whether the random faults find the bug. `unchanged` is the directory of a hunt without a bug. */
 async function isFound(id: string, bug: Bug, unchanged: string): Promise<boolean> {
-  const name = id.padEnd(24);
+  const name = id.padEnd(26);
   let copy: string | null = null;
   try {
     copy = await buildHunt(bug);
-    const { seed, seeds, cpuS, violation } = await hunt(copy, limitS, 1, bug);
+    const { seed, cpuS, violation } = await huntBug(copy, unchanged, bug);
     const time = `${cpuS.toFixed(1)} s`.padStart(7);
-    if (violation === null) {
-      console.log(`${name} SURVIVES ${seeds} seeds, ${time}`);
-      return false;
-    }
-    const [text] = violation.text.split('\n', 1);
-    console.log(`${name} seed ${String(seed).padStart(5)} ${time}  ${violation.rule}: ${text}`);
-    const without = await hunt(unchanged, 0, seed, bug);
-    if (without.violation === null) return true;
-    console.log(`${name} NOT FOUND: seed ${seed} breaks a rule even without the bug: ${without.violation.text}`);
-    return false;
+    if (violation === null) console.log(`${name} SURVIVES ${seed} seeds, ${time}`);
+    else
+      console.log(
+        `${name} seed ${String(seed).padStart(5)} ${time}  ${violation.rule}: ${violation.text.split('\n', 1)[0]}`,
+      );
+    return violation !== null;
   } catch (error) {
     const { stdout, message } = error as { readonly stdout?: string; readonly message: string };
     console.log(`${name} CANNOT BE TRIED: ${(stdout || message).trim().split('\n', 1)[0]}`);

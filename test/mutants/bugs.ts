@@ -4,7 +4,7 @@ export interface Bug extends Change {
   readonly flaw: string;
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
-  /** It shows only if the nodes have fence devices, or if virtual machines lose their storage and networks. */
+  /** It shows only with this feature, and so rarely that every seed of the hunt has to have it. */
   readonly needs?: 'fence-devices' | 'supplies';
 }
 
@@ -16,6 +16,103 @@ export interface Change {
 }
 
 export const bugs: Readonly<Record<string, Bug>> = {
+  'never-takes-over': {
+    flaw: 'No node is ever declared fenced by waiting.',
+    file: 'src/core/fencing/takeover.ts',
+    code: 'return areEnoughSilent(electorate, reports, neededSilenceMs(electorate, fenceBoundMs));',
+    replacement: 'return false;',
+  },
+  'never-powers-on': {
+    flaw: 'A node that a fence device has powered off is never powered on.',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: 'if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);',
+    replacement: "powerOn.run.result = 'on';",
+  },
+  'never-shoots': {
+    flaw: 'Fence devices are never used against a lost node.',
+    file: 'src/core/manager/nodes.ts',
+    code: 'node.power === undefined && shotLimitMs(node, input) !== null',
+    replacement: 'false',
+  },
+  'never-hands-over': {
+    flaw: 'An isolated node never hands over its resources through the heartbeat disk.',
+    file: 'src/core/node/isolation.ts',
+    code: 'if (!mustStop(node, cluster, nowMs)) return;',
+    replacement: 'if (nowMs > 0) return;',
+  },
+  'never-evacuates': {
+    flaw: 'No VM ever leaves a degraded node.',
+    file: 'src/core/manager/useless-nodes.ts',
+    code: "if (uselessNodes === 'tell' || state.disarm !== null",
+    replacement: 'if (true || state.disarm !== null',
+  },
+  'withdrawn-node-flaps': {
+    flaw: 'A node that has handed over its resources may start them again as soon as it has entered a view.',
+    file: 'src/core/node/isolation.ts',
+    code: "if (hasCaughtUp(replica)) enter(isolation, 'none');",
+    replacement: "enter(isolation, 'none');",
+    also: {
+      file: 'src/core/node/acting.ts',
+      code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
+      replacement: '',
+    },
+  },
+  'older-agent-returns': {
+    flaw: 'An agent that cannot read the log takes part all the same.',
+    file: 'src/core/log/compatibility.ts',
+    code: 'return protocolOf(heartbeat) < requiredVersion(replica, peers);',
+    replacement: 'return false;',
+  },
+  'rescue-with-node-off': {
+    flaw: 'A node that is off counts as one with an older agent.',
+    file: 'src/core/log/compatibility.ts',
+    code: 'if (protocol !== undefined && protocol >= version) return false;',
+    replacement:
+      'if (!peers.has(nodeId)) return true; if (protocol !== undefined && protocol >= version) return false;',
+  },
+  'dry-run-older-agent': {
+    flaw: 'A dry run does not ask whether a command is too new.',
+    file: 'src/agent/local-control.ts',
+    code: 'const tooNew = this.#agent.whyTooNew(change.command);',
+    replacement: 'const tooNew = isReal ? this.#agent.whyTooNew(change.command) : null;',
+  },
+  'shot-machine-left-off': {
+    flaw: 'Without a leader that commits, a node is powered on only by nodes that have left their view.',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: 'const isStalled = nowMs - progressMs(turn) >= stalledMs;',
+    replacement: 'const isStalled = nowMs - progressMs(turn) >= stalledMs && replica.view === null;',
+  },
+  'shot-when-switch-returns': {
+    flaw: 'The silence of a node includes the time in which the listener was isolated itself.',
+    file: 'src/core/node/fence-devices/hearing.ts',
+    code: 'Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster))',
+    replacement: 'lastMs',
+  },
+  'stale-node-switches-on': {
+    flaw: 'An isolated node keeps powering on the node of an old power cycle.',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: "if (isOn && run.passMs - run.sinceMs >= lateMs) run.result = 'on';",
+    replacement:
+      "if (isOn && run.duty === 'stalled') run.sinceMs = nowMs; else if (isOn && run.passMs - run.sinceMs >= lateMs) run.result = 'on';",
+  },
+  'switched-on-under-repair': {
+    flaw: 'A node in maintenance is powered on.',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: "return record.maintenance || isRequested ? 'it is in maintenance' : null;",
+    replacement: 'return null;',
+  },
+  'kept-node-restarts-nothing': {
+    flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
+    file: 'src/core/node/acting.ts',
+    code: "if (isolation.others !== null) return log.committed.options.isolated === 'keep';",
+    replacement: 'if (isolation.others !== null) return false;',
+  },
+  'slow-bmc': {
+    flaw: 'A fence device gets only 15 s to power a node off.',
+    file: 'src/core/manager/shots.ts',
+    code: 'export const switchLimitMs = 60_000;',
+    replacement: 'export const switchLimitMs = 15_000;',
+  },
   'ack-before-fsync': {
     flaw: 'A node acknowledges entries before it has stored them.',
     file: 'src/core/log/replication.ts',

@@ -1,7 +1,5 @@
-import { newPlan } from '../../src/sim/fuzz/plan.js';
-import { withFenceDevices } from '../../src/sim/fuzz/power-faults.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
-import { withSupplies } from '../../src/sim/fuzz/supply-faults.js';
+import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 
 /**
  * Does random runs until one breaks a rule or the CPU time is used up, and prints the result as JSON.
@@ -10,6 +8,7 @@ import { withSupplies } from '../../src/sim/fuzz/supply-faults.js';
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);
 const needs = process.argv[4];
+const mix = { hasFenceDevices: needs === 'fence-devices', hasSupplies: needs === 'supplies' };
 
 function cpuS(): number {
   const { user, system } = process.cpuUsage();
@@ -17,11 +16,8 @@ function cpuS(): number {
 }
 
 for (let seed = firstSeed; ; seed++) {
-  const plan = newPlan(seed);
-  const equipped =
-    needs === 'fence-devices' ? withFenceDevices(plan) : needs === 'supplies' ? withSupplies(plan) : plan;
-  const { violation } = await runPlan(equipped);
+  const { violation } = await runPlan(swarmPlan(seed, mix));
   if (violation === null && cpuS() < limitS) continue;
-  process.stdout.write(`${JSON.stringify({ seed, seeds: seed - firstSeed + 1, cpuS: cpuS(), violation })}\n`);
+  process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);
   break;
 }
