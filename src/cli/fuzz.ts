@@ -48,7 +48,7 @@ export async function fuzz({ json, seeds, ...options }: FuzzOptions): Promise<Ex
     const { interrupted } = campaign;
     await (json
       ? printJson(report(sum, { from, to, interrupted }))
-      : print(`${coverage(sum)}\n\n${fuzzSummary(sum, to - from + 1, interrupted)}`));
+      : print(`${fuzzSummary(sum, to - from + 1, interrupted)}\n\n${coverage(sum)}`));
     if (sum.findings.length > 0) return exitCodes.failed;
     return interrupted ? exitCodes.interrupted : exitCodes.done;
   } finally {

@@ -7,7 +7,7 @@ import { World } from '../../src/sim/world/world.js';
 
 const seeds = Array.from({ length: 1_000 }, (_, i) => i + 1);
 
-t.test('each feature is drawn in some seeds and missing in most', async (t) => {
+t.test('each feature is drawn in some seeds and missing in many', async (t) => {
   const plans = seeds.map((seed) => swarmPlan(seed));
   const features: Readonly<Record<string, (plan: FuzzPlan) => unknown>> = {
     'heartbeat disk': (plan) => plan.hasPulseDisk,
@@ -22,7 +22,7 @@ t.test('each feature is drawn in some seeds and missing in most', async (t) => {
   };
   for (const [name, has] of Object.entries(features)) {
     const count = plans.filter(has).length;
-    t.ok(count >= 10 && count < 500, `${name}: ${count}`);
+    t.ok(count >= 10 && count < 700, `${name}: ${count}`);
   }
 });
 

@@ -221,9 +221,11 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
   return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
 }
 
-/** The victim is off while the others are upgraded and begin to use a new option. */
-function missedUpgrade({ random, plan, victim, leader }: Scene): TimedFault[] {
+/** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */
+function missedUpgrade({ random, plan }: Scene): TimedFault[] {
+  const victim = plan.nodes.find(({ protocol }) => protocol !== undefined)?.nodeId ?? 1;
   const others = plan.nodes.filter(({ nodeId }) => nodeId !== victim);
+  const leader = others[0]?.nodeId ?? victim;
   const usedMs = 10_000 * others.length + 1.3 * plan.fenceBoundMs;
   const [sid = ''] = plan.sids;
   return [
