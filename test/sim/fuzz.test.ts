@@ -148,7 +148,7 @@ t.test('a campaign runs every seed once, on several threads', async (t) => {
   const campaign = new FuzzCampaign({ from: 701_000, to: 701_019, jobs: 2, ...limits });
   const sum = await campaign.run();
   t.equal(sum.seeds, 20);
-  t.equal(sum.rules['runs-twice'], 20, 'it counts the seeds in which a rule had something to check');
+  t.equal(sum.rules['log-changed'], 20, 'it counts the seeds in which a rule had something to check');
   t.ok(sum.commits > 0 && sum.simulatedMs > 0);
   t.equal(campaign.interrupted, false);
   campaign.stop();
