@@ -10,10 +10,10 @@ import { protocolVersion } from '../../core/versions.js';
 import type { Invariants, Witness } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
 import { SimCluster, type SimCodec } from './cluster.js';
-import { type CorosyncConf, type CorosyncTimes, SimCorosync } from './corosync.js';
+import { type CorosyncTimes, SimCorosync } from './corosync.js';
 import type { SimBmcs } from './fence-devices.js';
 import type { SimNetwork } from './network.js';
-import type { LogLine, Reset, SimNodeOptions, TruthChange, WorldOptions } from './options.js';
+import type { LogLine, NodeDefaults, Reset, SimNodeOptions, TruthChange, WorldOptions } from './options.js';
 import { SimDiskPort, SimDiskProcess, type SimPulseDisk } from './pulse-disk.js';
 import { SimPulses, simCorosyncService } from './pulses.js';
 import {
@@ -688,14 +688,6 @@ export class SimNode implements Witness {
     if (this.isWatchdogArmed) return;
     this.#world.invariants.violate('unprotected', `${sid} arrives on ${this.name}, whose watchdog is not armed`);
   }
-}
-
-export interface NodeDefaults {
-  /** How many machines had this node id before. Default 0. */
-  readonly generation?: number;
-  readonly fenceBoundMs: number;
-  readonly conf: CorosyncConf;
-  readonly record: DurableRecord | null;
 }
 
 /** The protocol assumes that no machine gets from a reset to a running libvirt sooner (src/core/README.md, §2.4). */

@@ -6,6 +6,7 @@ import type { Entry, Message } from '../../core/log/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
+import type { CorosyncConf } from './corosync.js';
 import type { SimShot } from './fence-devices.js';
 import type { Capacity, ResourceBehaviour } from './resources.js';
 import type { Range } from './time.js';
@@ -94,6 +95,15 @@ export interface SimNodeOptions {
   readonly incidents?: (clock: Clock) => NonNullable<AgentPorts['incidents']>;
   /** The watchdog can never be stopped once it has been started. */
   readonly nowayout?: boolean;
+}
+
+/** What a machine gets from its world. */
+export interface NodeDefaults {
+  /** How many machines had this node id before. Default 0. */
+  readonly generation?: number;
+  readonly fenceBoundMs: number;
+  readonly conf: CorosyncConf;
+  readonly record: DurableRecord | null;
 }
 
 /** How messages travel. May be changed while the world runs. */
