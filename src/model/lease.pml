@@ -51,7 +51,7 @@ inline endBoot(i) {
 }
 
 /*
- * With a quorum device, the partner may go on alone while a node boots, so that takes a step. With three nodes, an
+ * With a quorum device, the partner can form a view alone during a boot, so booting is a step. With three nodes, an
  * agent that has not taken a step yet is as good as one that still boots, and POWER covers longer absences.
  */
 inline beginBoot(i) {

@@ -103,7 +103,7 @@ export const patience = 1 / 3;
  */
 const longPatience = 1 / 2;
 
-/** True if the others go on without this node, and it cannot wait any longer for a way back into their view. */
+/** True if the other nodes have a view without this one, and too little of its lease is left to wait for rejoining. */
 function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   const { isolation, lease, watchdog } = cluster;
   const { others } = isolation;

@@ -50,7 +50,7 @@ export class RescueChecker {
   /** Call this every two seconds. */
   sample(): void {
     for (const { nodeId } of this.#world.nodes) {
-      for (const [name, forMs] of this.#troubles(nodeId)) {
+      for (const [name, forMs] of this.#outages(nodeId)) {
         if (forMs < soonestMs) continue;
         this.#lastedMs.set(`${nodeId} ${name}`, this.#world.nowMs);
         const isKnown = name === 'uplink' ? !this.#seemsWell(nodeId, name) : forMs > reportedMs;
@@ -112,14 +112,14 @@ export class RescueChecker {
 
   /** Returns what the service needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
-    const troubles = this.#troubles(nodeId);
-    return needsOf(sid).filter((name) => (troubles.get(name) ?? 0) >= noticedMs);
+    const outages = this.#outages(nodeId);
+    return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
   }
 
   /** Compares the move with what its two nodes can use. */
   #judgeSupplies({ sid, nodeId, targetId, mates, what, pleas, isLive }: Move): void {
     const needs = needsOf(sid);
-    const here = this.#troubles(nodeId);
+    const here = this.#outages(nodeId);
     const there = this.#longLost(sid, targetId);
     const lost = needs.filter((name) => here.has(name));
     const isUnseen = (names: readonly string[]): Pleas => ({
@@ -133,7 +133,7 @@ export class RescueChecker {
     // The nodes that report the end of an outage last only seem to be useless.
     const over = needs.filter((name) => !here.has(name) && this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     const isBack = (name: string): boolean =>
-      !this.#troubles(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
+      !this.#outages(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
     const isOldNews = over.length > 0 && over.every(isBack);
     // A mate may be the reason to move.
     if (isOldNews && lost.length === 0 && mates.length === 0)
@@ -158,7 +158,7 @@ export class RescueChecker {
   }
 
   /** Returns for how long the node has had to do without each supply that it lacks, milliseconds. */
-  #troubles(nodeId: number): ReadonlyMap<string, number> {
+  #outages(nodeId: number): ReadonlyMap<string, number> {
     const { supplies, nowMs } = this.#world;
     const all = [
       ...storages.map((name) => [name, supplies.storage(nodeId, name).badSinceMs] as const),
