@@ -1,7 +1,7 @@
 /** The simulator behind the page: lets time pass at the wanted speed, and does to the cluster what people want. */
 
 import type { Mutation, ShownResource } from '../agent/control.js';
-import { type ControlledAgent, LocalControl, type Reports } from '../agent/local-control.js';
+import { type ControlledAgent, LocalControl } from '../agent/local-control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/manager/explanation.js';
 import type { Preview } from '../core/manager/preview.js';
@@ -10,6 +10,7 @@ import type { Command } from '../core/state/cluster-state.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Fault } from '../sim/faults.js';
 import { cutAt, longestMs, RecordedRun, type Recording } from '../sim/recording.js';
+import { noReports } from '../sim/world/no-reports.js';
 import type { LogEntry, View } from './view.js';
 import { lookEveryMs, Watch } from './watch.js';
 
@@ -159,7 +160,7 @@ export class Simulation {
       eventsAfter: notHere,
       prepareShutdown: notHere,
     };
-    return new LocalControl(controlled, drivers, reports);
+    return new LocalControl(controlled, drivers, noReports);
   }
 }
 
@@ -176,15 +177,6 @@ function refuseNames(mutation: Mutation): void {
 function notHere(): never {
   throw new AssertionError('the page does not ask the simulator for this');
 }
-
-const reports: Reports = {
-  status: notHere,
-  summary: notHere,
-  timing: notHere,
-  resets: notHere,
-  acknowledgeResets: notHere,
-  testNotifications: notHere,
-};
 
 /** Every machine and container can be added, wherever it is. */
 const drivers: ReadonlyMap<string, ResourceDriver> = new Map(

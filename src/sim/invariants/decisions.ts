@@ -39,13 +39,16 @@ export class DecisionChecker {
     if (nowMs - (this.#probes.at(-1)?.atMs ?? 0) < probeEveryMs) return;
     this.#probes = this.#probes.filter(({ atMs }) => nowMs - atMs <= windowMs);
     this.#checkProbes();
-    const [group] = this.#conditions.healthyQuorums(0);
+    const groups = this.#conditions.healthyQuorums(0);
+    const [group] = groups;
     // A cluster without a fault is judged after the repair. Probes might wake a manager that has overlooked something.
     if (group === undefined || group.length === world.state.electorate?.nodes.length) return;
     if (this.#waitsForDevice(group)) return;
     this.#probes.push({ atMs: nowMs, isAnswered: false });
     // A node that has left the ring is healthy, and cannot ask.
-    const inRing = world.nodes.filter(({ nodeId, corosync }) => corosync.state === 'running' && this.#isInSome(nodeId));
+    const inRing = world.nodes.filter(
+      ({ nodeId, corosync }) => corosync.state === 'running' && groups.some((each) => each.includes(nodeId)),
+    );
     for (const { nodeId } of inRing.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
   }
 
@@ -54,10 +57,6 @@ export class DecisionChecker {
     const world = this.#world;
     const formedMs = Math.max(...group.map((nodeId) => world.node(nodeId).corosync.ring?.freeMs ?? 0));
     return this.#conditions.needsDevice(group) && world.nowMs - formedMs < newViewMs(world) + deviceMs(world);
-  }
-
-  #isInSome(nodeId: number): boolean {
-    return this.#conditions.healthyQuorums(0).some((group) => group.includes(nodeId));
   }
 
   #checkProbes(): void {

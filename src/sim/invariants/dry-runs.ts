@@ -1,24 +1,12 @@
 /** Checks that a dry run refuses an option that the agent would refuse because a node has an older version. */
 
-import { LocalControl, type Reports } from '../../agent/local-control.js';
+import { LocalControl } from '../../agent/local-control.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Command } from '../../core/state/cluster-state.js';
+import { noReports } from '../world/no-reports.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 import type { Verdict } from './rules.js';
-
-function unused(): never {
-  throw new Error('a dry run asks for no report');
-}
-
-const reports: Reports = {
-  status: unused,
-  summary: unused,
-  timing: unused,
-  resets: unused,
-  acknowledgeResets: unused,
-  testNotifications: unused,
-};
 
 /** @param answer that of the real request, which was made just now */
 export async function checkDryRun(
@@ -34,7 +22,7 @@ export async function checkDryRun(
   // A refusal that takes time comes from the leader, which may know more.
   if (!(await answer.then(() => false, isRefusal)) || world.nowMs > askedMs) return;
   verdict.exercised.add('dry-run-differs');
-  const preview = new LocalControl(agent, new Map(), reports).preview({ type: 'options', changes: command.changes });
+  const preview = new LocalControl(agent, new Map(), noReports).preview({ type: 'options', changes: command.changes });
   if (
     await preview.then(
       () => true,
