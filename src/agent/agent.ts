@@ -373,9 +373,9 @@ export class Agent {
     const storage = storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []);
     const known = incidents === undefined ? {} : { incidents: incidents.news() };
     const fenceProblems = deviceProblems(cluster);
-    const more = fenceProblems.length === 0 ? known : { ...known, fenceProblems };
+    const more = fenceProblems.length === 0 ? known : { fenceProblems, ...known };
     const supplies = this.supplies.report(nowMs);
-    this.dispatch({ type: 'load', load: { ...load, ...more, ...supplies, storage } });
+    this.dispatch({ type: 'load', load: { storage, ...load, ...more, ...supplies } });
   }
 
   /** Logs why there is no view, once for each reason. */

@@ -128,7 +128,7 @@ export function deriveBudget(input: BudgetInput): Budget {
     rideThroughMs: ringMs(input) + newViewMs,
     takeoverMs: takeoverMs(fenceBoundMs + (input.deviceTimeoutMs ?? 0) + (input.deviceSyncTimeoutMs ?? 0)),
   };
-  return { ...budget, problems: problemsOf(input, budget) };
+  return { problems: problemsOf(input, budget), ...budget };
 }
 
 /**

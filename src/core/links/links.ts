@@ -157,7 +157,7 @@ export function missingHere(links: Links, nodeIds: readonly number[], nowMs: num
     .filter(({ pulses }) => pulses >= reportedPulses)
     .map((missing) => {
       const arrived = missing.pulses === countedPulses ? 0 : (links.heard.get(missing.nodeId)?.arrived ?? 0);
-      return (arrived & newestPulses) === newestPulses ? { ...missing, isRecovering: true } : missing;
+      return (arrived & newestPulses) === newestPulses ? { isRecovering: true, ...missing } : missing;
     });
 }
 

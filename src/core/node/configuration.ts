@@ -72,9 +72,10 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
   const selfId = derived.configuration.localNodeId;
   const budgetInput = budgetInputOf(node.options, derived.configuration, false);
   const budget = deriveBudget(budgetInput);
+  // V8 gives every object that begins with a spread and then gains a key a shape of its own, which slows down each access.
   return {
-    ...derived,
     budgetInput,
+    ...derived,
     // What is wrong with it is logged when it is derived again.
     budget: { ...budget, problems: [] },
     boundMs: budget.fenceBoundMs,

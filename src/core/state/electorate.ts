@@ -41,8 +41,8 @@ export function quorumVotes(votes: Votes): number {
 }
 
 export function votesOf(votes: Votes, nodeIds: Iterable<number>): number {
-  const wanted = new Set(nodeIds);
-  return votes.nodes.reduce((sum, node) => (wanted.has(node.nodeId) ? sum + node.votes : sum), 0);
+  const wanted = [...nodeIds];
+  return votes.nodes.reduce((sum, node) => (wanted.includes(node.nodeId) ? sum + node.votes : sum), 0);
 }
 
 /** True if these nodes are a quorum without the help of a quorum device. */

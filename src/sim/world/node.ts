@@ -520,11 +520,11 @@ export class SimNode implements Witness {
     });
     const viewer = { nodeId: this.nodeId, clock, senders: this.#world.beaconSenders };
     return {
+      clock: inLoop,
       ...(this.#world.watchesSupplies && {
         storageWatch: supplies.storageWatch(viewer),
         guestNetworks: supplies.guestNetworks(viewer),
       }),
-      clock: inLoop,
       cluster,
       pulses,
       pulseDisk:

@@ -46,7 +46,7 @@ export class SimPulses implements Pulses {
     if (!isPlugged() || network.options.blocksPulses || !network.passes(nodeId, toId)) return;
     const probe = probeBytes(pulse.number, cardBytes);
     const probes = probe !== null && network.passes(nodeId, toId, probe) ? [probe] : [];
-    const arriving = { ...pulse, largest: cardBytes, arrival: { link: 0, probes } };
+    const arriving = { largest: cardBytes, arrival: { link: 0, probes }, ...pulse };
     timeline.after(random.within(travelMs), () => portOf(toId)?.receive(nodeId, arriving));
   }
 

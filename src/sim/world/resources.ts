@@ -353,7 +353,7 @@ export class SimLoadMeter implements LoadMeter {
       usedCpus += load?.cpus ?? 0;
       usedMemoryBytes += load?.memoryBytes ?? 0;
     }
-    return { ...this.capacity, usedCpus, usedMemoryBytes };
+    return { usedCpus, usedMemoryBytes, ...this.capacity };
   }
 
   otherGuests(): number {
