@@ -1,13 +1,10 @@
-import { lastIndex } from '../core/log/log.js';
 import { isInquorate } from '../core/log/membership.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import { stallOf } from '../core/node/progress.js';
 import { slotLifeMs } from '../core/node/pulse-disk.js';
 import { linkReports } from '../core/node/pulses.js';
 import { isQuorum } from '../core/state/electorate.js';
 import { cutOffOf } from './cut-off.js';
-
-/** Heartbeats come every second, and corosync delivers them to their sender, too. */
-const silentMs = 5_000;
 
 /** Watches whether the cluster can decide anything, as far as this node can tell. */
 export class Decisions {
@@ -17,15 +14,12 @@ export class Decisions {
   isTeller = true;
   /** No node hears another over the network. */
   #lacksNetwork = false;
-  #commitIndex = 0;
 
   /** Call this once a second. */
   look(node: LocalNode): void {
-    const { cluster, log } = node;
-    const before = this.#commitIndex;
-    this.#commitIndex = log.record.commitIndex;
+    const { cluster } = node;
     if (cluster === null) return;
-    const { selfId, electorate, connected, replica, heardMs, links, isolation, disk } = cluster;
+    const { selfId, electorate, connected, replica, links, isolation, disk } = cluster;
     // The last pulse was sent less than two seconds ago.
     const nowMs = links.sentMs;
     const isAlone = replica.view === null && isolation.others === null;
@@ -48,10 +42,7 @@ export class Decisions {
       );
       return;
     }
-    const isSilent = nowMs - (heardMs.get(selfId) ?? 0) > silentMs;
-    const isWaiting = lastIndex(log.record) > log.record.commitIndex && log.record.commitIndex === before;
-    const isBetweenViews = replica.view?.epoch !== log.record.enteredEpoch;
     // A node without quorum has a message of its own, and does not know what the others decide.
-    this.areMissing = !isInquorate(node.membership) && (isBetweenViews || isSilent || isWaiting);
+    this.areMissing = !isInquorate(node.membership) && stallOf(node, cluster) !== null;
   }
 }

@@ -1,8 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { HoldfastError } from '../core/errors.js';
-import { isQuorate } from '../core/log/membership.js';
 import type { Obstacle } from '../core/log/messages.js';
-import { whyNotTaken } from '../core/log/replication.js';
 import { type Explanation, explain } from '../core/manager/explanation.js';
 import { type Preview, previewSteps } from '../core/manager/preview.js';
 import type { ManagerInput } from '../core/manager/round.js';
@@ -10,6 +8,7 @@ import { planSpread, type Spread } from '../core/manager/spreading.js';
 import type { StayingService } from '../core/manager/staying.js';
 import { compareText, typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import { stallOf } from '../core/node/progress.js';
 import { livesOutside } from '../core/node/pulse-disk.js';
 import { quorumWithout } from '../core/node/risks.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
@@ -111,8 +110,8 @@ export class LocalControl implements AgentControl {
   }
 
   get isCurrent(): boolean {
-    const { connected, node } = this.#agent;
-    return connected && isQuorate(node.membership) && node.cluster !== null && node.cluster.replica.view !== null;
+    const { node } = this.#agent;
+    return node.cluster !== null && stallOf(node, node.cluster) === null;
   }
 
   status(): StatusReport {
@@ -450,10 +449,10 @@ export class LocalControl implements AgentControl {
 
   /** @throws HF_NO_QUORUM if the cluster takes no changes now. A preview would then show what cannot happen. */
   #refuseIfClosed(): void {
-    const { cluster, membership } = this.#agent.node;
-    if (cluster === null) throw clusterUnknown();
-    const why = whyNotTaken(cluster.replica, isQuorate(membership));
-    if (why !== null) throw new HoldfastError('HF_NO_QUORUM', why);
+    const { node } = this.#agent;
+    if (node.cluster === null) throw clusterUnknown();
+    const stall = stallOf(node, node.cluster);
+    if (stall !== null) throw new HoldfastError('HF_NO_QUORUM', `nothing was changed: ${stall.text}`);
   }
 
   #managed(sid: string): ServiceRecord | undefined {

@@ -9,6 +9,7 @@ import { isQuorateWithout } from '../core/manager/unstoppable.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
+import { memberIds } from '../core/node/members.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { LossReport, NodeLoss } from './status-report.js';
 
@@ -42,7 +43,7 @@ export class LossForecast {
   #begin(node: LocalNode, nowMs: number): void {
     this.#dueMs = nowMs + gapMs;
     const { cluster } = node;
-    const members = cluster?.replica.view?.members.map(({ nodeId }) => nodeId) ?? [];
+    const members = cluster === null ? [] : memberIds(cluster);
     for (const nodeId of this.#losses.keys()) if (!members.includes(nodeId)) this.#losses.delete(nodeId);
     // A single node has nobody who could take its services, and everybody knows that.
     if (cluster === null || members.length < 2) {

@@ -8,9 +8,9 @@
 
 import type { Effect } from '../core/log/effects.js';
 import type { Lrm } from '../core/lrm/lrm.js';
-import { isIsolated } from '../core/node/isolation.js';
+import { rightsOf } from '../core/lrm/standing.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import { isEnding, stopsAll } from '../core/node/shutdown.js';
+import { isEnding } from '../core/node/shutdown.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
@@ -36,7 +36,7 @@ export class StartRulings {
     const { committed, record } = node.log;
     // A node that has lost its store knows less than the guard.
     if (record.commitIndex === 0) return;
-    const verdictOf = verdicts(node, nowMs);
+    const verdictOf = verdicts(node);
     const fingerprint = [record.commitIndex, ...(node.cluster?.lrm.mine ?? []).map(verdictOf)].join();
     const starts = effects.filter((effect) => effect.type === 'operate').filter((each) => each.operation === 'start');
     if (fingerprint === this.#fingerprint && nowMs < this.#repeatAtMs && starts.length === 0) return;
@@ -55,11 +55,11 @@ export class StartRulings {
   }
 }
 
-function verdicts(node: LocalNode, nowMs: number): (service: ServiceRecord) => StartRuling['verdict'] {
+function verdicts(node: LocalNode): (service: ServiceRecord) => StartRuling['verdict'] {
   const { cluster, options, shutdown } = node;
   // Such a node may tell the others that it runs nothing, and never learn where its resources went.
   const isDown = isEnding(node) && shutdown?.kind !== 'restart';
-  const isGivingUp = cluster !== null && (isDown || isIsolated(cluster) || stopsAll(node, cluster, nowMs));
+  const isGivingUp = cluster !== null && (isDown || rightsOf[cluster.standing].stopsAll);
   return (service) => {
     const local = cluster?.lrm.services.get(service.sid);
     const operation = cluster && operationOn(cluster.lrm, service.sid);

@@ -3,9 +3,10 @@
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { badLinks, countedPulses } from '../core/links/links.js';
-import { isQuorate } from '../core/log/membership.js';
-import { heartbeatMs, newcomers, protectionOf } from '../core/node/heartbeats.js';
+import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { memberIds, roleOf } from '../core/node/members.js';
+import { type Stall, stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
 import { risksOf } from '../core/node/risks.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -107,15 +108,13 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each(
       'nodes',
       'warning',
-      newcomers(node, cluster).map((nodeId) => heldByOther(nodeName(electorate, nodeId))),
+      memberIds(cluster).flatMap((nodeId) =>
+        roleOf(node, cluster, nodeId) === 'newcomer' ? heldByOther(nodeName(electorate, nodeId)) : [],
+      ),
     ),
     ['quorum', 'problem', cluster.watchdog.declaredFenced && 'this node was declared fenced, and is about to be reset'],
     ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
-    [
-      'quorum',
-      'problem',
-      input.connected && cutOff === null && cluster.replica.view === null && noView(input, cluster),
-    ],
+    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster))],
   ];
 }
 
@@ -222,10 +221,10 @@ function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string |
   return `${silence}, so this status may be out of date: look in its journal`;
 }
 
-function noView(input: ReportInput, cluster: ClusterPart): string {
-  if (!isQuorate(input.node.membership))
+function stallWarning(stall: Stall | null): string | null {
+  if (stall?.cause === 'no-quorum')
     return 'there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes';
-  return `the cluster cannot decide anything yet (${cluster.replica.waitingFor ?? 'it is forming'})`;
+  return stall && `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`;
 }
 
 export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {

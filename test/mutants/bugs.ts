@@ -52,7 +52,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: "if (hasCaughtUp(replica)) enter(isolation, 'none');",
     replacement: "enter(isolation, 'none');",
     also: {
-      file: 'src/core/node/acting.ts',
+      file: 'src/core/node/standing.ts',
       code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
       replacement: '',
     },
@@ -79,8 +79,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'shot-machine-left-off': {
     flaw: 'Without a leader that commits, a node is powered on only by nodes that have left their view.',
     file: 'src/core/node/fence-devices/power-on.ts',
-    code: 'const isStalled = nowMs - progressMs(turn) >= stalledMs;',
-    replacement: 'const isStalled = nowMs - progressMs(turn) >= stalledMs && replica.view === null;',
+    code: 'const isStalled = cluster.progress.stalledMs >= stalledMs;',
+    replacement: 'const isStalled = cluster.progress.stalledMs >= stalledMs && replica.view === null;',
   },
   'shot-when-switch-returns': {
     flaw: 'The silence of a node includes the time in which the listener was isolated itself.',
@@ -103,9 +103,9 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'kept-node-restarts-nothing': {
     flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
-    file: 'src/core/node/acting.ts',
-    code: "if (isolation.others !== null) return log.committed.options.isolated === 'keep';",
-    replacement: 'if (isolation.others !== null) return false;',
+    file: 'src/core/node/standing.ts',
+    code: "if (cluster.isolation.others !== null) return log.committed.options.isolated === 'keep';",
+    replacement: 'if (cluster.isolation.others !== null) return false;',
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
@@ -283,7 +283,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'start-without-lease': {
     flaw: 'A node starts services without a lease that its watchdog is armed on.',
-    file: 'src/core/node/acting.ts',
+    file: 'src/core/node/standing.ts',
     code: `
     cluster.watchdog.state === 'armed' &&
     isHeld(cluster.lease, nowMs) &&

@@ -27,8 +27,8 @@ export interface Lease {
   readonly echoed: Map<number, { readonly seq: number; readonly version: string }>;
   /** The newest of our heartbeats that corosync has delivered back to us. */
   deliveredSeq: number;
-  /** The agents in reach, if the votes of a quorum device may be counted now; null if not. */
-  agentsInReach: readonly number[] | null;
+  /** The agents whose echo is needed together with the votes of a quorum device; null if those may not be counted now. */
+  echoerIds: readonly number[] | null;
   /** When the newest of our heartbeats that enough nodes have echoed was sent; 0 if there is none. */
   echoedMs: number;
   /** End of the lease. It never goes back. 0 if no lease was ever held. */
@@ -50,7 +50,7 @@ export function newLease(selfId: number, incarnation: string, leaseMs: number): 
     sent: [],
     echoed: new Map(),
     deliveredSeq: 0,
-    agentsInReach: null,
+    echoerIds: null,
     echoedMs: 0,
     deadlineMs: 0,
   };
@@ -125,10 +125,10 @@ function echoedByNodes(lease: Lease, electorate: Electorate): number | undefined
  * corosync still works: a corosync that was stopped goes on saying what it said last.
  */
 function echoedWithDevice(lease: Lease, electorate: Electorate): number | undefined {
-  if (lease.agentsInReach === null) return undefined;
+  if (lease.echoerIds === null) return undefined;
   return deviceValue(
     electorate,
-    [...new Set([...lease.agentsInReach, lease.selfId])],
+    [...new Set([...lease.echoerIds, lease.selfId])],
     countingEchoes(lease, electorate).set(lease.selfId, lease.deliveredSeq),
   );
 }

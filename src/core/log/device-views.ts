@@ -25,7 +25,7 @@ export function whyNotWithDevice(
   context: ViewContext,
 ): string | null {
   // Any agent in reach may be the only one that has the newest log.
-  if (!context.agentsInReach.every((nodeId) => enteredIds.includes(nodeId)))
+  if (![...context.participants.keys()].every((nodeId) => enteredIds.includes(nodeId)))
     return 'the quorum needs the vote of the quorum device: every agent in reach has to answer';
   const absent = namesOf(electorate, (nodeId) => !enteredIds.includes(nodeId));
   const lost = namesOf(electorate, (nodeId) => enteredIds.includes(nodeId) && !countingIds.includes(nodeId));
@@ -54,7 +54,7 @@ export function deviceWait(
   context: ViewContext,
 ): string | null {
   const neededMs = context.rideThroughMs + deviceTimeoutMs(electorate);
-  const reports = witnessIds.flatMap((nodeId) => context.peers.get(nodeId)?.heartbeat?.apart ?? []);
+  const reports = witnessIds.flatMap((nodeId) => context.participants.get(nodeId)?.heartbeat?.apart ?? []);
   const hasNoticed = (nodeId: number): boolean =>
     inReach.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
   if (hold.sinceMs !== null && electorate.nodes.every(({ nodeId }) => hasNoticed(nodeId))) return null;

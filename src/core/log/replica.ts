@@ -145,11 +145,10 @@ export function enterPhase(leadership: Leadership, phase: Phase, nowMs: number):
 export interface ViewContext {
   /** The votes in corosync's configuration. */
   readonly configured: Electorate;
-  /** The agents that a message sent now will reach and that can read the log, this one included. */
-  readonly agentsInReach: readonly number[];
   /** Longest time that corosync needs to form a new ring and to get the vote of a quorum device. */
   readonly rideThroughMs: number;
-  readonly peers: Peers;
+  /** The reachable agents that can read the log, this one included. Nobody else counts for views, commits or leases. */
+  readonly participants: Peers;
   /** Corosync says that the ring in which messages are delivered has quorum. */
   readonly quorate: boolean;
   readonly nowMs: number;

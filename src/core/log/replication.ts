@@ -42,7 +42,7 @@ export function onStartView(
   const { log } = replica;
   const included = message.members.some((m) => m.nodeId === replica.selfId && m.incarnation === replica.incarnation);
   const entered = message.epoch === log.record.enteredEpoch && fromId === log.record.enteredFor;
-  if (!context.peers.has(fromId) || !entered || message.epoch === replica.begunEpoch) return;
+  if (!context.participants.has(fromId) || !entered || message.epoch === replica.begunEpoch) return;
   replica.begunEpoch = message.epoch;
   const transfer = { ...message, viewEpoch: message.epoch };
   const flaw = flawOf(log.record, transfer);
@@ -78,29 +78,6 @@ export function onStartView(
   });
 }
 
-/** Passes a change that a user of this node asks for to the leader. */
-export function onLocalRequest(
-  replica: Replica,
-  requestId: string,
-  command: Command,
-  context: ViewContext,
-  effects: Effect[],
-): void {
-  const why = whyNotTaken(replica, context.quorate);
-  if (why !== null) {
-    refuse(requestId, 'HF_NO_QUORUM', why, effects);
-    return;
-  }
-  effects.push({ type: 'send', message: { type: 'request', requestId, command } });
-}
-
-/** Returns why this node takes no changes at the moment, as a sentence, or null if it takes them. */
-export function whyNotTaken(replica: Replica, quorate: boolean): string | null {
-  if (quorate && replica.view !== null) return null;
-  const why = quorate ? (replica.waitingFor ?? 'the cluster is still forming, try again') : 'there is no quorum';
-  return `nothing was changed: ${why}`;
-}
-
 /** All members receive a request. Only the leader orders it. */
 export function onRequest(
   replica: Replica,
@@ -117,7 +94,7 @@ export function onRequest(
   const answer = (code: ErrorCode, message: string): void => {
     effects.push({ type: 'send', message: { type: 'refusal', to: fromId, requestId, code, message } });
   };
-  const tooNew = whyTooNew(replica, context.peers, command);
+  const tooNew = whyTooNew(replica, context.participants, command);
   if (tooNew !== null) {
     answer('HF_CONFLICT', tooNew);
     return;
@@ -150,7 +127,7 @@ export function propose(
 ): boolean {
   const { leadership } = replica;
   if (leadership === null || leadership.phase !== 'active' || !context.quorate) return false;
-  const commands = proposals.filter(({ command }) => whyTooNew(replica, context.peers, command) === null);
+  const commands = proposals.filter(({ command }) => whyTooNew(replica, context.participants, command) === null);
   if (commands.length === 0) return false;
   const outstanding = leadership.nextIndex - 1 - replica.log.record.commitIndex;
   if (outstanding + commands.length > outstandingLimit) return false;

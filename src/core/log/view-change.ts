@@ -59,7 +59,7 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
   watchSaves(replica, context.nowMs, effects);
   repeatAnswer(replica, context.nowMs, effects);
   for (const doubted of [replica.distrusted, replica.undelivered])
-    for (const nodeId of doubted) if (!context.peers.has(nodeId)) doubted.delete(nodeId);
+    for (const nodeId of doubted) if (!context.participants.has(nodeId)) doubted.delete(nodeId);
   if (!context.quorate) {
     if (replica.leadership?.phase !== 'active') replica.leadership = null;
     return;
@@ -91,8 +91,8 @@ function repeatAnswer(replica: Replica, nowMs: number, effects: Effect[]): void 
  * entered could lead the same epoch twice.
  */
 function isCandidate(replica: Replica, context: ViewContext): boolean {
-  if (!replica.storing || !context.peers.has(replica.selfId)) return false;
-  for (const peer of context.peers.values()) {
+  if (!replica.storing || !context.participants.has(replica.selfId)) return false;
+  for (const peer of context.participants.values()) {
     const isAble = isLive(peer, replica.selfId, context.nowMs) && peer.heartbeat?.storing !== false;
     if (peer.nodeId < replica.selfId && isAble && !replica.distrusted.has(peer.nodeId)) return false;
   }
@@ -107,19 +107,19 @@ function whyNotFollow(
   { distrusted }: Replica,
   candidateId: number,
   { epoch }: StartViewChange,
-  { peers, nowMs }: ViewContext,
+  { participants, nowMs }: ViewContext,
 ): string | null {
   if (!isPossible(epoch)) return `there is no epoch ${epoch}`;
   if (distrusted.has(candidateId)) return 'the log of its last view was impossible';
   const isBetter = ({ nodeId, heartbeat, heardMs }: Peer): boolean =>
     nodeId < candidateId && heartbeat?.storing === true && nowMs - heardMs <= surelyLiveMs && !distrusted.has(nodeId);
-  const better = [...peers.values()].find(isBetter);
+  const better = [...participants.values()].find(isBetter);
   return better === undefined ? null : `the node with id ${better.nodeId} has to`;
 }
 
 function needsNewView(replica: Replica, leadership: Leadership, context: ViewContext): boolean {
   const inPhaseMs = context.nowMs - leadership.phaseSinceMs;
-  const live = livePeers(context.peers, replica.selfId, context.nowMs);
+  const live = livePeers(context.participants, replica.selfId, context.nowMs);
   if (leadership.phase !== 'active') {
     const someoneNew = live.some((peer) => !leadership.asked.includes(peer.nodeId));
     const again = leadership.phase === 'changing' && (someoneNew || leadership.refused);
@@ -147,7 +147,7 @@ function belongsInNewView(peer: Peer, leadership: Leadership, inPhaseMs: number)
 }
 
 function startViewChange(replica: Replica, context: ViewContext, effects: Effect[]): void {
-  const live = livePeers(context.peers, replica.selfId, context.nowMs).map((peer) => peer.nodeId);
+  const live = livePeers(context.participants, replica.selfId, context.nowMs).map((peer) => peer.nodeId);
   const obstacle = whyNotAsk(replica, live, context);
   if (obstacle !== null) {
     replica.leadership = null;
@@ -197,7 +197,7 @@ export function onStartViewChange(
   context: ViewContext,
   effects: Effect[],
 ): void {
-  if (!takesPart(replica, context.peers, fromId, message)) return;
+  if (!takesPart(replica, context.participants, fromId, message)) return;
   const why = whyNotFollow(replica, fromId, message, context);
   if (why !== null) {
     refuseMessage(replica, fromId, `it wants to lead, but ${why}`, context, effects, 'info');
@@ -230,7 +230,7 @@ export function onDoViewChange(
   effects: Effect[],
 ): void {
   // An agent that cannot read the log answers as well.
-  if (!takesPart(replica, context.peers, fromId, message)) return;
+  if (!takesPart(replica, context.participants, fromId, message)) return;
   noteEpoch(replica, message.enteredEpoch);
   const { leadership } = replica;
   // Two candidates may have asked for the same epoch. Answers to the other one do not count for this node.
@@ -265,7 +265,9 @@ function onLateAnswer(replica: Replica, leadership: Leadership, nowMs: number): 
 
 /** Starts the view if the answers allow it. Until then it waits, and `waitingFor` says for what. */
 function finishViewChange(replica: Replica, leadership: Leadership, context: ViewContext, effects: Effect[]): void {
-  const answered = leadership.asked.every((nodeId) => leadership.answers.has(nodeId) || !context.peers.has(nodeId));
+  const answered = leadership.asked.every(
+    (nodeId) => leadership.answers.has(nodeId) || !context.participants.has(nodeId),
+  );
   const someoneIsSlow = replica.lateAnswerMs !== 0 && context.nowMs - replica.lateAnswerMs <= askAgainMs;
   const waitMs = someoneIsSlow ? slowAnswerWaitMs : answerWaitMs;
   if (!answered && context.nowMs - leadership.phaseSinceMs < waitMs) return;

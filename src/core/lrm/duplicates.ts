@@ -20,6 +20,7 @@ import type { Sighting, Stray } from './duplicate-memory.js';
 import type { OperationOutcome } from './evidence.js';
 import { begin, isIncoming, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
 import { strays } from './report.js';
+import { rightsOf } from './standing.js';
 
 /** The value of `duplicate` in the detail of a notice. Alerts follow these. */
 export type DuplicateNews = 'found' | 'proved' | 'stopped' | 'gone' | 'assigned';
@@ -42,7 +43,7 @@ const strayIntervalMs = 5_000;
 const sightingMs = 30_000;
 
 /** Takes in the sightings and confirmations of the other nodes. Call it before `reconcile`. */
-export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { stopAll }: Permission): void {
+export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { standing }: Permission): void {
   const { rivals, strays } = lrm.duplicates;
   if (peers.length === 0 && rivals.size === 0) return;
   const ended = new Set(rivals.keys());
@@ -52,7 +53,7 @@ export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { stopA
       if (sighting === undefined || service?.state !== 'started' || service.uid !== uid) continue;
       const key = `${sid} ${incarnation} ${sighting}`;
       // A node that stops everything cannot vouch for its copy.
-      if (stopAll || !isMine(lrm, service) || ended.delete(key)) continue;
+      if (rightsOf[standing].stopsAll || !isMine(lrm, service) || ended.delete(key)) continue;
       rivals.set(key, { sid, nodeId, sighting, firstOperationId: lrm.nextOperationId, runsHere: null });
       noteChange(lrm);
     }
@@ -72,7 +73,7 @@ export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { stopA
 export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
   const { state, duplicates } = lrm;
   // A node whose log may be outdated cannot tell whose resource it sees.
-  if (state === null || !permission.caughtUp || permission.stopAll) return;
+  if (state === null || !rightsOf[permission.standing].isCurrent) return;
   for (const { sid, runsHere } of duplicates.rivals.values()) {
     const local = lrm.services.get(sid);
     if (runsHere !== null || local?.condition !== 'running' || local.operationId !== null) continue;

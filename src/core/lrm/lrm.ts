@@ -11,6 +11,7 @@ import {
 } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
 import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js';
+import { rightsOf, type Standing } from './standing.js';
 
 /**
  * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a service
@@ -64,10 +65,9 @@ export interface Lrm {
 }
 
 /** Nothing becomes due until then, as long as this node may do the same. */
-interface Idle extends Pick<Permission, 'caughtUp' | 'goesOnAlone' | 'mayStart' | 'stopAll'> {
+interface Idle {
+  readonly standing: Standing;
   readonly untilMs: number;
-  /** Nothing may run on this node, because it is cut off from the others. */
-  readonly isCutOff: boolean;
   /** An operation is due, but all workers of its type are busy. */
   readonly isHeldBack: boolean;
 }
@@ -127,20 +127,10 @@ export interface LocalService {
   retryMs: number;
 }
 
-/** The things that this node may do now. core/node/acting.ts decides it from the view, the lease and the watchdog. */
+/** What this node may do now. */
 export interface Permission {
-  /** This node is in a view, and knows everything that was committed before it joined. */
-  readonly caughtUp: boolean;
-  /**
-   * This node has no view, but holds its lease through the heartbeat disk. It restarts what has run here, as far as `mayStart`
-   * and `stopAll` allow.
-   */
-  readonly goesOnAlone: boolean;
-  /** This node holds a lease, its watchdog is armed, and the log has its present boot. */
-  readonly mayStart: boolean;
-  /** The machine shuts down or is cut off, so everything that runs here has to stop. */
-  readonly stopAll: boolean;
-  /** Time at which a stop has to be forced, because the lease of a node that is cut off ends; null: there is no need. */
+  readonly standing: Standing;
+  /** Time at which a stop has to be forced, because the lease of an isolated node ends; null: there is no need. */
   readonly forcedStopMs: number | null;
   /** The target of the service's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (service: ServiceRecord) => boolean;
@@ -198,7 +188,7 @@ export function noteChange(lrm: Lrm, changesAnswers = true): void {
 export function noteRoutine(lrm: Lrm, { nextMonitorMs }: LocalService): void {
   const { idle } = lrm;
   lrm.idle =
-    idle === null || idle.isHeldBack || idle.stopAll
+    idle === null || idle.isHeldBack || rightsOf[idle.standing].stopsAll
       ? null
       : { ...idle, untilMs: Math.min(idle.untilMs, nextMonitorMs) };
 }
@@ -458,8 +448,9 @@ function newRequest(local: LocalService, uid: number): void {
 /** Begins the operations that are due. To be called after every event, and as time passes. */
 export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
   const { state, idle } = lrm;
-  if (state === null || (idle !== null && nowMs < idle.untilMs && isSamePermission(idle, permission))) return;
-  const isCutOff = permission.forcedStopMs !== null;
+  const { standing } = permission;
+  if (state === null || (idle?.standing === standing && nowMs < idle.untilMs)) return;
+  const isCutOff = standing === 'isolated';
   let untilMs = Number.POSITIVE_INFINITY;
   let isHeldBack = false;
   // Each type has workers of its own. So if libvirt hangs, the operations of units and containers go on.
@@ -497,8 +488,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   for (const sid of lrm.unknown) if (state.services[sid]?.state === 'recovery') look(sid);
   for (const sid of isCutOff ? lrm.services.keys() : lrm.unknown) look(sid);
   untilMs = Math.min(untilMs, lookAtOff(lrm, state, nowMs, effects));
-  const { caughtUp, goesOnAlone, mayStart, stopAll } = permission;
-  lrm.idle = { untilMs, isCutOff, isHeldBack, caughtUp, goesOnAlone, mayStart, stopAll };
+  lrm.idle = { standing, untilMs, isHeldBack };
 }
 
 /**
@@ -525,12 +515,6 @@ function lookAtOff(lrm: Lrm, { services }: ClusterState, nowMs: number, effects:
   return nowMs + offGapMs;
 }
 
-function isSamePermission(a: Idle, b: Permission): boolean {
-  const isSameView = a.caughtUp === b.caughtUp && a.goesOnAlone === b.goesOnAlone;
-  const isSameContact = a.isCutOff === (b.forcedStopMs !== null);
-  return isSameView && isSameContact && a.mayStart === b.mayStart && a.stopAll === b.stopAll;
-}
-
 /** Returns when a service for which nothing is due now has to be looked at again, if nothing changes until then. */
 function nextLookMs(local: LocalService, service: ServiceRecord, isCutOff: boolean, nowMs: number): number {
   if (nowMs < local.retryMs) return local.retryMs;
@@ -552,16 +536,15 @@ function nextOperation(
   // Monitoring changes nothing, so it needs no permission.
   if (local.condition === 'unknown') return 'monitor';
   const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
-  if (permission.forcedStopMs !== null) {
+  if (permission.standing === 'isolated') {
     // Nothing may run here from now on, whoever has started it. So this node also goes on looking.
     if (mayNeedStop) return local.failure === null ? 'stop' : null;
     return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   }
   if (!isMine(lrm, service)) return null;
-  if (permission.stopAll)
-    return (mayNeedStop || isAskedToStop(local, service)) && local.failure === null ? 'stop' : null;
-  const mayGoOn = permission.goesOnAlone && service.state === 'started' && local.runningSinceMs > 0;
-  if (!(permission.caughtUp || mayGoOn) || lrm.state?.disarm?.phase === 'disarmed') return null;
+  const { stopsAll, isCurrent } = rightsOf[permission.standing];
+  if (stopsAll) return (mayNeedStop || isAskedToStop(local, service)) && local.failure === null ? 'stop' : null;
+  if (!isCurrent && !(service.state === 'started' && mayStart(permission, local))) return null;
   switch (service.state) {
     case 'request_stop':
     case 'relocate':
@@ -577,6 +560,11 @@ function nextOperation(
     default:
       return null;
   }
+}
+
+function mayStart({ standing }: Permission, { runningSinceMs }: LocalService): boolean {
+  const { starts } = rightsOf[standing];
+  return starts === 'all' || (starts === 'seen-running' && runningSinceMs > 0);
 }
 
 /**
@@ -613,7 +601,7 @@ function keepStarted(lrm: Lrm, local: LocalService, permission: Permission, nowM
   if (local.failure !== null) return null;
   if (local.condition === 'broken') return 'stop';
   if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
-    return permission.mayStart ? 'start' : null;
+    return mayStart(permission, local) ? 'start' : null;
   }
   // A start would make a second copy. After this failure, the manager assigns the service to the node that runs it.
   local.failure = 'it was not started, because it already runs on another node';
@@ -655,14 +643,14 @@ function announce(
   local: LocalService,
   service: ServiceRecord,
   operation: Exclude<Operation, 'monitor'>,
-  { stopAll, forcedStopMs }: Permission,
+  { standing }: Permission,
   effects: Effect[],
 ): void {
   const { sid, attempts } = local;
   const attempt = operation === 'start' && attempts > 1 ? ` (attempt ${attempts})` : '';
   const isRequested = operation !== 'stop' || service.state === 'request_stop' || service.state === 'relocate';
-  const reasonToStopAll = forcedStopMs === null ? 'this node shuts down' : 'this node is cut off';
-  const ownReason = stopAll ? reasonToStopAll : 'it is not in a clean state';
+  const reasonToStopAll = standing === 'leaving' ? 'this node shuts down' : 'this node is cut off';
+  const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : 'it is not in a clean state';
   const reason = isRequested ? service.reason : ownReason;
   notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${attempt}: ${reason}`, { sid, operation });
 }

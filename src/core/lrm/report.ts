@@ -3,6 +3,7 @@
 import type { Looking, LrmReport, LrmResult } from '../log/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
 import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
+import { rightsOf, type Standing } from './standing.js';
 
 /**
  * Returns a number that grows whenever there is something new to report. While this node still looks for some resources,
@@ -82,7 +83,7 @@ export function lookingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Look
 
 /** Returns all that the leader has to hear at once, to be compared. */
 export function answersOf(lrm: Lrm): string {
-  const all = results(lrm, true).map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
+  const all = results(lrm, 'active').map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
     return `${sid} ${uid} ${outcome} ${permanent ?? false} ${hasArrived ?? false} ${detail}`;
   });
   const left = remains(lrm).map((sid) => `remains ${sid}`);
@@ -112,7 +113,7 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
 /**
  * Returns the answers to the present requests of the manager, without those that are already in the committed state.
  */
-export function results(lrm: Lrm, mayStart: boolean): LrmResult[] {
+export function results(lrm: Lrm, standing: Standing): LrmResult[] {
   const all: LrmResult[] = [];
   for (const service of lrm.mine) {
     const local = lrm.services.get(service.sid);
@@ -121,7 +122,7 @@ export function results(lrm: Lrm, mayStart: boolean): LrmResult[] {
   }
   for (const service of lrm.incoming) {
     const local = lrm.services.get(service.sid);
-    const outcome = local === undefined || local.uid !== service.uid ? null : answerAsTarget(local, service, mayStart);
+    const outcome = local === undefined || local.uid !== service.uid ? null : answerAsTarget(local, service, standing);
     if (local !== undefined && outcome !== null) all.push(resultOf(local, outcome));
   }
   return all;
@@ -169,8 +170,8 @@ function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['o
   }
 }
 
-function answerAsTarget(local: LocalService, service: ServiceRecord, mayStart: boolean): LrmResult['outcome'] | null {
-  if (service.state === 'migrate') return mayStart ? 'ready' : null;
+function answerAsTarget(local: LocalService, service: ServiceRecord, standing: Standing): LrmResult['outcome'] | null {
+  if (service.state === 'migrate') return rightsOf[standing].starts === 'all' ? 'ready' : null;
   // It has arrived, and breaks here. Once it is assigned to this node, it is stopped and started again.
   return local.condition === 'broken' ? 'running' : whatIsSeen(local);
 }

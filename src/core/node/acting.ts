@@ -1,22 +1,23 @@
 /**
  * This node's own part: it watches its lease, arms its watchdog, runs its services, and resets itself if it was
- * declared fenced. `mayStart` decides whether it may start a service.
+ * declared fenced.
  */
 
-import { isHeld, renew } from '../fencing/lease.js';
+import { renew } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
 import { type Effect, notice } from '../log/effects.js';
-import { committedAfter, declaresReleased, registeredBoundMs } from '../log/log.js';
+import { committedAfter } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
 import { follow, lookForForeign, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { prepareEnd } from './agent-end.js';
-import { forcedStopMs, isIsolated } from './isolation.js';
+import { forcedStopMs } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
-import { withoutNetworkMs } from './pulse-disk.js';
-import { hasLooked, isEnding, prepareShutdown, stopsAll } from './shutdown.js';
+import { isInView, reportOf } from './members.js';
+import { hasLooked, isEnding, prepareShutdown } from './shutdown.js';
+import { isBoundKnown, standingOf } from './standing.js';
 
 /**
  * A lease that was not renewed for this long is running out. At least two heartbeats have got no echo by then. Pulses over a
@@ -100,14 +101,12 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
     controlWatchdog(watchdog, need, effects);
   }
   noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm), context.nowMs);
+  cluster.standing = standingOf(node, cluster, context.nowMs);
   const permission: Permission = {
-    caughtUp,
-    goesOnAlone: goesOnAlone(node, cluster, context.nowMs),
-    mayStart: mayStart(node, cluster, context.nowMs),
-    stopAll: stopsAll(node, cluster, context.nowMs) || isIsolated(cluster),
+    standing: cluster.standing,
     forcedStopMs: forcedStopMs(cluster),
     isAwaited: (service) => isAwaited(cluster, service, context.nowMs),
-    isInView: (nodeId) => replica.view?.members.some((member) => member.nodeId === nodeId) ?? false,
+    isInView: (nodeId) => isInView(cluster, nodeId),
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
   hearOfDuplicates(lrm, duplicateReports(cluster), permission);
@@ -128,47 +127,12 @@ function probeAfterAbsence(node: LocalNode, cluster: ClusterPart, nowMs: number)
   cluster.inViewMs = nowMs;
 }
 
-/**
- * True if this node has no view and keeps its resources through the heartbeat disk (§2.6): either the whole network is down,
- * or the others have a view and `isolated=keep` leaves them here.
- */
-function goesOnAlone({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { replica, isolation, watchdog } = cluster;
-  if (options.pulseDisk === null || replica.view !== null || watchdog.declaredFenced) return false;
-  if (isolation.others !== null) return log.committed.options.isolated === 'keep';
-  return withoutNetworkMs(cluster, nowMs) !== null;
-}
-
-/**
- * Do the others know this boot and its bound? If this node is lost, they wait for the registered bound. The lease of a
- * longer one could outlast that wait.
- */
-function isBoundKnown({ log, options }: LocalNode, { selfId, boundMs }: ClusterPart): boolean {
-  return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= boundMs;
-}
-
-/**
- * May this node start a service now, or take one over by migration? It must hold a lease with its watchdog armed on it.
- * The others must know this boot and its bound, because they go by them if the node is lost. And the node must not have
- * said that it will start nothing more: a lease proves that this boot was not fenced, but not that it has kept its resources.
- */
-export function mayStart(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  return (
-    cluster.watchdog.state === 'armed' &&
-    isHeld(cluster.lease, nowMs) &&
-    isBoundKnown(node, cluster) &&
-    !declaresReleased(node.log, cluster.selfId, node.options.bootId) &&
-    node.log.committed.disarm?.phase !== 'disarmed' &&
-    node.shutdown === null &&
-    node.end === null
-  );
-}
-
 /** Returns the reports from this view that mention a second copy. */
-function duplicateReports({ peers, replica, selfId }: ClusterPart): PeerReport[] {
+function duplicateReports(cluster: ClusterPart): PeerReport[] {
   const reports: PeerReport[] = [];
-  for (const { nodeId, heartbeat } of peers.values()) {
-    if (nodeId === selfId || heartbeat === null || heartbeat.epoch !== replica.view?.epoch) continue;
+  for (const { nodeId } of cluster.replica.view?.members ?? []) {
+    const heartbeat = nodeId === cluster.selfId ? null : reportOf(cluster, nodeId);
+    if (heartbeat === null) continue;
     const { incarnation, lrm: report } = heartbeat;
     if (report.copies !== undefined || report.confirmed !== undefined) reports.push({ nodeId, incarnation, report });
   }
@@ -183,13 +147,11 @@ function isHalted({ peers }: ClusterPart, { sid, nodeId }: ServiceRecord): boole
 }
 
 /** Has the target of a migration said in this view, a moment ago, that it is protected and waits for the service? */
-function isAwaited({ peers, replica }: ClusterPart, service: ServiceRecord, nowMs: number): boolean {
-  const { view } = replica;
-  const target = service.targetId === null ? undefined : peers.get(service.targetId);
+function isAwaited(cluster: ClusterPart, service: ServiceRecord, nowMs: number): boolean {
+  const target = service.targetId === null ? undefined : cluster.peers.get(service.targetId);
   if (target === undefined || nowMs - target.heardMs > readyMs) return false;
-  const { heartbeat } = target;
-  if (heartbeat === null || view === null || heartbeat.epoch !== view.epoch) return false;
-  if (heartbeat.bootId !== service.targetBootId) return false;
+  const heartbeat = reportOf(cluster, target.nodeId);
+  if (heartbeat === null || heartbeat.bootId !== service.targetBootId) return false;
   return heartbeat.lrm.results.some(
     (result) => result.sid === service.sid && result.uid === service.uid && result.outcome === 'ready',
   );

@@ -19,10 +19,10 @@ import { isCounting, leaveUnguarded } from '../fencing/watchdog-control.js';
 import { type Effect, notice } from '../log/effects.js';
 import { committedAfter } from '../log/log.js';
 import type { ViewContext } from '../log/replica.js';
-import { whyNotTaken } from '../log/replication.js';
 import { needsProtection, strays } from '../lrm/report.js';
 import { isFenced } from '../state/cluster-state.js';
 import type { AgentEnd, ClusterPart, LocalNode } from './local-node.js';
+import { stallOf } from './progress.js';
 import { hasLooked, runsNothing } from './shutdown.js';
 
 /**
@@ -76,18 +76,19 @@ export function prepareEnd(node: LocalNode, cluster: ClusterPart, context: ViewC
 
 /** Requests the entry that changes nothing, and looks whether it is committed. */
 function confirm(
-  { log, options }: LocalNode,
-  { lease, replica }: ClusterPart,
+  node: LocalNode,
+  cluster: ClusterPart,
   end: AgentEnd,
-  { nowMs, quorate }: ViewContext,
+  { nowMs }: ViewContext,
   effects: Effect[],
 ): void {
+  const { log, options } = node;
   const requestId = `${options.incarnation}-end`;
   const committed = committedAfter(log.record, end.searchedIndex) ?? [];
   if (committed.some(({ origin }) => origin?.requestId === requestId)) end.isConfirmed = true;
   end.searchedIndex = log.record.commitIndex;
   const isDue = nowMs - (end.requestedMs ?? Number.NEGATIVE_INFINITY) >= repeatMs;
-  if (end.isConfirmed || !isDue || lease.deliveredSeq < end.firstSeq || whyNotTaken(replica, quorate) !== null) return;
+  if (end.isConfirmed || !isDue || cluster.lease.deliveredSeq < end.firstSeq || stallOf(node, cluster) !== null) return;
   end.requestedMs = nowMs;
   effects.push({
     type: 'send',

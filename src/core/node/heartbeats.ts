@@ -24,13 +24,13 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
-import { holdersOf, isHeldByOther, limits, provedDead } from '../state/cluster-state.js';
+import { holdersOf, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, isAbout } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
-import { mayStart } from './acting.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
+import { isMissing } from './members.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
 
@@ -71,7 +71,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     canRun(node, cluster),
     watchdog.state === 'armed',
     isExposed(watchdog, cluster.budget.effectiveMs, nowMs),
-    mayStart(node, cluster, nowMs),
+    cluster.standing === 'active',
     node.shutdown?.kind,
     isReleased(node, cluster),
   ];
@@ -90,7 +90,7 @@ function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sin
     const isShot =
       node.log.committed.fenceDevices !== undefined &&
       isJustDue(Math.min(silentMs, unheardMs(node, cluster, nodeId, nowMs)) - requiredSilenceMs(node, cluster));
-    return (isTakeover || isShot) && !presentNodes(node, cluster).has(nodeId);
+    return (isTakeover || isShot) && isMissing(node, cluster, nodeId);
   });
 }
 
@@ -107,9 +107,8 @@ function silenceTowards({ grants, electorate, replica }: ClusterPart, nodeId: nu
 export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
   if (cluster.replica.view === null) return [];
   const { committed, record } = node.log;
-  const members = presentNodes(node, cluster);
   const lost = Object.values(committed.nodes).filter(({ nodeId, bootId, unprotected }) => {
-    if (members.has(nodeId) || provedDead(committed, nodeId, bootId)) return false;
+    if (!isMissing(node, cluster, nodeId) || provedDead(committed, nodeId, bootId)) return false;
     return !unprotected || provingLevels(committed, nodeId, bootId).length > 0;
   });
   if (lost.length === 0) return [];
@@ -118,21 +117,6 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
     cluster.holders = { commitIndex, nodeIds: holdersOf(committed) };
   }
   return lost.map(({ nodeId }) => nodeId).filter((nodeId) => cluster.holders.nodeIds.has(nodeId));
-}
-
-/** The members of the view, without those whose node id another machine had before that may still run services. */
-function presentNodes({ log }: LocalNode, { replica, peers }: ClusterPart): Set<number> {
-  const isPresent = (nodeId: number): boolean => {
-    const bootId = peers.get(nodeId)?.heartbeat?.bootId;
-    return bootId === undefined || !isHeldByOther(log.committed, nodeId, bootId);
-  };
-  return new Set(replica.view?.members.map(({ nodeId }) => nodeId).filter(isPresent));
-}
-
-/** Returns the members of the view that get no services, because another machine may run some under their node id. */
-export function newcomers(node: LocalNode, cluster: ClusterPart): number[] {
-  const present = presentNodes(node, cluster);
-  return (cluster.replica.view?.members ?? []).map(({ nodeId }) => nodeId).filter((nodeId) => !present.has(nodeId));
 }
 
 /** May the manager assign services to this node? */
@@ -193,7 +177,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
   const ended = down(lrm);
   const looking = lookingOf(lrm);
   return {
-    results: results(lrm, mayStart(node, cluster, nowMs)),
+    results: results(lrm, cluster.standing),
     strays: strays(lrm),
     ...(left.length > 0 ? { remains: left } : {}),
     ...(hidden.length > 0 ? { unseen: hidden } : {}),

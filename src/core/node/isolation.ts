@@ -22,6 +22,7 @@ import { hasCaughtUp } from '../log/replica.js';
 import { lookForAll } from '../lrm/lrm.js';
 import { isSomethingRunning } from '../lrm/report.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { isInView } from './members.js';
 import { linkReports } from './pulses.js';
 import { runsNothing } from './shutdown.js';
 
@@ -151,9 +152,11 @@ export function withdrawal(node: LocalNode, { isolation }: ClusterPart): DiskPul
 }
 
 /** Returns the boots that have withdrawn from the present view of this node. */
-export function withdrawnFrom({ isolation, replica }: ClusterPart): Map<number, Withdrawal> {
-  const { view } = replica;
+export function withdrawnFrom(cluster: ClusterPart): Map<number, Withdrawal> {
+  const { isolation } = cluster;
+  const { view } = cluster.replica;
   if (view === null || isolation.withdrawn.size === 0) return new Map();
-  const isMember = (id: number): boolean => view.members.some(({ nodeId }) => nodeId === id);
-  return new Map([...isolation.withdrawn].filter(([nodeId, { epoch }]) => epoch === view.epoch && !isMember(nodeId)));
+  return new Map(
+    [...isolation.withdrawn].filter(([nodeId, { epoch }]) => epoch === view.epoch && !isInView(cluster, nodeId)),
+  );
 }

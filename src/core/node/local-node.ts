@@ -10,6 +10,7 @@ import type { LoadReport, Message } from '../log/messages.js';
 import type { LastView, Replica } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
+import type { Standing } from '../lrm/standing.js';
 import type { ManagerMemory } from '../manager/round.js';
 import type { CompiledRules } from '../placement/rules.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
@@ -142,6 +143,10 @@ export interface ClusterPart {
   /** Whether there are bad links, and since when that is so; `told` is what the log has said last. */
   readonly badLinks: { present: boolean; sinceMs: number; told: boolean };
   readonly lrm: Lrm;
+  /** What this node may do with its resources, see standing.ts. */
+  standing: Standing;
+  /** When the cluster was last seen to be able to commit, and how long ago that was at the last event. See progress.ts. */
+  readonly progress: { atMs: number; stalledMs: number; commitIndex: number };
   /** When this node last asked whether it has to reset itself for a service that it cannot stop; `due`: it has to. */
   readonly unstoppable: { lookedMs: number; due: SelfReset | null; isResetting: boolean };
   readonly watchdog: WatchdogControl;

@@ -10,11 +10,11 @@ import { propose } from '../log/replication.js';
 import { decide } from '../manager/manager.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
-import { isHeldByOther } from '../state/cluster-state.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { awaitedNodes } from './heartbeats.js';
 import { withdrawnFrom } from './isolation.js';
 import type { ClusterPart, CompiledRulesOf, LocalNode } from './local-node.js';
+import { memberIds, reportOf, roleOf } from './members.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;
@@ -60,43 +60,37 @@ function reportsOf(node: LocalNode, cluster: ClusterPart): string | null {
   if (awaitedNodes(node, cluster).length > 0) return null;
   let reports = `${view?.epoch}`;
   for (const { nodeId } of view?.members ?? []) {
-    const peer = cluster.peers.get(nodeId);
-    const heartbeat = peer?.heartbeat;
-    if (heartbeat == null || heartbeat.epoch !== view?.epoch) return null;
+    const heartbeat = reportOf(cluster, nodeId);
+    if (heartbeat === null) return null;
     const { lrm, fenceBoundMs } = heartbeat;
     const able = `${lrm.canRun}${lrm.active}${lrm.exposed}${lrm.mode}${lrm.released}${lrm.empty}${fenceBoundMs}`;
     const looks = `${lrm.probedThrough} ${lrm.lookedThrough} ${JSON.stringify(lrm.looking)}`;
-    reports += ` ${nodeId} ${peer?.incarnation} ${lrm.revision} ${looks} ${able}`;
+    reports += ` ${nodeId} ${lrm.revision} ${looks} ${able}`;
   }
   return reports;
 }
 
-/**
- * Returns what the manager may know. Only heartbeats that members of this view have sent in this view count. An older
- * report of silence could come from a node that has granted the lost node a lease since (§2.4).
- *
- * A member counts as absent as long as another machine may run services under its node id.
- */
+/** Returns what the manager may know. members.ts says whose reports count. */
 export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: number): ManagerInput {
   const { view } = cluster.replica;
   const members = new Map<number, Heartbeat>();
   const newcomers = new Map<number, Heartbeat>();
   const unheard = new Set<number>();
   const silences = new Map<number, SilenceReport[]>();
-  for (const { nodeId, incarnation } of view?.members ?? []) {
-    const peer = cluster.peers.get(nodeId);
-    if (peer?.heartbeat?.epoch !== view?.epoch || peer?.incarnation !== incarnation || !peer?.heartbeat) {
+  for (const nodeId of memberIds(cluster)) {
+    const heartbeat = reportOf(cluster, nodeId);
+    if (heartbeat === null) {
       unheard.add(nodeId);
       continue;
     }
-    const isNewcomer = isHeldByOther(node.log.committed, nodeId, peer.heartbeat.bootId);
-    (isNewcomer ? newcomers : members).set(nodeId, peer.heartbeat);
-    for (const report of peer.heartbeat.silences) {
+    (roleOf(node, cluster, nodeId) === 'newcomer' ? newcomers : members).set(nodeId, heartbeat);
+    const ageMs = nowMs - (cluster.heardMs.get(nodeId) ?? 0);
+    for (const report of heartbeat.silences) {
       // Another machine had this node id before. The silence of the new one says nothing about what the old one granted.
       if (report.nodeId === nodeId) continue;
       const reports = silences.get(report.nodeId) ?? [];
       const { nodeId: _, ...silence } = report;
-      reports.push({ fromId: nodeId, ageMs: nowMs - peer.heardMs, ...silence });
+      reports.push({ fromId: nodeId, ageMs, ...silence });
       silences.set(report.nodeId, reports);
     }
   }

@@ -20,6 +20,7 @@ import {
 } from '../state/electorate.js';
 import { mayRun } from '../state/service-states.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { memberIds } from './members.js';
 
 /** Corosync also counts the vote of a node whose agent is too old to take part (§7). */
 function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart): number[] {
@@ -77,8 +78,8 @@ function changeRisks(former: Votes, inReach: readonly number[]): string[] {
 export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): string | null {
   const { committed } = log;
   if (shutdown?.doneSinceMs == null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
-  const { electorate, peers, replica, selfId } = cluster;
-  const others = (replica.view?.members ?? []).flatMap(({ nodeId }) => (nodeId === selfId ? [] : nodeId));
+  const { electorate, peers, selfId } = cluster;
+  const others = memberIds(cluster).filter((nodeId) => nodeId !== selfId);
   const isReleased = (nodeId: number): boolean =>
     committed.nodes[nodeId]?.releasedBootId === peers.get(nodeId)?.heartbeat?.bootId;
   const releases = log.record.entries.flatMap(({ command }) =>

@@ -21,6 +21,7 @@ import { allStopped, needsProtection } from '../lrm/report.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import type { ClusterOptions } from '../state/settings.js';
 import type { ClusterPart, LocalNode, Shutdown, ShutdownKind } from './local-node.js';
+import { memberIds } from './members.js';
 import { whyItStays } from './risks.js';
 
 /** A node that has been in no view for this long cannot hand its services over. It stops them and goes down. */
@@ -156,12 +157,12 @@ export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
  */
 function isNeeded(node: LocalNode, cluster: ClusterPart): boolean {
   if (whyItStays(node, cluster) !== null) return true;
-  const { replica, peers, selfId } = cluster;
-  const others = (replica.view?.members ?? []).filter(({ nodeId }) => nodeId !== selfId);
-  const heartbeats = others.map(({ nodeId }) => peers.get(nodeId)?.heartbeat ?? null);
+  const { peers, selfId } = cluster;
+  const others = memberIds(cluster).filter((nodeId) => nodeId !== selfId);
+  const heartbeats = others.map((nodeId) => peers.get(nodeId)?.heartbeat ?? null);
   if (!heartbeats.every((heartbeat) => heartbeat?.lrm.leaving === true)) return false;
   const { nodes } = node.log.committed;
-  return others.some(({ nodeId }, i) => nodes[nodeId]?.releasedBootId !== heartbeats[i]?.bootId);
+  return others.some((nodeId, i) => nodes[nodeId]?.releasedBootId !== heartbeats[i]?.bootId);
 }
 
 function isUnstoppable(local: LocalService | undefined): boolean {

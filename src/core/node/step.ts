@@ -9,16 +9,7 @@ import type { Message } from '../log/messages.js';
 import { breakHold, expireHold, startRing } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
 import { deviceCounts, electorateOf, leaveView, type ViewContext } from '../log/replica.js';
-import {
-  onAck,
-  onAppend,
-  onCommit,
-  onLocalRequest,
-  onRefusal,
-  onRequest,
-  onStartView,
-  refuse,
-} from '../log/replication.js';
+import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
 import { onChanged, onOutcome, onProgress } from '../lrm/outcome.js';
@@ -36,6 +27,7 @@ import { heartbeatMs, isRepetition, onHeartbeat, sendHeartbeat } from './heartbe
 import { considerIsolation } from './isolation.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now } from './local-node.js';
 import { manage } from './manager-turn.js';
+import { noteProgress, stallOf } from './progress.js';
 import { keptBreakMs, onDiskPulse, writeDiskPulse } from './pulse-disk.js';
 import { attendLinks, onPulse } from './pulses.js';
 import { tellRisks } from './risks.js';
@@ -163,13 +155,10 @@ function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
 }
 
 function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): ViewContext {
-  const peers = participants(cluster.replica, cluster.peers);
-  const { reach } = node.membership;
   return {
     configured: cluster.configured,
-    agentsInReach: peers === cluster.peers ? reach : reach.filter((nodeId) => peers.has(nodeId)),
     rideThroughMs: cluster.budget.rideThroughMs,
-    peers,
+    participants: participants(cluster.replica, cluster.peers),
     quorate: isQuorate(node.membership),
     nowMs: now.bootMs,
     wallMs: now.wallMs,
@@ -231,7 +220,7 @@ function onEvent(
       onChecked(node, cluster, event.callId, event.answer, context.nowMs);
       break;
     case 'request':
-      onLocalRequest(cluster.replica, event.requestId, event.command, context, effects);
+      onLocalRequest(node, cluster, event, effects);
       break;
     case 'load':
       cluster.load = event.load;
@@ -292,6 +281,18 @@ function onMessage(
   }
 }
 
+/** Passes a change that a user of this node asks for to the leader. */
+function onLocalRequest(
+  node: LocalNode,
+  cluster: ClusterPart,
+  { requestId, command }: NodeEvent & { type: 'request' },
+  effects: Effect[],
+): void {
+  const stall = stallOf(node, cluster);
+  if (stall === null) effects.push({ type: 'send', message: { type: 'request', requestId, command } });
+  else refuse(requestId, 'HF_NO_QUORUM', `nothing was changed: ${stall.text}`, effects);
+}
+
 function onQuorum(
   node: LocalNode,
   cluster: ClusterPart,
@@ -335,11 +336,12 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
-  cluster.lease.agentsInReach = deviceCounts(cluster.electorate, context) ? context.agentsInReach : null;
+  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? [...context.participants.keys()] : null;
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));
   echoOnlyTo(cluster.grants, grantees, sparedMs, context.nowMs);
+  noteProgress(node, cluster, context.nowMs);
   reconfigure(node, cluster, context, effects);
   raiseClusterVersion(node, cluster, context, effects);
   manage(node, cluster, context, effects);

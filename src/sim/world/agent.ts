@@ -102,8 +102,7 @@ export class HostedAgent extends Agent {
     const nowMs = this.#nowMs();
     if (idle === null || nowMs >= idle.untilMs) return;
     const due: Effect[] = [];
-    const forcedStopMs = idle.isCutOff ? nowMs : null;
-    const permission = { ...idle, forcedStopMs, isAwaited: () => true, isInView: () => true };
+    const permission = { standing: idle.standing, forcedStopMs: null, isAwaited: () => true, isInView: () => true };
     // A service may be monitored a little later.
     reconcile({ ...structuredClone(lrm), idle: null }, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');
@@ -142,9 +141,8 @@ export class HostedAgent extends Agent {
     const proposals = commands.map((command) => ({ command, origin: mayPropose('user', command) ? asked : null }));
     const context = {
       configured: cluster.configured,
-      agentsInReach: membership.reach,
       rideThroughMs: cluster.budget.rideThroughMs,
-      peers: cluster.peers,
+      participants: cluster.peers,
       quorate: isQuorate(membership),
       nowMs: clock.bootMs(),
       wallMs: clock.wallMs(),

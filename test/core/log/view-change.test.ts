@@ -28,7 +28,7 @@ function context(nowMs: number): ViewContext {
     ]),
   );
   const configured = { nodes, expectedVotes: 3 };
-  return { configured, agentsInReach: [1, 2, 3], rideThroughMs: 6_200, peers, quorate: true, nowMs, wallMs: 0 };
+  return { configured, rideThroughMs: 6_200, participants: peers, quorate: true, nowMs, wallMs: 0 };
 }
 
 function sent(effects: readonly Effect[]): Message[] {
@@ -231,7 +231,7 @@ t.test('a node that has not got the question is asked again soon, a node that is
   const asksAgain = (nowMs: number, enteredEpoch: number): boolean => {
     const world = context(nowMs);
     const heartbeat = { ...firstHeartbeat(), epoch: 0, enteredEpoch };
-    world.peers.set(2, { nodeId: 2, incarnation: 'x', heartbeat, load: null, loadMs: nowMs, heardMs: nowMs });
+    world.participants.set(2, { nodeId: 2, incarnation: 'x', heartbeat, load: null, loadMs: nowMs, heardMs: nowMs });
     const asked: Effect[] = [];
     considerView(replica, world, asked);
     return sent(asked).some((message) => message.type === 'start-view-change');
@@ -244,7 +244,10 @@ t.test('a node that has not got the question is asked again soon, a node that is
 
 t.test('with a quorum device, a node whose store was lost has to store what is committed, too', async (t) => {
   const configured = { nodes: nodes.slice(0, 2), expectedVotes: 3, deviceVotes: 1 };
-  const now = (nowMs: number): ViewContext => ({ ...context(nowMs), configured, agentsInReach: [1, 2] });
+  const now = (nowMs: number): ViewContext => {
+    const participants = new Map([...context(nowMs).participants].filter(([nodeId]) => nodeId <= 2));
+    return { ...context(nowMs), configured, participants };
+  };
   const { replica, epoch } = candidate(now);
   replica.hold.sinceMs = 0;
   onDoViewChange(replica, 1, answer(epoch, 1, { blank: false, unbrokenEpoch: 2 }), now(20_000), []);

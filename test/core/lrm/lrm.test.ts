@@ -24,10 +24,7 @@ import { add } from '../../fixtures/add-resource.js';
 import { nodeUp, serviceState } from '../../fixtures/service-commands.js';
 
 const permission: Permission = {
-  caughtUp: true,
-  goesOnAlone: false,
-  mayStart: true,
-  stopAll: false,
+  standing: 'active',
   forcedStopMs: null,
   isAwaited: () => true,
   isInView: () => true,
@@ -86,7 +83,7 @@ t.test('a start that fails after the manager has asked for a stop is no failure 
   finish('unable', 'its disk does not answer', 300);
   t.strictSame(look(2_000), ['stop']);
   finish('unable', 'its disk does not answer', 2_100);
-  t.match(results(lrm, true), [{ sid: 'ocf:a', outcome: 'stopped' }]);
+  t.match(results(lrm, 'active'), [{ sid: 'ocf:a', outcome: 'stopped' }]);
 });
 
 t.test('a node needs its watchdog while it cannot see whether a formerly ignored service still runs', async (t) => {
@@ -112,7 +109,7 @@ t.test('a move that was called back is cancelled, and the stop after it is not',
   const look = (nowMs: number, stopAll = false): string[] => {
     const effects: Effect[] = [];
     follow(lrm, state, 6);
-    reconcile(lrm, { ...permission, stopAll }, nowMs, effects);
+    reconcile(lrm, { ...permission, standing: stopAll ? 'leaving' : 'active' }, nowMs, effects);
     return effects.flatMap((effect) =>
       effect.type === 'operate' ? [effect.operation] : effect.type === 'cancel' ? ['cancel'] : [],
     );
@@ -184,7 +181,7 @@ t.test('a service is stopped with its node as soon as a look at it has ended', a
   t.strictSame(look(11_000), ['monitor']);
   const leave = (nowMs: number): string[] => {
     const effects: Effect[] = [];
-    reconcile(lrm, { ...permission, stopAll: true }, nowMs, effects);
+    reconcile(lrm, { ...permission, standing: 'leaving' }, nowMs, effects);
     return operations(effects);
   };
   t.strictSame(leave(11_050), []);
@@ -261,7 +258,7 @@ t.test('a service that could not be monitored is monitored again when another no
     const effects: Effect[] = [];
     follow(lrm, of, index);
     // As after a restart, this node knows only an old part of the log.
-    reconcile(lrm, { ...permission, caughtUp: false, mayStart: false }, nowMs, effects);
+    reconcile(lrm, { ...permission, standing: 'detached' }, nowMs, effects);
     return operations(effects);
   };
   const finish = (outcome: 'stopped' | 'error', nowMs: number): void =>
@@ -284,7 +281,7 @@ t.test('a long message of a resource agent is shortened to fit into the log', as
   finish('stopped', '', 100);
   t.strictSame(look(200), ['start']);
   finish('failed', 'x'.repeat(100_000), 300);
-  const [result] = results(lrm, true);
+  const [result] = results(lrm, 'active');
   t.equal(result?.outcome, 'error');
   t.ok((result?.detail.length ?? 0) < 2_000);
 });
@@ -313,9 +310,9 @@ t.test('the target of a move does not count as empty', async (t) => {
 t.test('a broken service that can neither move nor stop is reported to have stayed', async (t) => {
   const { lrm, local } = lrmDuringMove(1);
   local.condition = 'broken';
-  t.same(results(lrm, true), [], 'not before a stop was tried');
+  t.same(results(lrm, 'active'), [], 'not before a stop was tried');
   local.failure = 'stop failed: it hangs';
-  t.match(results(lrm, true), [{ sid: 'ocf:a', outcome: 'running', detail: 'stop failed: it hangs' }]);
+  t.match(results(lrm, 'active'), [{ sid: 'ocf:a', outcome: 'running', detail: 'stop failed: it hangs' }]);
 });
 
 t.test('a service that cannot be stopped for its relocation is looked after if it still runs', async (t) => {
@@ -343,10 +340,10 @@ t.test('a service that cannot be stopped for its relocation is looked after if i
     apply(state, serviceState(state, 'ocf:a', 'relocate', 1, 2), 4);
     t.strictSame(turn(200), ['stop']);
     finish('error', 'it is locked', 300);
-    t.strictSame(results(lrm, true), [], 'it is not known yet whether it runs');
+    t.strictSame(results(lrm, 'active'), [], 'it is not known yet whether it runs');
     t.strictSame(turn(2_000), ['monitor']);
     finish(seen, '', 2_100);
-    t.match(results(lrm, true), [{ outcome: answer, detail: 'stop failed: it is locked' }]);
+    t.match(results(lrm, 'active'), [{ outcome: answer, detail: 'stop failed: it is locked' }]);
     t.strictSame(turn(9_000), [], 'the stop is not repeated');
     if (seen === 'stopped') continue;
     apply(state, serviceState(state, 'ocf:a', 'started', 1), 5);
@@ -361,7 +358,7 @@ t.test(
     const assigned = state.services['ocf:a'];
     if (assigned === undefined) throw new Error('no service');
     state.services['ocf:a'] = { ...assigned, state: 'fence', targetId: 2, targetBootId: 'b2' };
-    const answers = () => results(lrm, true).map(({ outcome }) => outcome);
+    const answers = () => results(lrm, 'active').map(({ outcome }) => outcome);
     t.strictSame(look(0), ['monitor']);
     finish('error', 'its disk is gone', 100);
     t.strictSame(answers(), [], 'nobody can tell');
@@ -408,7 +405,7 @@ t.test('a node that is cut off stops everything at once, and by force before its
     noteCondition(lrm, local);
   }
   const effects: Effect[] = [];
-  reconcile(lrm, { ...permission, caughtUp: false, stopAll: true, forcedStopMs: 17_000 }, 1_000, effects);
+  reconcile(lrm, { ...permission, standing: 'isolated', forcedStopMs: 17_000 }, 1_000, effects);
   const stops = effects.flatMap((effect) => (effect.type === 'operate' ? [effect] : []));
   t.strictSame(
     stops.map(({ operation, timeoutMs }) => [operation, timeoutMs]),
@@ -422,7 +419,7 @@ t.test('a node that shuts down stops what runs besides its services as soon as i
   t.strictSame(look(0), ['monitor']);
   finish('running', '', 100);
   const effects: Effect[] = [];
-  const stopAll: Permission = { ...permission, stopAll: true };
+  const stopAll: Permission = { ...permission, standing: 'leaving' };
   reconcile(lrm, stopAll, 200, effects);
   t.strictSame(operations(effects), [], 'somebody started it here by hand, and the cluster does not want it stopped');
   reconcile(lrm, { ...stopAll, forcedStopMs: 17_000 }, 300, effects);

@@ -152,18 +152,18 @@ t.test('a node whose corosync is stopped is reset once the other node goes on wi
 t.test('with the device, every agent in reach must have echoed, and corosync must have delivered', async (t) => {
   const lease = newLease(1, 'me', 7_000);
   stamp(lease, 1_000);
-  lease.agentsInReach = [1];
+  lease.echoerIds = [1];
   t.notOk(renew(lease, electorate), 'not delivered back');
   noteDelivery(lease, 'me', 1);
-  lease.agentsInReach = null;
+  lease.echoerIds = null;
   t.notOk(renew(lease, electorate), 'the device does not count');
-  lease.agentsInReach = [1, 2];
+  lease.echoerIds = [1, 2];
   t.notOk(renew(lease, electorate), 'node 2 is in reach and grants nothing');
   noteEcho(lease, 2, 'me', 1, '');
   t.ok(renew(lease, electorate));
   stamp(lease, 2_000);
   noteDelivery(lease, 'me', 2);
-  lease.agentsInReach = [1];
+  lease.echoerIds = [1];
   t.ok(renew(lease, electorate), 'alone with the device');
   t.equal(lease.deadlineMs, 9_000);
 });

@@ -9,6 +9,7 @@ import { propose } from '../../log/replication.js';
 import { limits } from '../../state/cluster-state.js';
 import type { FenceDevice, PowerAnswer } from '../../state/fence-devices.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
+import { isInView } from '../members.js';
 import { statusLimitMs } from './calls.js';
 import type { Failure } from './memory.js';
 
@@ -85,10 +86,9 @@ export function onChecked(
 }
 
 /** Returns the name of the device's node if that lives, else null. */
-function runningNode({ log }: LocalNode, { replica }: ClusterPart, { nodeId }: FenceDevice): string | null {
+function runningNode({ log }: LocalNode, cluster: ClusterPart, { nodeId }: FenceDevice): string | null {
   const record = log.committed.nodes[nodeId];
-  const isMember = replica.view?.members.some((member) => member.nodeId === nodeId) === true;
-  return isMember && record?.state === 'online' && record.power === undefined ? record.name : null;
+  return isInView(cluster, nodeId) && record?.state === 'online' && record.power === undefined ? record.name : null;
 }
 
 /** Withdraws the trust in a device that has twice called a living node off. */

@@ -89,15 +89,12 @@ export interface PowerMemory {
   calls: number;
   /** By call id. */
   readonly unanswered: Map<number, Call>;
-  /** The last time that the cluster was seen to be able to commit, and the commit index then. */
-  readonly progress: { atMs: number; commitIndex: number };
   /** The state at this commit index has no power cycle, so that most events need not look for one. */
   idleIndex: number | null;
 }
 
-export function newPowerMemory(startedMs: number): PowerMemory {
-  const progress = { atMs: startedMs, commitIndex: 0 };
-  return { jobs: new Map(), powerOns: new Map(), epoch: 0, calls: 0, unanswered: new Map(), progress, idleIndex: null };
+export function newPowerMemory(): PowerMemory {
+  return { jobs: new Map(), powerOns: new Map(), epoch: 0, calls: 0, unanswered: new Map(), idleIndex: null };
 }
 
 /** See hearing.ts. */

@@ -32,7 +32,6 @@ export function continuePowerCycles(
   if (isUnused && (power.idleIndex === commitIndex || Object.values(nodes).every((each) => each.power === undefined))) {
     power.idleIndex = commitIndex;
     if (power.jobs.size > 0) power.jobs.clear();
-    power.progress.atMs = nowMs;
     return;
   }
   const turn = { node, cluster, nowMs, effects };

@@ -7,8 +7,7 @@
  */
 
 import { notice } from '../../log/effects.js';
-import { entriesAfter, lastIndex } from '../../log/log.js';
-import { isSettledLeader } from '../../log/replica.js';
+import { entriesAfter } from '../../log/log.js';
 import { switchLimitMs } from '../../manager/shots.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
 import {
@@ -26,8 +25,6 @@ import { absentOther, presentBootId } from './presence.js';
 
 /** After this time without progress, nodes no longer wait for the leader. */
 const stalledMs = 30_000;
-/** A leader whose heartbeats have been missing for this long is not making progress. */
-const leaderSilenceMs = 5_000;
 /** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
 export const lateMs = 60_000;
 const recheckMs = 15_000;
@@ -42,7 +39,7 @@ const loggedPasses = 3;
 export function continuePowerOns(turn: Turn): void {
   const { node, cluster, nowMs } = turn;
   const { power, replica } = cluster;
-  const isStalled = nowMs - progressMs(turn) >= stalledMs;
+  const isStalled = cluster.progress.stalledMs >= stalledMs;
   const known = knownCycles(turn, isStalled);
   for (const nodeId of power.powerOns.keys()) if (!known.has(nodeId)) power.powerOns.delete(nodeId);
   for (const [nodeId, cycle] of known) {
@@ -63,18 +60,6 @@ export function continuePowerOns(turn: Turn): void {
     }
     if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);
   }
-}
-
-/** Returns when the cluster was last seen to be able to commit. A view alone does not show that. */
-function progressMs({ node, cluster, nowMs }: Turn): number {
-  const { replica, heardMs, power } = cluster;
-  const { view, leadership } = replica;
-  const { record } = node.log;
-  const hearsLeader = view !== null && nowMs - (heardMs.get(view.leaderId) ?? 0) < leaderSilenceMs;
-  const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
-  if (hearsLeader && (isIdle || record.commitIndex !== power.progress.commitIndex)) power.progress.atMs = nowMs;
-  power.progress.commitIndex = record.commitIndex;
-  return power.progress.atMs;
 }
 
 /** Returns the power cycles by node id. A stalled node may have stored entries without learning that they were committed. */

@@ -7,13 +7,14 @@ import { notice } from '../../log/effects.js';
 import { switchLimitMs } from '../../manager/shots.js';
 import { type Command, isSameMachine, type NodeRecord } from '../../state/cluster-state.js';
 import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
+import { isInView, memberIds } from '../members.js';
 import { describe, failuresOf, send, statusLimitMs, type Turn } from './calls.js';
 import { noteFailures } from './checks.js';
 import { enterPhase, judge } from './commands.js';
 import { requiredSilenceMs, unheardMs } from './hearing.js';
 import type { PowerJob, PowerOff, Round } from './memory.js';
 import { beginPowerOff, continuePowerOff, whyFailed } from './power-off.js';
-import { absentOther, memberIds, presentBootId, vanishMs } from './presence.js';
+import { absentOther, presentBootId, vanishMs } from './presence.js';
 
 /** Heartbeats come every second. */
 const freshMs = 1_500;
@@ -99,7 +100,7 @@ class Validation {
     const other = this.#absentOther();
     if (other !== undefined) return this.#rejectFor(other);
     const isSilent = unheardMs(node, cluster, nodeId, nowMs) >= requiredSilenceMs(node, cluster);
-    if (isSilent && !memberIds(this.#turn).includes(nodeId) && this.#areOthersHeard()) return [this.#enter('on')];
+    if (isSilent && !isInView(this.#turn.cluster, nodeId) && this.#areOthersHeard()) return [this.#enter('on')];
     if (nowMs - attempt.answeredMs < vanishMs + requiredSilenceMs(node, cluster)) return [];
     return this.#reject(`${name} went on running after they had said that it was off`, 'undo');
   }
@@ -127,7 +128,7 @@ class Validation {
   #areOthersHeard(): boolean {
     const { cluster, nowMs } = this.#turn;
     const isHeard = (nodeId: number): boolean => nowMs - (cluster.heardMs.get(nodeId) ?? 0) < freshMs;
-    return memberIds(this.#turn).every((nodeId) => nodeId === this.#record.nodeId || isHeard(nodeId));
+    return memberIds(this.#turn.cluster).every((nodeId) => nodeId === this.#record.nodeId || isHeard(nodeId));
   }
 
   #rejectFor(other: NodeRecord): Command[] {

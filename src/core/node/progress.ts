@@ -1,0 +1,44 @@
+/**
+ * The one answer to "can the cluster decide?" (§2.8): it can if this node has lately seen it commit, or seen that nothing waits
+ * for a commit. Neither a view nor corosync's quorum shows that, because both outlive a leader that has stopped.
+ */
+
+import { lastIndex } from '../log/log.js';
+import { isQuorate } from '../log/membership.js';
+import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
+import { hasCurrentView } from './isolation.js';
+import type { ClusterPart, LocalNode } from './local-node.js';
+
+/** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
+const stalledAfterMs = 10_000;
+
+/** Must be called after every event that may have changed the view or the log. */
+export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {
+  const { replica, heardMs, progress } = cluster;
+  const { view, leadership } = replica;
+  const { record } = log;
+  const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
+  const isWorking = hasCaughtUp(replica) && (isIdle || record.commitIndex !== progress.commitIndex);
+  // A view shows nothing beyond the last heartbeat of its leader.
+  if (isWorking && view?.epoch === record.enteredEpoch)
+    progress.atMs = Math.max(progress.atMs, heardMs.get(view.leaderId) ?? 0);
+  progress.commitIndex = record.commitIndex;
+  progress.stalledMs = nowMs - progress.atMs;
+}
+
+export interface Stall {
+  readonly cause: 'no-quorum' | 'no-view' | 'no-commit';
+  /** A clause for people. */
+  readonly text: string;
+}
+
+/** Returns why this node cannot get anything committed now; null if it can, as far as it knows. */
+export function stallOf({ membership }: LocalNode, cluster: ClusterPart): Stall | null {
+  if (!isQuorate(membership)) return { cause: 'no-quorum', text: 'there is no quorum' };
+  const { replica, progress } = cluster;
+  if (!hasCurrentView(cluster))
+    return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming, try again' };
+  if (progress.stalledMs < stalledAfterMs) return null;
+  const text = `the cluster has committed nothing for ${Math.round(progress.stalledMs / 1_000)} s: check corosync and the disks of the nodes`;
+  return { cause: 'no-commit', text: replica.waitingFor ?? text };
+}

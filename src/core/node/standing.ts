@@ -1,0 +1,49 @@
+/** Works out the standing of this node, which says whether it may start a resource (§2.8). lrm/standing.ts has the table. */
+
+import { isHeld } from '../fencing/lease.js';
+import { declaresReleased, registeredBoundMs } from '../log/log.js';
+import { hasCaughtUp } from '../log/replica.js';
+import type { Standing } from '../lrm/standing.js';
+import { isIsolated } from './isolation.js';
+import type { ClusterPart, LocalNode } from './local-node.js';
+import { withoutNetworkMs } from './pulse-disk.js';
+import { stopsAll } from './shutdown.js';
+
+export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Standing {
+  if (isIsolated(cluster)) return 'isolated';
+  if (stopsAll(node, cluster, nowMs)) return 'leaving';
+  if (cluster.watchdog.declaredFenced || node.log.committed.disarm?.phase === 'disarmed') return 'detached';
+  if (hasCaughtUp(cluster.replica)) return isProtected(node, cluster, nowMs) ? 'active' : 'unprotected';
+  return isKept(node, cluster, nowMs) && isProtected(node, cluster, nowMs) ? 'kept' : 'detached';
+}
+
+/**
+ * True if whatever starts here now ends before the others fail it over. The node must hold a lease with its watchdog armed on
+ * it. And it must not have said that it starts nothing more: a lease proves that this boot was not fenced, but not that it has
+ * kept its resources.
+ */
+function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  return (
+    cluster.watchdog.state === 'armed' &&
+    isHeld(cluster.lease, nowMs) &&
+    isBoundKnown(node, cluster) &&
+    !declaresReleased(node.log, cluster.selfId, node.options.bootId) &&
+    node.shutdown === null &&
+    node.end === null
+  );
+}
+
+/**
+ * Do the others know this boot and its bound? If this node is lost, they wait for the registered bound. The lease of a
+ * longer one could outlast that wait.
+ */
+export function isBoundKnown({ log, options }: LocalNode, { selfId, boundMs }: ClusterPart): boolean {
+  return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= boundMs;
+}
+
+/** True if the whole network is down, or the others have a view and `isolated=keep` leaves the resources here (§2.6). */
+function isKept({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  if (options.pulseDisk === null || cluster.replica.view !== null) return false;
+  if (cluster.isolation.others !== null) return log.committed.options.isolated === 'keep';
+  return withoutNetworkMs(cluster, nowMs) !== null;
+}
