@@ -2,9 +2,9 @@
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
-import { hasCurrentView, newsLifeMs, patience } from '../core/node/isolation.js';
+import { hasCurrentView, othersView, patience } from '../core/node/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { keptBreakMs, slotLifeMs, withoutNetworkMs } from '../core/node/pulse-disk.js';
+import { isKeptByOption, slotLifeMs, withoutNetworkMs } from '../core/node/pulse-disk.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText } from '../incidents/story.js';
@@ -15,10 +15,9 @@ export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   const { isolation, aside, watchdog, lease, budget } = cluster;
   if (hasCurrentView(cluster)) return null;
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
-  const { others } = isolation;
-  if (others !== null && nowMs - others.heardMs < newsLifeMs && aside.state === 'in') {
+  if (othersView(cluster, nowMs) !== null && aside.state === 'in') {
     if (!isEnforced(watchdog)) return { kind: 'empty', ms: null };
-    if (keptBreakMs(node, cluster) > 0) return { kind: 'kept', ms: null };
+    if (isKeptByOption(node, cluster.selfId) && !cluster.runningOut) return { kind: 'kept', ms: null };
     return { kind: 'waiting', ms: Math.max(0, lease.deadlineMs - lease.leaseMs * (1 - patience) - nowMs) };
   }
   // If too few nodes reach the disk, the lease runs out all the same.
@@ -54,13 +53,13 @@ export function isHeardOnDiskOnly({ disk, links, heardMs }: ClusterPart, nodeId:
 
 /** Tells those that go on without a node that it lives, and what becomes of its services. */
 export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: number): string[] {
-  const { nodes, services, options } = node.log.committed;
+  const { nodes, services } = node.log.committed;
   if (cluster.replica.view === null) return [];
   const lost = Object.values(nodes).filter(({ state }) => state === 'unknown' || state === 'fence');
   return lost.flatMap(({ nodeId, unprotected }) => {
     if (!isHeardOnDiskOnly(cluster, nodeId, nowMs)) return [];
     const isEmpty = !Object.values(services).some((service) => service.nodeId === nodeId && mayRun(service.state));
-    const stays = options.isolated === 'keep' || unprotected;
+    const stays = isKeptByOption(node, nodeId) || unprotected;
     const fate = isEmpty
       ? 'It runs nothing'
       : stays

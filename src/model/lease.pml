@@ -94,11 +94,16 @@ inline expire(i, from) {
 #define sharesDisk(i, j) (has(onDisk & up, i) && has(onDisk & up, j))
 
 /* mayGrant, isBarred, mayGrantOnDisk */
-#ifdef KEEP
-#define isKept(from, to) (sharesDisk(from, to) && has(n[to].grants, from))
+#if defined(BUG_KEPT_BEFORE_START)
+#define isKeptByOption(from, to) true
+#elif defined(KEEP)
+/* The log says that the resource runs only after it has started. */
+#define isKeptByOption(from, to) (ownerOf(committed(from)) != to || has(running, to))
 #else
-#define isKept(from, to) false
+#define isKeptByOption(from, to) false
 #endif
+#define isKept(from, to) \
+  (sharesDisk(from, to) && has(n[to].grants, from) && (n[from].view != CAUGHT_UP || isKeptByOption(from, to)))
 #define isBarred(from, to) has(fencedIn(newest(from)), to)
 #define grantsNow(from, to) \
   (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \
@@ -111,13 +116,11 @@ inline expire(i, from) {
 #define mustEcho(i) without(n[i].ring, bit(i))
 #endif
 
-/* goesOnAlone. Whether the node has heard of the others' view is left open, which only allows more starts. */
-#if defined(KEEP)
-#define goesOnAlone(i) (n[i].view == NONE)
-#elif defined(DISK)
-#define goesOnAlone(i) (n[i].view == NONE && n[i].ring == bit(i))
+/* isKept in standing.ts. Whether the node has heard of the others' view is left open, which only allows more starts. */
+#ifdef DISK
+#define isKeptAlone(i) (n[i].view == NONE)
 #else
-#define goesOnAlone(i) false
+#define isKeptAlone(i) false
 #endif
 
 inline settleLease(i) {
@@ -131,12 +134,12 @@ inline settleLease(i) {
   leased = (n[i].granting != 0 -> leased | bit(i) : (n[i].grants == 0 -> without(leased, bit(i)) : leased))
 }
 
-/* act, mayStart, and the LRM. The resource starts as soon as it may, so it never has to fail first. */
+/* act, standingOf, and the LRM. The resource starts as soon as it may, so it never has to fail first. */
 inline act(i) {
   if
   :: isMine(i) && has(leased, i) && n[i].isolation != WITHDRAWN ->
     armed = armed | bit(i);
-    b = n[i].isolation == NONE && (n[i].view == CAUGHT_UP || (goesOnAlone(i) && has(hasRun, i)));
+    b = n[i].isolation == NONE && (n[i].view == CAUGHT_UP || (isKeptAlone(i) && has(hasRun, i)));
 #ifndef BUG_HAND_OVER
     /* declaresReleased */
     for (k : n[i].commit .. n[i].last) { b = b && !names(n[i].log[k], i, BY_RELEASE) }

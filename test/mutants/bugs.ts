@@ -104,8 +104,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'kept-node-restarts-nothing': {
     flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
     file: 'src/core/node/standing.ts',
-    code: "if (cluster.isolation.others !== null) return log.committed.options.isolated === 'keep';",
-    replacement: 'if (cluster.isolation.others !== null) return false;',
+    code: "if (othersView(cluster, nowMs) !== null) return log.committed.options.isolated === 'keep';",
+    replacement: 'if (othersView(cluster, nowMs) !== null) return false;',
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',

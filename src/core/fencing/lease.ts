@@ -151,6 +151,14 @@ function countingEchoes(lease: Lease, electorate: Electorate): Map<number, numbe
   return counting;
 }
 
+/** A lease that was not renewed for this long is running out. At least two heartbeats have got no echo by then. */
+export const renewalLateMs = 2_500;
+
+/** The same where pulses also go over a disk. They take longer, and renew the lease all the same. */
+export function slowRenewalMs({ leaseMs }: Lease): number {
+  return Math.max(renewalLateMs, leaseMs / 4);
+}
+
 export function isHeld(lease: Lease, nowMs: number): boolean {
   return nowMs < lease.deadlineMs;
 }

@@ -3,7 +3,7 @@
  * declared fenced.
  */
 
-import { renew } from '../fencing/lease.js';
+import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
 import { type Effect, notice } from '../log/effects.js';
 import { committedAfter } from '../log/log.js';
@@ -18,12 +18,6 @@ import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import { hasLooked, isEnding, prepareShutdown } from './shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
-
-/**
- * A lease that was not renewed for this long is running out. At least two heartbeats have got no echo by then. Pulses over a
- * disk take longer, and renew it all the same.
- */
-const renewalLateMs = 2_500;
 
 /** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
 const readyMs = 2_500;
@@ -43,7 +37,7 @@ export function watchLease(node: LocalNode, cluster: ClusterPart, context: ViewC
   const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
   if (!fenced) renew(lease, cluster.electorate);
   const armed = isEnforced(watchdog);
-  const lateMs = node.options.pulseDisk === null ? renewalLateMs : Math.max(renewalLateMs, lease.leaseMs / 4);
+  const lateMs = node.options.pulseDisk === null ? renewalLateMs : slowRenewalMs(lease);
   const isLate = lease.deadlineMs > 0 && context.nowMs - lease.echoedMs > lateMs;
   if (isLate && !cluster.runningOut && armed) effects.push({ type: 'last-words' });
   cluster.runningOut = isLate;

@@ -34,7 +34,7 @@ const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> =
 };
 
 /** The word of the leader that it has a view counts for this long. A slow disk may need some seconds. */
-export const newsLifeMs = 10_000;
+const newsLifeMs = 10_000;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
   if (transitions[isolation.phase].includes(phase)) isolation.phase = phase;
@@ -58,6 +58,11 @@ export function hearOfView(
   if (leads === null || leads.memberIds.includes(selfId)) return;
   if (leads.epoch <= node.log.record.viewEpoch || leads.epoch < (isolation.others?.epoch ?? 0)) return;
   isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs };
+}
+
+/** Returns the view that the others have without this node, if its leader has confirmed it lately. */
+export function othersView({ isolation: { others } }: ClusterPart, nowMs: number): Isolation['others'] {
+  return others !== null && nowMs - others.heardMs < newsLifeMs ? others : null;
 }
 
 /** A corosync that hangs never ends the view of its node. Then only the disk shows that the others have a later one. */
@@ -106,9 +111,9 @@ const longPatience = 1 / 2;
 
 /** True if the other nodes have a view without this one, and too little of its lease is left to wait for rejoining. */
 function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { isolation, lease, watchdog } = cluster;
-  const { others } = isolation;
-  if (others === null || nowMs - others.heardMs >= newsLifeMs || !isEnforced(watchdog)) return false;
+  const { lease, watchdog } = cluster;
+  const others = othersView(cluster, nowMs);
+  if (others === null || !isEnforced(watchdog)) return false;
   return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
 }
 

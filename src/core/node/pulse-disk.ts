@@ -3,11 +3,12 @@
  * nobody anything as long as the network works.
  */
 
-import { grant, noteEcho, silenceMs } from '../fencing/lease.js';
+import { grant, noteEcho, silenceMs, slowRenewalMs } from '../fencing/lease.js';
 import type { DiskHearing, DiskPulse, DiskSlot } from '../links/disk-pulse.js';
 import type { Effect } from '../log/effects.js';
 import { isLive } from '../log/membership.js';
-import { leads } from '../log/replica.js';
+import { hasCaughtUp, leads } from '../log/replica.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isBarred, mayGrant } from './pulses.js';
@@ -91,11 +92,9 @@ export function onDiskPulse(
 }
 
 /**
- * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it.
- *
- * With the option `isolated keep`, it also goes on granting leases to a node outside its view, if it has done so without a
- * long break. This is safe for the same reason as `isGranting`: the leader declares the node fenced only after much longer
- * silence. An agent that has just started may have granted it leases before, and counts its silence from its start.
+ * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it, or if it keeps the sender. That
+ * is safe for the same reason as `isGranting`: the break is shorter than the silence after which the sender is declared fenced.
+ * An agent that has just started may have granted it leases before, and counts its silence from its start.
  */
 export function mayGrantOnDisk(
   node: LocalNode,
@@ -105,14 +104,35 @@ export function mayGrantOnDisk(
   nowMs: number,
 ): boolean {
   if (mayGrant(node, cluster, fromId, sender, nowMs)) return true;
-  const isSameBoot = node.log.committed.nodes[fromId]?.bootId === sender.bootId;
-  if (!isSameBoot || isBarred(node, fromId, sender.bootId)) return false;
-  return silenceMs(cluster.grants, fromId, nowMs) < keptBreakMs(node, cluster);
+  const known = node.log.committed.nodes[fromId];
+  if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
+  const isKept = isStalled(cluster) || isKeptByOption(node, fromId);
+  return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
 }
 
-/** Returns how long the longest break between two grants to a kept node may be. 0: no node is kept. */
-export function keptBreakMs({ options, log }: LocalNode, { lease }: ClusterPart): number {
-  return options.pulseDisk !== null && log.committed.options.isolated === 'keep' ? lease.leaseMs / 2 : 0;
+/** While this node sees no view that can commit, nobody could take over from a node outside, so its lease must not end. */
+function isStalled(cluster: ClusterPart): boolean {
+  return !hasCaughtUp(cluster.replica) || cluster.progress.stalledMs > slowRenewalMs(cluster.lease);
+}
+
+/**
+ * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not while one of them is
+ * between two nodes or about to start: the node may never have heard of that, and the resource would run nowhere.
+ */
+export function isKeptByOption({ options, log }: LocalNode, nodeId: number): boolean {
+  if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
+  const isPending = ({ state, running }: ServiceRecord): boolean =>
+    state === 'relocate' || state === 'request_stop' || (state === 'started' && !running);
+  return !Object.values(log.committed.services).some(
+    (service) => service.nodeId === nodeId && service.requested === 'started' && isPending(service),
+  );
+}
+
+/** Returns how long the longest break between two grants to a node outside the view may be. 0: no node is kept. */
+export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): number {
+  if (options.pulseDisk === null) return 0;
+  if (isStalled(cluster)) return cluster.lease.leaseMs;
+  return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
 /** A slot that has not changed for longer than this says nothing about now. A slow disk may need some seconds. */

@@ -4,7 +4,7 @@ import { isHeld } from '../fencing/lease.js';
 import { declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
-import { isIsolated } from './isolation.js';
+import { isIsolated, othersView } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { withoutNetworkMs } from './pulse-disk.js';
 import { stopsAll } from './shutdown.js';
@@ -41,9 +41,9 @@ export function isBoundKnown({ log, options }: LocalNode, { selfId, boundMs }: C
   return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= boundMs;
 }
 
-/** True if the whole network is down, or the others have a view and `isolated=keep` leaves the resources here (§2.6). */
+/** True if no view is heard of although the network is down here, or the others have a view and `isolated=keep` leaves the resources here (§2.6). */
 function isKept({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (options.pulseDisk === null || cluster.replica.view !== null) return false;
-  if (cluster.isolation.others !== null) return log.committed.options.isolated === 'keep';
-  return withoutNetworkMs(cluster, nowMs) !== null;
+  if (othersView(cluster, nowMs) !== null) return log.committed.options.isolated === 'keep';
+  return cluster.isolation.others !== null || withoutNetworkMs(cluster, nowMs) !== null;
 }
