@@ -96,6 +96,8 @@ export interface LocalService {
   runningSinceMs: number;
   /** The reason why this node has given up on the request; null if it has not. */
   failure: string | null;
+  /** `failure` and `retryMs` are about a failed start or a crash, so they do not hold up a node that stops everything. */
+  hasFailedToRun: boolean;
   /** The start has failed in a way in which it would always fail here. */
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
@@ -398,6 +400,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     restarts: 0,
     runningSinceMs: 0,
     failure: null,
+    hasFailedToRun: false,
     isUnable: false,
     done: false,
     hasVanished: false,
@@ -462,7 +465,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (local === undefined || service === undefined) return;
     if (local.operationId !== null) {
       // A node that shuts down stops the service after it has cancelled the move. The stop goes on.
-      if (!isCalledBack(service) || lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
+      const isCancelled = isCalledBack(service) || isCutOff;
+      if (!isCancelled || lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
       effects.push({ type: 'cancel', operationId: local.operationId });
       untilMs = nowMs;
       return;
@@ -532,6 +536,8 @@ function nextOperation(
   permission: Permission,
   nowMs: number,
 ): Operation | null {
+  const { stopsAll, isCurrent } = rightsOf[permission.standing];
+  if (stopsAll && local.hasFailedToRun && local.condition === 'broken') return 'stop';
   if (nowMs < local.retryMs) return local.isToBeProbed ? 'monitor' : null;
   // Monitoring changes nothing, so it needs no permission.
   if (local.condition === 'unknown') return 'monitor';
@@ -542,7 +548,6 @@ function nextOperation(
     return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   }
   if (!isMine(lrm, service)) return null;
-  const { stopsAll, isCurrent } = rightsOf[permission.standing];
   if (stopsAll) return (mayNeedStop || isAskedToStop(local, service)) && local.failure === null ? 'stop' : null;
   if (!isCurrent && !(service.state === 'started' && mayStart(permission, local))) return null;
   switch (service.state) {
@@ -625,6 +630,7 @@ export function begin(
   const operationId = lrm.nextOperationId++;
   local.operationId = operationId;
   local.isToBeProbed = false;
+  if (operation !== 'monitor') local.hasFailedToRun = false;
   if (operation === 'start') local.attempts++;
   lrm.operations.set(operationId, { sid: local.sid, operation });
   noteChange(lrm, isHere(lrm, local) && !isSettled(local, service));

@@ -239,6 +239,7 @@ function afterMonitor(
   if (before !== 'running' || local.condition === 'running' || local.hasVanished) return;
   if (nowMs - local.runningSinceMs >= stableMs) local.restarts = 0;
   local.restarts++;
+  local.hasFailedToRun = true;
   const pauseMs = restartPause(local.restarts);
   local.retryMs = nowMs + pauseMs;
   const when = pauseMs === 0 ? '' : ` in ${pauseMs / 1_000} s, since this has happened ${local.restarts} times`;
@@ -291,6 +292,7 @@ function afterStart(
   }
   // Only a service that is known to be stopped is started. If its start has not begun, it still is.
   local.condition = outcome.outcome === 'unable' ? 'stopped' : 'broken';
+  local.hasFailedToRun = true;
   // The manager may have asked for a stop meanwhile. It would take this failure for that of the stop, and have the node reset.
   const isAsked = service?.state === 'started';
   local.isUnable = isAsked && outcome.outcome === 'unable';

@@ -111,7 +111,7 @@ export class SimNode implements Witness {
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
-  readonly #unstopped = new Set<string>();
+  #stops = { unstopped: new Set<string>(), obstructed: new Set<string>() };
   /** See `Reset.forSid`. */
   #resetForSid: string | null = null;
   readonly #writesUntilMs = new Map<string, number>();
@@ -254,7 +254,7 @@ export class SimNode implements Witness {
     this.boots++;
     this.isHeldOff = false;
     this.#resetForSid = null;
-    this.#unstopped.clear();
+    this.#stops = { unstopped: new Set(), obstructed: new Set() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
@@ -301,7 +301,8 @@ export class SimNode implements Witness {
     const { timeline, random, offAfterResetMs, onReset } = this.#world;
     const sincePetMs = this.watchdog === null ? 0 : timeline.nowMs - this.watchdog.petMs;
     const { nodeId, name, bootId } = this;
-    const resources = { ran: [...this.#running], unstopped: [...this.#unstopped], forSid: this.#resetForSid };
+    const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
+    const resources = { ran: [...this.#running], unstopped, obstructed, forSid: this.#resetForSid };
     this.powerOff();
     onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
     const { boots } = this;
@@ -510,7 +511,7 @@ export class SimNode implements Witness {
       nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
       busyUntilMs: this.#busyUntilMs,
       writesUntilMs: this.#writesUntilMs,
-      unstopped: this.#unstopped,
+      ...this.#stops,
       isRunning: (sid) => this.#running.has(sid),
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.up && this.boots === boots ? this.#truth : null),

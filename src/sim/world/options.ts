@@ -149,8 +149,10 @@ export interface Reset {
   readonly why: string;
   /** The resources that ran there. */
   readonly ran: readonly string[];
-  /** The resources whose last stop in that boot has failed, or has not ended. */
+  /** The resources whose last stop in that boot has failed. */
   readonly unstopped: readonly string[];
+  /** The resources on which an injected fault holds up an operation, or has kept the last one from telling whether they run. */
+  readonly obstructed: readonly string[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
   readonly forSid: string | null;
 }

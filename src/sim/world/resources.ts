@@ -110,8 +110,9 @@ export interface DriverSurroundings {
   readonly busyUntilMs: Map<string, number>;
   /** Until when the last writes of killed resources may arrive. */
   readonly writesUntilMs: Map<string, number>;
-  /** The resources whose last stop has failed, or has not ended. */
+  /** See `Reset`. */
   readonly unstopped: Set<string>;
+  readonly obstructed: Set<string>;
   readonly isRunning: (sid: string) => boolean;
   /** Null: there is no such machine, or it is still booting. */
   readonly bootIdOf: (node: string) => string | null;
@@ -176,10 +177,9 @@ class SimDriver implements ResourceDriver {
     if (isToResume && isRunning(sid)) supplies.suspended.delete(sid);
     const isSpared =
       isStoppedForStorage && isRunning(sid) && supplies.storage(nodeId, storageOf(sid)).state === 'works';
-    if (operation === 'stop' && isSpared) return this.operate('monitor', sid, null, false);
-    // A stop with timeout 0 is done by force, and takes no time.
-    const hard = operation === 'stop' && timeoutMs === 0;
-    return this.operate(operation, sid, null, hard);
+    if (operation === 'stop' && isSpared) return this.operate('monitor', sid, null);
+    // A stop is forced when its time is up.
+    return this.operate(operation, sid, null, operation === 'stop' ? timeoutMs : undefined);
   }
 
   /** An operation is a process of its own: it goes on when the agent dies, and ends with the machine. */
@@ -187,24 +187,25 @@ class SimDriver implements ResourceDriver {
     operation: SimOperation,
     sid: string,
     targetNode: string | null,
-    hard: boolean,
+    limitMs = Number.POSITIVE_INFINITY,
     cancelled?: AbortSignal,
   ): Promise<OperationResult> {
-    const { timeline, random, resources, busyUntilMs, unstopped, bootIdOf, onOperation, isAlive, deliver } =
+    const { timeline, random, resources, busyUntilMs, unstopped, obstructed, bootIdOf, onOperation, isAlive, deliver } =
       this.#world;
     if (!isAlive()) return new Promise(() => undefined);
     if (operation !== 'monitor') onOperation(operation, sid);
-    if (operation === 'stop') unstopped.add(sid);
     const target = targetNode === null ? null : { node: targetNode, bootId: bootIdOf(targetNode) };
     const behaviour = resources.behaviour(sid);
     const startMs = timeline.nowMs;
     const beginsMs = Math.max(startMs, busyUntilMs.get(sid) ?? 0);
     if (beginsMs === Number.POSITIVE_INFINITY) return new Promise(() => undefined);
-    const endsMs = beginsMs + (hard ? 0 : random.within(behaviour[`${operation}Ms`]));
+    const endsMs = beginsMs + (limitMs === 0 ? 0 : Math.min(limitMs, random.within(behaviour[`${operation}Ms`])));
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
     return new Promise((resolve) => {
       const answer: Answer = (result) => {
         if (result.outcome === 'stopped') unstopped.delete(sid);
+        else if (operation === 'stop') unstopped.add(sid);
+        if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
         deliver(() => resolve({ ...result, durationMs: Math.round(timeline.nowMs - startMs) }));
       };
       timeline.at(endsMs, () => {
@@ -228,6 +229,7 @@ class SimDriver implements ResourceDriver {
     const fault =
       resources.fault({ ...call, targetId: target === null ? null : nodeIdOf(target.node) }) ??
       this.#world.supplies.faultOf(call);
+    if (fault !== null && (operation !== 'start' || fault.kind !== 'fail')) this.#world.obstructed.add(sid);
     if (fault === null) answer(this.#carryOut(machine, operation, sid, target));
     else if (fault.kind === 'hang') busyUntilMs.set(sid, Number.POSITIVE_INFINITY);
     else if (fault.kind === 'unbegun') answer(said('unclear', 'simulated: it cannot begin'));
@@ -302,7 +304,7 @@ class SimDriver implements ResourceDriver {
 class MovingDriver extends SimDriver {
   migrate({ sid }: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
     watch?.onProgress('simulated: it moves');
-    return this.operate('migrate', sid, targetNode, false, watch?.cancelled);
+    return this.operate('migrate', sid, targetNode, undefined, watch?.cancelled);
   }
 }
 

@@ -422,6 +422,6 @@ t.test('a node that shuts down stops what runs besides its services as soon as i
   const stopAll: Permission = { ...permission, standing: 'leaving' };
   reconcile(lrm, stopAll, 200, effects);
   t.strictSame(operations(effects), [], 'somebody started it here by hand, and the cluster does not want it stopped');
-  reconcile(lrm, { ...stopAll, forcedStopMs: 17_000 }, 300, effects);
+  reconcile(lrm, { ...stopAll, standing: 'isolated', forcedStopMs: 17_000 }, 300, effects);
   t.strictSame(operations(effects), ['stop']);
 });
