@@ -109,7 +109,9 @@ function isDueAgain(service: ServiceRecord, round: Round): boolean {
   const { sid, failedStarts, stopFailed } = service;
   const { memory, nowMs, state, loads } = round.input;
   if (stopFailed && endsByItself(service, loads) && state.disarm === null) return true;
-  const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, failedStarts * pausePerStartMs));
+  // The pause begins again in each view, and an unknown part of it has passed in earlier ones.
+  const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
+  const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
   if (ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) || state.disarm !== null) return false;
   if (stopFailed || !isWanted(service)) return true;
   return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;

@@ -66,6 +66,8 @@ export interface ManagerInput {
 export interface ManagerMemory {
   /** Epoch of the view to which these times belong. */
   epoch: number;
+  /** The last index of the log with which that view began. */
+  baseIndex: number;
   /** The time at which each service was first seen in its present state, which `uid` identifies. */
   readonly since: Sightings;
   /** Since when the load has been out of balance; null while it is balanced. */
@@ -87,6 +89,7 @@ type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
 export function newManagerMemory(): ManagerMemory {
   return {
     epoch: 0,
+    baseIndex: 0,
     since: new Map(),
     imbalancedSinceMs: null,
     goneSinceMs: new Map(),
@@ -97,8 +100,9 @@ export function newManagerMemory(): ManagerMemory {
   };
 }
 
-export function forgetAll(memory: ManagerMemory, epoch: number): void {
+export function forgetAll(memory: ManagerMemory, epoch: number, baseIndex = 0): void {
   memory.epoch = epoch;
+  memory.baseIndex = baseIndex;
   memory.since.clear();
   memory.imbalancedSinceMs = null;
   memory.goneSinceMs.clear();

@@ -148,8 +148,9 @@ const reportSkewS = 20;
  * hearing each other after it had stopped hearing them.
  */
 function lastLinked([last, ...more]: readonly Seen<BridgeSupply>[], seen: readonly Seen<BridgeSupply>[]): number[] {
-  const lastDeafS = last?.supply.deafS ?? null;
-  if (last === undefined || lastDeafS === null || more.length > 0) return [];
+  if (last === undefined || more.length > 0) return [];
+  // It may have booted after the others had lost their carrier.
+  const lastDeafS = last.supply.deafS ?? 0;
   const wasCutOff = seen.some(({ supply: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
   return wasCutOff ? [] : [last.nodeId];
 }

@@ -95,7 +95,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     }
   }
   const { managerMemory: memory } = cluster;
-  if (memory.epoch !== (view?.epoch ?? 0)) forgetAll(memory, view?.epoch ?? 0);
+  if (memory.epoch !== (view?.epoch ?? 0)) forgetAll(memory, view?.epoch ?? 0, view?.baseIndex);
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
