@@ -162,7 +162,8 @@ t.test('an operator validates the devices of an empty node', async (t) => {
     await world.runFor(20_000);
     const { bootId } = node;
     await ask(t, world, { ...test, nodeId, bootId, testedLevel: level });
-    await world.runFor(60_000);
+    // The next leader also waits until a late power-off of the last one is ruled out.
+    await world.runFor(nodeId === 3 ? 60_000 : 80_000);
     t.not(node.bootId, bootId);
     t.equal(world.state.nodes[nodeId]?.power, undefined);
     t.match(

@@ -66,7 +66,7 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   if (presence === 'settled') return attempts.every(isFailing) ? undo : [];
   if (limitMs === null) return attempts.every(({ result }) => result === 'failed') ? undo : [];
   // A validation may power this node off in a moment, and nobody would be left to power the other one on.
-  if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power !== undefined) return [];
+  if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power?.testedLevel != null) return [];
   const levels = provingLevels(node.log.committed, nodeId, bootId);
   if (tried > 0 && tried % levels.length === 0 && waitedMs < retryPauseMs(tried / levels.length)) return [];
   const devices = levels[tried % levels.length] ?? [];

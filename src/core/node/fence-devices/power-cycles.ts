@@ -58,9 +58,10 @@ export function continuePowerCycles(
 }
 
 /** Each phase of a cycle is a new job. */
-function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isInherited: boolean): PowerJob {
+function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isFirstLook: boolean): PowerJob {
   const known = cluster.power.jobs.get(nodeId);
   if (known?.cycle.bootId === cycle.bootId && known.cycle.phase === cycle.phase) return known;
+  const isInherited = isFirstLook || (known?.cycle.bootId === cycle.bootId && known.isInherited);
   const job = { cycle, sinceMs: nowMs, isInherited, proposedMs: null, precheck: null, attempts: [], tried: 0 };
   cluster.power.jobs.set(nodeId, job);
   return job;

@@ -8,8 +8,10 @@
 
 import { notice } from '../../log/effects.js';
 import { entriesAfter } from '../../log/log.js';
+import { isInquorate } from '../../log/membership.js';
 import { switchLimitMs } from '../../manager/shots.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
+import { deviceTimeoutMs, hasDevice } from '../../state/electorate.js';
 import {
   devicesOf,
   type FenceDevice,
@@ -44,10 +46,11 @@ export function continuePowerOns(turn: Turn): void {
   for (const nodeId of power.powerOns.keys()) if (!known.has(nodeId)) power.powerOns.delete(nodeId);
   for (const [nodeId, cycle] of known) {
     const record = node.log.committed.nodes[nodeId];
-    if (record === undefined) continue;
+    if (record === undefined || (isStalled && nodeId === cluster.selfId)) continue;
     const powerOn = powerOnOf(turn, nodeId, cycle);
     const { phase } = cycle;
-    const duty = isStalled ? 'stalled' : replica.leadership !== null && phase !== 'off' ? 'leader' : null;
+    const isOverdue = isStalled && cluster.progress.stalledMs >= stalledMs + validationWaitMs(turn, cycle);
+    const duty = isOverdue ? 'stalled' : replica.leadership !== null && phase !== 'off' ? 'leader' : null;
     if (duty === null) {
       powerOn.run = null;
       continue;
@@ -60,6 +63,12 @@ export function continuePowerOns(turn: Turn): void {
     }
     if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);
   }
+}
+
+/** A validation fails if its node returns before a view has seen it off, and a view that needs a quorum device takes long. */
+function validationWaitMs({ node, cluster: { electorate, budget } }: Turn, { testedLevel }: PowerCycle): number {
+  const isViewComing = testedLevel !== null && hasDevice(electorate) && !isInquorate(node.membership);
+  return isViewComing ? 2 * budget.rideThroughMs + deviceTimeoutMs(electorate) : 0;
 }
 
 /** Returns the power cycles by node id. A stalled node may have stored entries without learning that they were committed. */

@@ -49,7 +49,7 @@ class Validation {
     }
     const result = this.#turn.cluster.power.powerOns.get(this.#record.nodeId)?.run?.result ?? null;
     if (result === 'failed') return this.#reject('they cannot switch the machine on', 'done');
-    if (cycle.phase === 'on') return this.#awaitReturn();
+    if (cycle.phase === 'on') return this.#awaitReturn(result !== null);
     return result === null ? [] : [this.#enter('done')];
   }
 
@@ -105,7 +105,8 @@ class Validation {
     return this.#reject(`${name} went on running after they had said that it was off`, 'undo');
   }
 
-  #awaitReturn(): Command[] {
+  /** @param hasStayedOn the devices have reported `on` for so long that no power-off can land any more */
+  #awaitReturn(hasStayedOn: boolean): Command[] {
     const { nodeId, name } = this.#record;
     const { cycle, sinceMs } = this.#job;
     const other = this.#absentOther();
@@ -117,6 +118,8 @@ class Validation {
     }
     if (bootId === cycle.bootId) return this.#reject(`${name} came back without a new boot`, 'undo');
     if (!isSameMachine(bootId, cycle.bootId)) return this.#reject(`another machine came back as ${name}`, 'undo');
+    // The power-off of the last leader may still be under way.
+    if (this.#job.isInherited && !hasStayedOn) return [];
     return this.#areOthersHeard() ? [...judge(this.#devices, machineOf(bootId), ''), this.#enter('done')] : [];
   }
 
