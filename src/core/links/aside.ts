@@ -1,7 +1,7 @@
-import { type Electorate, isQuorum } from '../state/electorate.js';
+import type { Electorate } from '../state/electorate.js';
 import { nodeToRestart } from './large-packets.js';
 import { badLinks, isLosingPulses, type LinkReport } from './links.js';
-import { oddNodes } from './odd-nodes.js';
+import { areEnough, oddNodes } from './odd-nodes.js';
 
 /**
  * Decides when this node steps aside: it stops its own corosync, so that the others can form a ring without it, and starts
@@ -258,9 +258,9 @@ function mayReturn(aside: Aside, situation: RingSituation): boolean {
   if (believesOthers(situation)) return readyMs >= goodLongEnoughMs;
   const idsOf = (some: readonly LinkReport[]): number[] => some.map(({ nodeId }) => nodeId);
   // If it hears too few nodes, its links are not good. But perhaps only the pulses are blocked.
-  if (!isQuorum(electorate, idsOf(reports))) return readyMs >= longestWaitMs;
+  if (!areEnough(electorate, idsOf(reports))) return readyMs >= longestWaitMs;
   const inRing = reports.filter((report) => report.inRing && report.nodeId !== selfId);
-  if (!isQuorum(electorate, idsOf(inRing))) {
+  if (!areEnough(electorate, idsOf(inRing))) {
     const before = reports.filter(({ inRing, nodeId }) => !inRing && nodeId < selfId && !odd.includes(nodeId));
     // A short lease ends within `neededForMs`. If another node says that it has left in place of this one, no doubt is left.
     const isReplaced = reports.some(({ nodeId, inRing, hasLease }) => !inRing && hasLease && odd.includes(nodeId));

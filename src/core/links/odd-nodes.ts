@@ -6,7 +6,7 @@
  * end has to go. All agents choose by the same reports, and so they choose the same nodes.
  */
 
-import { type Electorate, isQuorum } from '../state/electorate.js';
+import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
 import { type BadLink, badLinks, type LinkReport, reportedPulses } from './links.js';
 
 /** More steps than this are not worth it. Nobody leaves then, which costs no node its lease (§2.5). */
@@ -38,6 +38,14 @@ export function oddNodes(reports: readonly LinkReport[], electorate: Electorate,
   return search.steps > maxSteps ? [] : [...(search.best?.nodeIds ?? [])].sort((a, b) => a - b);
 }
 
+/**
+ * True if these nodes could decide without the others. The vote of a quorum device is assumed, but not for a single node: two
+ * nodes cannot tell which of them loses the packets, and the healthy one might leave.
+ */
+export function areEnough(electorate: Electorate, nodeIds: readonly number[]): boolean {
+  return isQuorum(electorate, nodeIds) || (nodeIds.length > 1 && isDeviceQuorum(electorate, nodeIds));
+}
+
 type Cost = readonly number[];
 
 interface Search {
@@ -65,7 +73,7 @@ function costsOf(reports: readonly LinkReport[], links: readonly BadLink[]): Map
 
 /** Tries both ends of the first link that is left, the one with more bad links first. */
 function leave(search: Search, links: readonly BadLink[], gone: readonly number[], stay: readonly number[]): void {
-  if (++search.steps > maxSteps || !isQuorum(search.electorate, stay)) return;
+  if (++search.steps > maxSteps || !areEnough(search.electorate, stay)) return;
   const cost = totalCost(search.costs, gone);
   // Only these two parts of the cost can never fall again when more nodes leave.
   if (search.best !== null && compareCosts(cost.slice(0, 2), search.best.cost.slice(0, 2)) > 0) return;

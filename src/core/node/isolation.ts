@@ -76,8 +76,10 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
   if (hasCurrentView(cluster)) {
     // Entering a view is not enough: it may end before this node learns that its resources have failed over.
     if (hasCaughtUp(replica)) enter(isolation, 'none');
-    if (isolation.phase === 'none') isolation.others = null;
-    return;
+    if (isolation.phase === 'none') {
+      isolation.others = null;
+      return;
+    }
   }
   if (isolation.phase === 'none') {
     if (!mustStop(node, cluster, nowMs)) return;

@@ -111,8 +111,9 @@ export function mayGrantOnDisk(
 }
 
 /** While this node sees no view that can commit, nobody could take over from a node outside, so its lease must not end. */
-function isStalled(cluster: ClusterPart): boolean {
-  return !hasCaughtUp(cluster.replica) || cluster.progress.stalledMs > slowRenewalMs(cluster.lease);
+function isStalled({ replica, progress, lease }: ClusterPart): boolean {
+  const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
+  return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
 }
 
 /**
