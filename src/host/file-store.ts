@@ -40,6 +40,7 @@ const logSchema = z.strictObject({
   viewEpoch: z.int().nonnegative(),
   valid: z.boolean(),
   lost: z.boolean(),
+  storingIds: z.array(z.int().nonnegative()).exactOptional(),
   commitIndex: z.int().nonnegative(),
   snapshot: z.string().regex(/^snapshot-\d+-[0-9a-f]{16}$/),
   entries: entriesSchema,

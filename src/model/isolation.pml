@@ -15,7 +15,7 @@ inline hear(i, leader) {
 }
 
 /* considerIsolation, runsNothing */
-#define canWithdraw(i) (n[i].isolation == STOPPING && n[i].view == NONE && has(hasKnownAll, i))
+#define canWithdraw(i) (n[i].isolation == STOPPING && has(hasKnownAll, i))
 inline withdraw(i) {
   n[i].isolation = WITHDRAWN;
   running = without(running, bit(i));

@@ -10,11 +10,7 @@
   (n[i].leadership == ACTIVE && n[i].commit == n[i].last && has(quorate & storing & n[i].heard, i))
 
 /* The agents that a view has to include. */
-#ifdef FIX_ABSENT
 #define participants(i) (n[i].ring & storing)
-#else
-#define participants(i) n[i].ring
-#endif
 
 inline copyLog(to, from) {
   for (k : 0 .. ENTRIES - 1) { n[to].log[k] = n[from].log[k] }
@@ -67,7 +63,6 @@ inline ask(i) {
 inline enter(i) {
   endLeadership(i);
   enterEpoch(i, leaderOf(i).entered, n[i].candidate);
-  sole = without(sole, bit(i));
   printf("node%d enters epoch %d\n", i + 1, epochNumber(n[i].entered))
 }
 
@@ -86,6 +81,9 @@ inline advance(i, leader) {
   :: knowsAll(i, leader) -> n[i].view = CAUGHT_UP
   :: else
   fi;
+#ifdef DEVICE
+  unbroken = unbroken | ((n[leader].leadership == ACTIVE) << i);
+#endif
   valid = valid | ((n[leader].leadership == ACTIVE || n[i].commit == n[i].last) << i)
 }
 
@@ -97,6 +95,9 @@ inline install(i, leader) {
   n[i].grantees = n[leader].members;
   advance(i, leader);
 #ifdef DEVICE
+  sole = (n[leader].members == bit(i) -> sole | bit(i) : without(sole, bit(i)));
+#endif
+#ifdef BUG_EARLY_WITNESS
   unbroken = unbroken | bit(i);
 #endif
 }
@@ -106,8 +107,11 @@ inline install(i, leader) {
 #define mayStartWithDevice(i) false
 #elif defined(BUG_IGNORES_GAP)
 #define mayStartWithDevice(i) ((n[i].followers & valid) != 0 && without(vote | unbroken, n[i].ring) == 0)
-#else
+#elif defined(BUG_SURVIVOR_FORGETS)
 #define mayStartWithDevice(i) ((n[i].followers & valid & unbroken) != 0 && without(vote | unbroken, n[i].ring) == 0)
+#else
+/* knowLastView: with two nodes, it matters only for a view that one has stored alone. */
+#define mayStartWithDevice(i) ((n[i].followers & valid & (unbroken | sole)) != 0 && without(vote | unbroken, n[i].ring) == 0)
 #endif
 
 /* countingAnswers */
@@ -128,8 +132,6 @@ inline startView(i) {
   copyLog(i, b);
   n[i].leadership = STARTING;
   n[i].members = n[i].followers;
-  /* Not when it asks: the partner may come back after that, and still answer. */
-  sole = (hasTwo(n[i].members) -> without(sole, bit(i)) : sole);
   printf("node%d starts view %d with the log of node%d: last entry %d, known commit %d\n",
     i + 1, epochNumber(n[i].entered), b + 1, entryNumber(n[i].last), entryNumber(n[i].commit));
   checkLog(i);
@@ -170,9 +172,6 @@ inline commitLog(i) {
   n[i].leadership = ACTIVE;
   n[i].commit = n[i].last;
   advance(i, i);
-#if defined(FIX_SOLE) || defined(CHECK_survivorRuns)
-  sole = (n[i].members == bit(i) -> sole | bit(i) : sole);
-#endif
 }
 
 /* onCommit */
@@ -200,7 +199,6 @@ inline leave(i) {
   n[i].enteredFor = (n[i].viewEpoch == n[i].entered || n[i].enteredFor == i -> NOBODY : n[i].enteredFor);
   n[i].view = NONE;
   endLeadership(i);
-  unbroken = without(unbroken, bit(i));
   printf("node%d notices that it has no quorum\n", i + 1)
 }
 
@@ -294,11 +292,8 @@ inline settleViews() {
     :: else
     fi
   }
-#ifdef FIX_SOLE
-  unbroken = unbroken | (sole & quorate);
-#endif
-#if defined(FIX_ABSENT) && !defined(BUG_ABSENT_KEEPS_HOLD)
-  /* The partner may commit alone although this node has quorum. */
+#ifndef BUG_ABSENT_KEEPS_HOLD
+  /* giveUpHold. The partner may commit alone although this node has quorum. */
   unbroken = unbroken & storing;
 #endif
 #ifdef HELD_BACK

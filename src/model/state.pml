@@ -125,7 +125,7 @@ byte events = EVENTS;
 
 /* One flag for each node. */
 byte valid = ALL;   /* the store has everything that the node has acknowledged */
-byte sole;          /* it has committed a view alone, and has not begun or entered one with its partner since */
+byte sole;          /* it is the only member of the last view that it has stored */
 byte unbroken;      /* it has held quorum ever since its last view began */
 byte leased;        /* the present agent holds a lease */
 byte hasRun;        /* the present agent has seen the resource run here */

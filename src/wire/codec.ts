@@ -200,6 +200,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     blank: z.boolean(),
     electorate: electorateSchema.nullable(),
     unbrokenEpoch: count,
+    storingIds: z.array(count).max(maxGroupMembers).exactOptional(),
   }),
   z.object({ type: z.literal('fetch'), epoch: count, from: count, afterIndex: count }),
   z.object({
@@ -214,6 +215,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     epoch: count,
     members: z.array(z.object({ nodeId: count, incarnation: shortText })).max(maxGroupMembers),
     bootstrap: z.boolean(),
+    storingIds: z.array(count).max(maxGroupMembers).exactOptional(),
     snapshot: snapshotSchema.nullable(),
     afterIndex: count,
     entries: entriesSchema,

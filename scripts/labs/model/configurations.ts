@@ -33,6 +33,7 @@ function fails(name: string, events: number, switches: string, violates: Propert
 
 const safety: readonly Property[] = ['oneCopy', 'ownerStarts', 'logStable'];
 const progress: readonly Property[] = [...safety, 'quorumRuns', 'terminates'];
+const survival: readonly Property[] = [...progress, 'leaseKept', 'survivorRuns'];
 const flapping = 'DISK NETWORK FLAP';
 const keeping = 'DISK KEEP NETWORK POWER DISK_LOSS';
 const fencing = 'FENCE NETWORK POWER RESTART';
@@ -47,18 +48,10 @@ export const configurations: readonly Configuration[] = [
   holds('disk', 2, 'DISK NETWORK POWER RESTART LOST_STORE DISK_LOSS', progress),
   holds('held-back', 3, 'DISK NETWORK RESTART HELD_BACK', progress),
   holds('keep', 3, keeping, safety),
+  holds('keep-runs', 2, 'DISK KEEP NETWORK POWER', progress),
   holds('fence', 2, fencing, [...progress, 'poweredBackOn']),
-  holds('device', 3, twoNodes, [...progress, 'leaseKept']),
-  holds('device-stores', 4, twoStores, safety),
-
-  // Faults of that protocol. When the core gets a fix, its switch becomes the model's default.
-  fails('open-kept-before-start', 2, 'DISK KEEP NETWORK POWER', 'quorumRuns'),
-  fails('open-partner-full', 2, 'DEVICE RESTART FULL_STORE', 'leaseKept'),
-  fails('open-partner-empty', 2, 'DEVICE RESTART LOST_STORE', 'leaseKept'),
-  fails('open-survivor-reboots', 2, 'DEVICE POWER', 'survivorRuns'),
-
-  // Proposed fixes.
-  holds('fixed-device', 4, `${twoStores} FIX_ABSENT FIX_SOLE`, [...progress, 'leaseKept', 'survivorRuns']),
+  holds('device', 3, twoNodes, survival),
+  holds('device-stores', 4, twoStores, survival),
 
   // Planted bugs, each within the bounds of a configuration that holds without it.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -70,7 +63,11 @@ export const configurations: readonly Configuration[] = [
   fails('bug-old-slot', 3, `${flapping} BUG_OLD_SLOT`, 'ownerStarts'),
   fails('bug-counts-lost-store', 3, 'NETWORK LOST_STORE BUG_COUNTS_LOST_STORE', 'logStable'),
   fails('bug-ignores-gap', 3, `${twoNodes} BUG_IGNORES_GAP`, 'logStable'),
-  fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE FIX_ABSENT FIX_SOLE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
+  fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
+  fails('bug-early-witness', 4, `${twoNodes} BUG_EARLY_WITNESS`, 'logStable'),
+  fails('bug-needs-every-echo', 2, 'DEVICE RESTART LOST_STORE BUG_NEEDS_EVERY_ECHO', 'leaseKept'),
+  fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),
+  fails('bug-kept-before-start', 2, 'DISK KEEP NETWORK POWER BUG_KEPT_BEFORE_START', 'quorumRuns'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
   fails('bug-only-leader-powers-on', 2, `${fencing} BUG_ONLY_LEADER_POWERS_ON`, 'poweredBackOn'),
   fails('bug-forgets-late-off', 2, `${fencing} BUG_FORGETS_LATE_OFF`, 'poweredBackOn'),

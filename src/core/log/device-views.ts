@@ -3,34 +3,84 @@
  * share a node, and stricter conditions apply.
  */
 
-import { deviceTimeoutMs, type Electorate, namesOf } from '../state/electorate.js';
+import { deviceTimeoutMs, type Electorate, hasDevice, namesOf } from '../state/electorate.js';
+import { firstRecordedVersion } from '../versions.js';
+import type { DoViewChange, StartView } from './messages.js';
 import { heldMs, type QuorumHold } from './quorum-hold.js';
-import type { ViewContext } from './replica.js';
+import type { Answers, Leadership, Replica, ViewContext } from './replica.js';
 
-/** The answers of the agents to a candidate, by node id. */
-interface Answered {
-  /** They have entered the epoch. */
-  readonly enteredIds: readonly number[];
-  /** Their stores are intact, too, and they form a quorum together with the device. */
-  readonly countingIds: readonly number[];
-  /** Those of them that have had quorum without a gap since their last view. */
-  readonly unbrokenIds: readonly number[];
+/** Agents give up their hold when they cannot store, and hold quorum only for established views, from this protocol version on. */
+const sinceVersion = firstRecordedVersion;
+
+/**
+ * True if the agent cannot store the log, and will not claim that its log is the newest. It is a member, keeps its resources and
+ * grants leases, but neither the view nor a commit waits for it.
+ */
+export function isBystander(answer: DoViewChange | undefined): boolean {
+  return answer !== undefined && !answer.entered && !answer.storing && (answer.protocol ?? 2) >= sinceVersion;
 }
 
-/** Returns why the view may not start yet, as a sentence for people, or null if it may. */
+/** Returns the members that have to store an entry before it is committed with the vote of the device. */
+export function storingIds({ members, answers }: Leadership): number[] {
+  return members.flatMap(({ nodeId }) => (isBystander(answers.get(nodeId)) ? [] : nodeId));
+}
+
+/** True if the disk of a member has failed or recovered since it answered, so that it needs another role in a new view. */
+export function hasChangedRole({ members, answers, epoch }: Leadership, { participants }: ViewContext): boolean {
+  return members.some(({ nodeId }) => {
+    const heartbeat = participants.get(nodeId)?.heartbeat;
+    if (heartbeat?.epoch !== epoch || (heartbeat.protocol ?? 2) < sinceVersion) return false;
+    return heartbeat.storing === isBystander(answers.get(nodeId));
+  });
+}
+
+/** Returns the agents whose echo a lease needs beside the vote of the device: those that could commit something against it. */
+export function echoerIds(selfId: number, { participants }: ViewContext): number[] {
+  return [...participants.values()].flatMap(({ nodeId, heartbeat }) => {
+    const isUseless = heartbeat !== null && (!heartbeat.storing || heartbeat.commitIndex === 0);
+    return isUseless && !heartbeat.echoes.some((echo) => echo.nodeId === selfId) ? [] : nodeId;
+  });
+}
+
+/** Returns what the members store with the view that begins. Older agents could neither read it, nor keep the rule it rests on. */
+export function viewRecordOf({ log }: Replica, leadership: Leadership): Pick<StartView, 'storingIds'> {
+  const isReadable = (log.committed.clusterVersion ?? 0) >= sinceVersion;
+  return isReadable && log.electorate !== null && hasDevice(log.electorate)
+    ? { storingIds: storingIds(leadership) }
+    : {};
+}
+
+/**
+ * True if these agents, whose stores are intact, include all that had to store the newest view that any of them knows. A later
+ * view needs one of those nodes, and neither commits nor makes anybody a witness before that node has stored it.
+ */
+function knowLastView(counting: Answers): boolean {
+  const newest = Math.max(...counting.map(([, { viewEpoch }]) => viewEpoch));
+  const isThere = (nodeId: number): boolean => counting.some(([id]) => id === nodeId);
+  return counting.some(([, { viewEpoch, storingIds: ids }]) => viewEpoch === newest && ids?.every(isThere));
+}
+
+/**
+ * Returns why the view may not start yet, as a sentence for people, or null if it may.
+ * @param counting the agents that have entered the epoch with an intact store. They are a quorum together with the device.
+ */
 export function whyNotWithDevice(
   hold: QuorumHold,
   electorate: Electorate,
-  { enteredIds, countingIds, unbrokenIds }: Answered,
+  { answers }: Leadership,
+  counting: Answers,
   context: ViewContext,
 ): string | null {
-  // Any agent in reach may be the only one that has the newest log.
-  if (![...context.participants.keys()].every((nodeId) => enteredIds.includes(nodeId)))
+  const answeredIds = [...answers].flatMap(([nodeId, answer]) => (answer.entered || isBystander(answer) ? nodeId : []));
+  // Any reachable agent may be the only one that has the newest log.
+  if (![...context.participants.keys()].every((nodeId) => answeredIds.includes(nodeId)))
     return 'the quorum needs the vote of the quorum device: every agent in reach has to answer';
-  const absent = namesOf(electorate, (nodeId) => !enteredIds.includes(nodeId));
-  const lost = namesOf(electorate, (nodeId) => enteredIds.includes(nodeId) && !countingIds.includes(nodeId));
-  if (unbrokenIds.length > 0 || (absent === '' && lost === ''))
-    return deviceWait(hold, electorate, enteredIds, unbrokenIds, context);
+  const hasEntered = (nodeId: number): boolean => answers.get(nodeId)?.entered === true;
+  const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
+  const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
+  const witnessIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
+  if (witnessIds.length > 0 || knowLastView(counting) || (absent === '' && lost === ''))
+    return deviceWait(hold, electorate, answeredIds, witnessIds, context);
   return absent === ''
     ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy, see holdfastd(8)`
     : `the quorum needs the vote of the quorum device, and another node may have a newer log: waiting for ${absent}`;

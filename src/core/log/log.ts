@@ -41,6 +41,11 @@ export interface DurableRecord {
   readonly enteredFor: number;
   /** The last view in which this log was stored. Never greater than `enteredEpoch`. */
   readonly viewEpoch: number;
+  /**
+   * With a quorum device, the members that had to store that view. Every later view that commits is stored by one of them, so
+   * together they know the newest log, however long they were down (device-views.ts).
+   */
+  readonly storingIds?: readonly number[];
   /** This node still has everything that it ever acknowledged. */
   readonly valid: boolean;
   /**
@@ -161,6 +166,7 @@ export function append(log: Log, entries: readonly Entry[]): void {
 export interface LogTransfer {
   /** The view in which this log was stored, or the new view that starts with it. */
   readonly viewEpoch: number;
+  readonly storingIds?: readonly number[] | undefined;
   readonly snapshot: Snapshot | null;
   /** `entries` holds the whole log after this index. If there is a snapshot, it ends at this index. */
   readonly afterIndex: number;
@@ -203,14 +209,15 @@ export function install(log: Log, transfer: LogTransfer): boolean {
     log.committed = copyState(transfer.snapshot.state);
     log.record = { ...log.record, snapshot: transfer.snapshot, entries: [], commitIndex: transfer.snapshot.index };
   }
-  const base = log.record;
+  const { storingIds: _, ...base } = log.record;
+  const { viewEpoch, storingIds } = transfer;
   const kept = base.entries.slice(0, base.commitIndex - base.snapshot.index);
   const fresh = transfer.entries.filter((entry) => entry.index > base.commitIndex);
   assert(
     follows({ ...base, entries: kept }, fresh),
     `the log of view ${transfer.viewEpoch} has a gap after ${base.commitIndex}`,
   );
-  log.record = { ...base, viewEpoch: transfer.viewEpoch, entries: [...kept, ...fresh] };
+  log.record = { ...(storingIds ? { storingIds, ...base } : base), viewEpoch, entries: [...kept, ...fresh] };
   log.version = versionOfRecord(log.record);
   noteElectorate(log);
   return true;

@@ -319,6 +319,8 @@ export interface DoViewChange extends Versioned {
   readonly viewEpoch: number;
   readonly lastIndex: number;
   readonly commitIndex: number;
+  /** See `DurableRecord`. */
+  readonly storingIds?: readonly number[];
   /** The sender still has everything that it ever acknowledged. False after its store was lost or damaged. */
   readonly valid: boolean;
   /** The sender has never stored anything but the first electorate. */
@@ -358,6 +360,8 @@ export interface StartView {
   readonly type: 'start-view';
   readonly epoch: number;
   readonly members: readonly ViewMember[];
+  /** See `DurableRecord`. */
+  readonly storingIds?: readonly number[];
   /** The first view of a new cluster: every node is a member, and none has ever stored anything. */
   readonly bootstrap: boolean;
   /** Present if some member needs more than `entries`. */

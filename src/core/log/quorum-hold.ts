@@ -9,8 +9,8 @@ import { silentAfterMs } from './membership.js';
  * it. It must not start a view.
  *
  * A node that has held quorum ever since its last view is safe from that: as long as it had the device's vote, no other
- * node can have gone on without it. So a view that needs the device's vote may start only with such a node among its
- * members (view-change.ts).
+ * node can have gone on without it. So a view that needs the device's vote may start with such a node among its
+ * members (device-views.ts).
  *
  * Corosync's own word is not enough to know that. Node 1 was told that it had quorum before its corosync was stopped,
  * and nothing told it otherwise until it got the vote back. The proof is a heartbeat of this node that corosync has
@@ -53,11 +53,25 @@ export function newQuorumHold(): QuorumHold {
   };
 }
 
-/** Must be called when this node has lost quorum, or the connection to corosync. */
-export function breakHold(hold: QuorumHold): void {
+/**
+ * Must be called when this node has lost quorum. That is no gap yet: the others wait for longer than `expireHold` does before they
+ * start a view without this node.
+ */
+export function suspendHold(hold: QuorumHold): void {
   hold.sinceMs = null;
-  hold.unbrokenEpoch = 0;
   hold.apartSinceMs.clear();
+}
+
+/** Must be called when the others need not wait: this node has left corosync's group, or corosync counts other votes. */
+export function breakHold(hold: QuorumHold): void {
+  suspendHold(hold);
+  hold.unbrokenEpoch = 0;
+}
+
+/** Must be called before this node says that it cannot store the log. The others then commit without it, up to this epoch. */
+export function giveUpHold(hold: QuorumHold, epoch: number): void {
+  hold.unbrokenEpoch = 0;
+  hold.brokenEpoch = Math.max(hold.brokenEpoch, epoch);
 }
 
 /** Must be called when corosync has formed another ring. Quorum has to be proved in it again, but there was no gap. */
@@ -92,7 +106,8 @@ export function expireHold(hold: QuorumHold, view: ViewEntry, gapMs: number, now
 
 /**
  * Notes that a heartbeat of this node came back while corosync said that there is quorum. `inViewEpoch` is the view
- * that the heartbeat was sent in, if this node is still in it, and otherwise 0. `absentIds` are the voters outside the ring.
+ * that the heartbeat was sent in, if it is established and this node is still in it, and otherwise 0.
+ * `absentIds` are the voters outside the ring.
  */
 export function proveHold(
   hold: QuorumHold,

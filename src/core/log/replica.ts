@@ -5,7 +5,7 @@ import { believed } from './epochs.js';
 import type { DurableRecord, Log } from './log.js';
 import type { Peers } from './membership.js';
 import type { Ack, DoViewChange, ViewMember } from './messages.js';
-import { breakHold, newQuorumHold, type QuorumHold } from './quorum-hold.js';
+import { newQuorumHold, type QuorumHold, suspendHold } from './quorum-hold.js';
 
 /**
  * One node's part in the replication of the log (§3). This file holds its state. The protocol is in view-change.ts (how
@@ -135,6 +135,9 @@ export interface Leadership {
   undeliveredSinceMs: number;
 }
 
+/** Answers to a candidate, each with the id of its sender. */
+export type Answers = readonly (readonly [number, DoViewChange])[];
+
 export function enterPhase(leadership: Leadership, phase: Phase, nowMs: number): void {
   assert(phases[leadership.phase].includes(phase), `a leadership goes from ${leadership.phase} to ${phase}`);
   leadership.phase = phase;
@@ -239,5 +242,5 @@ export function deviceCounts(electorate: Electorate, context: ViewContext): bool
 export function leaveView(replica: Replica): void {
   replica.view = null;
   replica.leadership = null;
-  breakHold(replica.hold);
+  suspendHold(replica.hold);
 }

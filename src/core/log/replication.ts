@@ -10,6 +10,7 @@ import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
 import { whyTooNew } from './compatibility.js';
+import { storingIds } from './device-views.js';
 import { type Effect, notice } from './effects.js';
 import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
 import type { Ack, Append, Commit, Entry, Heartbeat, Message, Refusal, Request, StartView } from './messages.js';
@@ -218,16 +219,15 @@ function noteRefusedView({ refusedView, log }: Replica, fromId: number, epoch: n
 
 /**
  * Returns the index up to which a quorum has stored the log. If that quorum needs the votes of a quorum device, every
- * member must have stored it. The device stores nothing, so any one of the members may have to start the next view
+ * member that can must have stored it. The device stores nothing, so any one of the members may have to start the next view
  * alone, also one whose store was lost and who counts again by then.
  */
 function storedIndex(replica: Replica, leadership: Leadership, context: ViewContext): number | undefined {
-  const { members, acks, uncounted } = leadership;
+  const { acks, uncounted } = leadership;
   const electorate = electorateOf(replica, context);
   const byNodes = quorumValue(electorate, acks);
   if (!deviceCounts(electorate, context) || !isDeviceQuorum(electorate, acks.keys())) return byNodes;
-  const memberIds = members.map((member) => member.nodeId);
-  const withDevice = deviceValue(electorate, memberIds, new Map([...uncounted, ...acks]));
+  const withDevice = deviceValue(electorate, storingIds(leadership), new Map([...uncounted, ...acks]));
   return withDevice === undefined ? byNodes : Math.max(withDevice, byNodes ?? 0);
 }
 

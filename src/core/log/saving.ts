@@ -7,6 +7,7 @@
 import { type Effect, notice } from './effects.js';
 import { type DurableRecord, isBlank, lastIndex } from './log.js';
 import type { DoViewChange } from './messages.js';
+import { giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
 
 const saveRetryMs = 5_000;
@@ -87,6 +88,7 @@ export function doViewChange(
   record: DurableRecord,
   entered: boolean,
 ): DoViewChange {
+  if (!entered && !replica.storing) giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
   return {
     type: 'do-view-change',
     epoch,
@@ -97,6 +99,7 @@ export function doViewChange(
     storing: replica.storing,
     enteredEpoch: record.enteredEpoch,
     viewEpoch: record.viewEpoch,
+    ...(record.storingIds && { storingIds: record.storingIds }),
     lastIndex: lastIndex(record),
     commitIndex: record.commitIndex,
     valid: record.valid,

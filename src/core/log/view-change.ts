@@ -15,9 +15,9 @@
  */
 
 import { assert } from '../errors.js';
-import { type Electorate, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
+import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { takesPart } from './compatibility.js';
-import { deviceWait, whyNotWithDevice } from './device-views.js';
+import { deviceWait, hasChangedRole, viewRecordOf, whyNotWithDevice } from './device-views.js';
 import type { Effect } from './effects.js';
 import { isPossible, reachOf } from './epochs.js';
 import { enterEpoch, entriesAfter, flawOf, install, type LogTransfer, lastIndex } from './log.js';
@@ -25,6 +25,7 @@ import { isLive, livePeers, type Peer, silentAfterMs } from './membership.js';
 import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from './messages.js';
 import { refuseMessage } from './refusing.js';
 import {
+  type Answers,
   deviceCounts,
   electorateOf,
   enterPhase,
@@ -127,6 +128,8 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   }
   const { undeliveredSinceMs } = leadership;
   if (undeliveredSinceMs > 0 && context.nowMs - undeliveredSinceMs > phaseLimitMs) return true;
+  const isDeviceCluster = hasDevice(electorateOf(replica, context));
+  if (isDeviceCluster && inPhaseMs > adoptWaitMs && hasChangedRole(leadership, context)) return true;
   const gone = leadership.members.some((member) => !live.some((peer) => peer.nodeId === member.nodeId));
   return gone || leadership.hasLateAnswer || live.some((peer) => belongsInNewView(peer, leadership, inPhaseMs));
 }
@@ -219,6 +222,9 @@ export function onStartViewChange(
   enterEpoch(replica.log, message.epoch, fromId);
   replica.entering = message.epoch;
   replica.enteredMs = context.nowMs;
+  // A disk that hangs reports no error, and a view that needs a quorum device needs an answer.
+  if (!replica.storing && replica.unsavedSinceMs !== 0 && hasDevice(electorateOf(replica, context)))
+    effects.push({ type: 'send', message: doViewChange(replica, message.epoch, fromId, replica.log.record, false) });
   save(replica, effects);
 }
 
@@ -294,8 +300,6 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
   }
 }
 
-type Answers = readonly (readonly [number, DoViewChange])[];
-
 /**
  * Returns the answers that count towards the quorum. A node whose store was lost may have acknowledged entries that it
  * no longer has. If it counted, a committed entry could be missing in all logs that answer. Only in a new cluster do
@@ -327,9 +331,7 @@ function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers
   if (isQuorum(electorate, nodeIds)) return null;
   const byDevice = deviceCounts(electorate, context) && isDeviceQuorum(electorate, nodeIds);
   if (!byDevice) return explainNoQuorum(electorate, leadership.answers);
-  const enteredIds = [...leadership.answers].filter(([, reply]) => reply.entered).map(([nodeId]) => nodeId);
-  const unbrokenIds = counting.flatMap(([nodeId, reply]) => (reply.unbrokenEpoch > 0 ? nodeId : []));
-  return whyNotWithDevice(replica.hold, electorate, { enteredIds, countingIds: nodeIds, unbrokenIds }, context);
+  return whyNotWithDevice(replica.hold, electorate, leadership, counting, context);
 }
 
 function explainNoQuorum(electorate: Electorate, answers: ReadonlyMap<number, DoViewChange>): string {
@@ -395,7 +397,13 @@ export function onLogPart(
   if (source === undefined || fromId !== leadership.sourceId) return;
   const afterIndex = message.snapshot?.index ?? (message.entries[0]?.index ?? log.record.commitIndex + 1) - 1;
   const { snapshot, entries } = message;
-  const transfer: LogTransfer = { viewEpoch: source.viewEpoch, snapshot, afterIndex, entries };
+  const transfer: LogTransfer = {
+    viewEpoch: source.viewEpoch,
+    storingIds: source.storingIds,
+    snapshot,
+    afterIndex,
+    entries,
+  };
   const flaw = flawOf(log.record, transfer);
   if (flaw !== null) refuseMessage(replica, fromId, `its log ${flaw}`, context, effects);
   if (flaw !== null || !install(log, transfer)) return;
@@ -421,6 +429,7 @@ function startView(replica: Replica, leadership: Leadership, context: ViewContex
     type: 'start-view',
     epoch: leadership.epoch,
     members: leadership.members,
+    ...viewRecordOf(replica, leadership),
     bootstrap: isBootstrap(replica, entered, context),
     snapshot: needsSnapshot ? record.snapshot : null,
     afterIndex,

@@ -315,7 +315,7 @@ function onOwnHeartbeat(
   const { lease, replica, configured, electorate } = cluster;
   const sentMs = noteDelivery(lease, heartbeat.incarnation, heartbeat.seq);
   if (!quorate || sentMs === null || !isAbout(configured, electorate)) return;
-  const inView = replica.view !== null && replica.view.epoch === heartbeat.epoch;
+  const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
   const present = membership.quorum?.members ?? [];
   const absentIds = electorate.nodes.flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);

@@ -2,11 +2,12 @@ import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
+import { echoerIds } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, sameRing, settleReach } from '../log/membership.js';
 import type { Message } from '../log/messages.js';
-import { breakHold, expireHold, startRing } from '../log/quorum-hold.js';
+import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
 import { deviceCounts, electorateOf, leaveView, type ViewContext } from '../log/replica.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
@@ -300,7 +301,7 @@ function onQuorum(
   effects: Effect[],
 ): void {
   const before = node.membership.quorum;
-  if (!event.quorate) breakHold(cluster.replica.hold);
+  if (!event.quorate) suspendHold(cluster.replica.hold);
   else if (!sameRing(before?.ring ?? null, event.ring)) startRing(cluster.replica.hold, event.members);
   node.membership.quorum = event;
   const members = event.members.join(' ');
@@ -325,6 +326,7 @@ function syncPeers(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
 function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, effects: Effect[]): void {
   node.membership = newMembership();
   cluster.connected = false;
+  breakHold(cluster.replica.hold);
   cluster.peers.clear();
   notice(effects, 'cluster', 'error', `the connection to corosync is lost (${reason}): reconnecting`);
 }
@@ -336,7 +338,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
-  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? [...context.participants.keys()] : null;
+  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? echoerIds(cluster.selfId, context) : null;
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));

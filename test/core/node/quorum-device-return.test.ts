@@ -17,7 +17,6 @@ const cases = [
 for (const { count, deviceVotes, backId, isEmpty } of cases)
   t.test(`${count} nodes, ${deviceVotes} votes of the device, ${isEmpty ? 'an empty' : 'its old'} disk`, async (t) => {
     const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}` }));
-    // In this run the device keeps its vote with the survivors. If it withdraws it for a moment, they wait for the other nodes.
     const world = new World({ seed: 2, nodes, deviceVotes, offAfterResetMs: [5_000, 20_000], ...defaults });
     await world.run(30_000);
     await Promise.all([world.request('node1', { ...add('vm:1'), nodeId: 1 }), world.runFor(10_000)]);
