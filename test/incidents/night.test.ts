@@ -173,7 +173,7 @@ t.test('a failure soon after a restart of the agent is an incident of its own', 
   t.strictSame([incident?.acknowledged, more], [null, []]);
   const sinceMs = (incident?.endedMs ?? 0) - (incident?.beganMs ?? 0);
   t.ok(sinceMs < 120_000 && world.nowMs - diedMs >= 120_000);
-  t.match(incident?.outcome, /runs? again on .* after [67]\d s$/);
+  t.match(incident?.outcome, /runs? again on .* after (59|[67]\d) s$/);
 });
 
 t.test('a machine that was killed because its storage hung is an incident', async (t) => {

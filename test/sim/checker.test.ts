@@ -38,7 +38,7 @@ async function checked(count: number, options: Partial<WorldOptions> = {}) {
   };
   const reset = (nodeId: number): string | undefined => {
     const { name: node, bootId } = world.node(nodeId);
-    const resources = { ran: [], unstopped: [], forSid: null };
+    const resources = { ran: [], unstopped: [], obstructed: [], forSid: null };
     checker.noteReset({ nodeId, node, bootId, why: 'planted', atMs: world.nowMs, sincePetMs: 0, ...resources });
     return checker.verdict.violation?.rule;
   };

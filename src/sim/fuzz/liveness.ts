@@ -14,7 +14,8 @@ import {
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { sameVotes } from '../../core/state/electorate.js';
-import { couldTake, freeNodes, matesOf, shouldRun, without } from '../invariants/eligibility.js';
+import { mayRun } from '../../core/state/service-states.js';
+import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from '../invariants/eligibility.js';
 import { excuseIn, type Pleas } from '../invariants/excuses.js';
 import { breachAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
 import type { Verdict } from '../invariants/rules.js';
@@ -131,7 +132,10 @@ export class Settling {
       if (node === undefined || node.state === 'online' || machine.up) continue;
       const isHeld =
         isSameMachine(node.bootId, machine.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
-      if (verdict.isExcused({ 'operator-confirms-off': isHeld && node.unprotected })) {
+      const isLeftThere = (service: ServiceRecord): boolean =>
+        service.bootId === node.bootId && (!mayRun(service.state) || waitsForOperator(state, service));
+      const needsOperator = node.unprotected || Object.values(state.services).some(isLeftThere);
+      if (verdict.isExcused({ 'operator-confirms-off': isHeld && needsOperator })) {
         commands.push({ type: 'node-fenced', nodeId, bootId: node.bootId, proof: 'operator' });
       }
     }
@@ -240,11 +244,6 @@ function failsForGood(sid: string): boolean {
   if (!isFaulty(sid)) return false;
   const [, starts, , unstoppable] = sid.slice(3);
   return unstoppable === '1' || starts !== '0';
-}
-
-/** True if the operator has chosen to deal with this error. */
-function waitsForOperator({ options }: ClusterState, { state, stopFailed, onStopFailure }: ServiceRecord): boolean {
-  return state === 'error' && (!options.retryErrors || (stopFailed && onStopFailure === 'error'));
 }
 
 /** There are no more resets for a resource on that day, since it may keep failing. */

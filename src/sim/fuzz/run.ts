@@ -142,7 +142,7 @@ class FuzzRun {
         node.powerOff();
     }
     this.#injection.putRight(this.#plan.sids, this.#plan.deviceVotes);
-    this.#checker.noteFault({ kind: 'heal' });
+    this.#checker.noteRepair();
   }
 
   /**

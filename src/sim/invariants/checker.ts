@@ -19,8 +19,6 @@ import { UnseenCopies } from './unseen-copies.js';
 
 /** A service that ran on a node this recently may be found there. That is not a placement. */
 const foundMs = 30_000;
-/** An entry that is committed later than this after it was sent has waited for a new view. */
-const commitMs = 5_000;
 
 /**
  * Rules that a resource may break if it reports a wrong state. A node that believes it stopped releases its watchdog, and one
@@ -48,8 +46,8 @@ export class Checker {
   readonly #rescues: RescueChecker;
   /** All services before the newest entry. */
   #before: Readonly<Record<string, ServiceRecord>> = {};
-  /** By index, when a leader last sent a new entry. */
-  readonly #sentMs = new Map<number, number>();
+  /** The epoch of the newest view that has begun. */
+  #epoch = 0;
   /** Time at which each `sid/nodeId` ended last. */
   readonly #endedMs = new Map<string, number>();
 
@@ -88,6 +86,11 @@ export class Checker {
     this.power.noteFault(fault);
   }
 
+  noteRepair(): void {
+    this.noteFault({ kind: 'heal' });
+    this.#decisions.noteRepair();
+  }
+
   noteViolation({ rule, text, sids = [] }: Violation): void {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
     this.verdict.alarm(rule, text, {
@@ -100,6 +103,7 @@ export class Checker {
     const { state } = this.#world;
     const { command } = entry;
     const before = 'sid' in command ? this.#before[command.sid] : undefined;
+    this.#conditions.noteCommit(entry);
     this.#decisions.noteCommit();
     if (!result.ok) return;
     this.#noteProof(entry);
@@ -108,12 +112,13 @@ export class Checker {
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');
     this.#placement.committed(entry, state);
-    this.#rescues.committed(entry, before, this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs);
+    this.#rescues.committed(entry, before, entry.epoch < this.#epoch);
     this.#before = { ...state.services };
   }
 
   noteMessage(message: Message): void {
-    if (message.type === 'append') for (const { index } of message.entries) this.#sentMs.set(index, this.#world.nowMs);
+    this.#conditions.noteMessage(message);
+    if (message.type === 'start-view') this.#epoch = Math.max(this.#epoch, message.epoch);
   }
 
   noteReset(reset: Reset): void {

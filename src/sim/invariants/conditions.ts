@@ -3,6 +3,8 @@
  * simulated machines and the true log, never from what an agent believes.
  */
 
+import type { Entry, Message } from '../../core/log/messages.js';
+import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum, isVoter } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
 import type { Fault } from '../faults.js';
@@ -35,9 +37,15 @@ export class Conditions {
   readonly linked: Spans<string>;
   /** By `linkOf`: the link is good, or no agent at one end could notice that it is not. */
   readonly unsuspected: Spans<string>;
-  /** By `linkOf`: both are healthy, and in one ring. */
+  /** By `linkOf`: both are healthy, and have been in one ring since a view began with both. */
   readonly #together: Spans<string>;
+  /** The quorum device votes for its partition, and that makes a quorum. */
+  readonly #quorate: Spans<number>;
+  /** The links whose ends have been in one ring since a view began with both. */
+  readonly #viewed = new Set<string>();
   readonly #world: World;
+  /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null: they keep no record. */
+  #lastView: Set<number> | null = null;
   /** The protocol version that the true log needs, up to this many entries. */
   readonly #log = { version: 1, length: 0 };
 
@@ -52,6 +60,7 @@ export class Conditions {
     this.linked = new Spans(world);
     this.unsuspected = new Spans(world);
     this.#together = new Spans(world);
+    this.#quorate = new Spans(world);
   }
 
   /** Call this at least every two seconds. */
@@ -68,15 +77,35 @@ export class Conditions {
       this.aside.note(nodeId, node.aside !== null);
       this.onDisk.note(nodeId, this.#isOnDisk(node));
       this.voted.note(nodeId, quorumDevice.votesFor(corosync));
+      const ringIds = this.voted.hasHeld(nodeId) ? corosync.ring?.members.map((member) => member.nodeId) : undefined;
+      this.#quorate.note(nodeId, ringIds !== undefined && areQuorate(corosync.conf, ringIds, true));
       for (const other of nodes) {
         if (other.nodeId <= nodeId) continue;
         const [link, isLinked] = [linkOf(nodeId, other.nodeId), this.#areLinked(node, other)];
         this.linked.note(link, isLinked);
         const isInRing = corosync.ring?.whole === true && corosync.ring === other.corosync.ring;
-        this.#together.note(link, isInRing && this.#isHealthy(node) && this.#isHealthy(other));
+        if (corosync.ring !== other.corosync.ring) this.#viewed.delete(link);
+        this.#together.note(
+          link,
+          isInRing && this.#viewed.has(link) && this.#isHealthy(node) && this.#isHealthy(other),
+        );
         this.unsuspected.note(link, isLinked || agent === null || other.agent === null);
       }
     }
+  }
+
+  noteCommit({ epoch }: Entry): void {
+    const storing = this.#world.nodes.filter(({ disk }) => (disk.record?.viewEpoch ?? 0) >= epoch);
+    if (this.#lastView !== null) this.#lastView = new Set(storing.map(({ nodeId }) => nodeId));
+  }
+
+  noteMessage(message: Message): void {
+    if (message.type !== 'start-view') return;
+    const memberIds = message.members.map(({ nodeId }) => nodeId);
+    for (const a of memberIds) for (const b of memberIds) this.#viewed.add(linkOf(a, b));
+    // Older agents cannot read a store that names the members.
+    if (this.#world.state.clusterVersion !== undefined)
+      this.#lastView = new Set([...(this.#lastView ?? []), ...memberIds]);
   }
 
   /** Call this after each fault. It may be over before the next sample. */
@@ -131,19 +160,19 @@ export class Conditions {
   }
 
   /**
-   * True if the group cannot know that it has the newest log: it needs the quorum device, which stores nothing, and it has not
-   * had the vote ever since the last view of a node that is absent now.
+   * True if the group cannot know that it has the newest log: it needs the quorum device, which stores nothing, and it has
+   * neither all members of the last view, nor a node that has had quorum ever since the last view of a node that is absent now.
    */
   mayBeStale(group: Group): boolean {
-    if (!this.needsDevice(group)) return false;
+    const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));
+    if (!this.needsDevice(group) || hasLastView) return false;
     const { state, invariants } = this.#world;
     const newest = Math.max(...group.map((nodeId) => this.#world.node(nodeId).commitIndex));
     const absent = state.electorate?.nodes.filter(({ nodeId }) => !group.includes(nodeId)) ?? [];
-    const wasMember = absent.filter(({ nodeId }) => (state.nodes[nodeId]?.state ?? 'online') === 'online');
     const isUnbroken = (nodeId: number): boolean =>
-      wasMember.every((other) => {
+      absent.every((other) => {
         const apartMs = this.#together.ageMs(linkOf(nodeId, other.nodeId));
-        return this.healthy.hasHeld(nodeId, apartMs) && this.voted.hasHeld(nodeId, apartMs);
+        return this.healthy.hasHeld(nodeId, apartMs) && this.#quorate.hasHeld(nodeId, apartMs);
       });
     return newest < invariants.committedIndex || !group.some(isUnbroken);
   }
@@ -168,7 +197,8 @@ export class Conditions {
     const { agent, agentIsStuck, corosync, watchdog, disk, hasLostStore, protocol } = node;
     if (agent === null || agentIsStuck || agent.toldToEnd !== null || hasLostStore) return false;
     const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
-    const votes = disk.record?.valid === true && protocol >= this.#log.version;
+    const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
+    const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;
     const writes = !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
     return isInOrder && votes && writes && watchdog !== null && watchdog.trouble === null;
   }

@@ -3,6 +3,7 @@
 import type { Command } from '../../core/state/cluster-state.js';
 import type { World } from '../world/world.js';
 import { type Conditions, type Group, linkOf } from './conditions.js';
+import type { Pleas } from './excuses.js';
 import { deviceMs, newViewMs } from './promises.js';
 import type { Verdict } from './rules.js';
 
@@ -15,17 +16,26 @@ const answerMs = 4_000;
 const windowMs = 90_000;
 /** The agents need up to this time to notice that large packets are lost, and to make corosync use small ones. */
 const adaptMs = 60_000;
+/** A new agent needs up to this time to find its bad links and to leave the ring. */
+const noticeMs = 30_000;
 
 export class DecisionChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
   readonly #verdict: Verdict;
-  #probes: { readonly atMs: number; isAnswered: boolean }[] = [];
+  #probesHealthy: boolean;
+  #probes: { readonly atMs: number; readonly pleas: Pleas; isAnswered: boolean }[] = [];
 
   constructor(world: World, conditions: Conditions, verdict: Verdict) {
     this.#world = world;
     this.#conditions = conditions;
     this.#verdict = verdict;
+    this.#probesHealthy = world.seed % 2 === 0;
+  }
+
+  /** From now on the log has to come to rest, so a cluster of healthy nodes is left alone. */
+  noteRepair(): void {
+    this.#probesHealthy = false;
   }
 
   noteCommit(): void {
@@ -41,10 +51,10 @@ export class DecisionChecker {
     this.#checkProbes();
     const groups = this.#conditions.healthyQuorums(0);
     const [group] = groups;
-    // A cluster without a fault is judged after the repair. Probes might wake a manager that has overlooked something.
-    if (group === undefined || group.length === world.state.electorate?.nodes.length) return;
-    if (this.#waitsForDevice(group)) return;
-    this.#probes.push({ atMs: nowMs, isAnswered: false });
+    if (group === undefined || this.#waitsForDevice(group)) return;
+    // A probe might wake a manager that has overlooked something. So half of the runs leave a cluster of healthy nodes alone.
+    if (group.length === world.state.electorate?.nodes.length && !this.#probesHealthy) return;
+    this.#probes.push({ atMs: nowMs, pleas: this.#pleas(group, groups), isAnswered: false });
     // A node that has left the ring is healthy, and cannot ask.
     const inRing = world.nodes.filter(
       ({ nodeId, corosync }) => corosync.state === 'running' && groups.some((each) => each.includes(nodeId)),
@@ -60,28 +70,34 @@ export class DecisionChecker {
   }
 
   #checkProbes(): void {
-    const world = this.#world;
     const conditions = this.#conditions;
-    const groups = conditions.healthyQuorums(windowMs);
-    const [group] = groups;
+    const [group] = conditions.healthyQuorums(windowMs);
     if (group === undefined || this.#probes.length < windowMs / probeEveryMs - 1) return;
     this.#verdict.exercised.add('undecided');
-    const answered = this.#probes.filter(({ isAnswered }) => isAnswered).length;
-    if (answered > this.#probes.length / 3) return;
-    const text = `${answered} of ${this.#probes.length} changes in ${windowMs / 1_000} s were committed, although these nodes are healthy: ${conditions.names(group)}`;
-    this.#verdict.alarm('undecided', text, {
-      'conf-differs': !groups.some((each) => conditions.isConfigured(each)),
-      'log-may-be-stale': conditions.mayBeStale(group),
-      'large-packets': world.nowMs - world.network.narrowedMs < adaptMs + windowMs,
+    const failed = this.#probes.filter(({ isAnswered }) => !isAnswered);
+    const isTooMany = ({ length }: readonly unknown[]): boolean => length >= (2 * this.#probes.length) / 3;
+    if (!isTooMany(failed)) return;
+    if (!isTooMany(failed.filter(({ pleas }) => !this.#verdict.isExcused(pleas)))) return;
+    const text = `${failed.length} of ${this.#probes.length} changes in ${windowMs / 1_000} s were not committed, although these nodes are healthy: ${conditions.names(group)}`;
+    this.#verdict.alarm('undecided', text);
+  }
+
+  /** Returns the excuses for a probe that is sent now. */
+  #pleas(group: Group, groups: readonly Group[]): Pleas {
+    const { nowMs, network } = this.#world;
+    return {
+      'conf-differs': !groups.some((each) => this.#conditions.isConfigured(each)),
+      'log-may-be-stale': this.#conditions.mayBeStale(group),
+      'large-packets': nowMs - network.narrowedMs < adaptMs,
       'ring-disturbed': this.#isDisturbed(group),
-      'blocked-pulses': world.network.options.blocksPulses && this.#hasBadLink(group, () => true),
-    });
+      'blocked-pulses': network.options.blocksPulses && this.#hasBadLink(group, () => true),
+    };
   }
 
   #isDisturbed(group: Group): boolean {
     return this.#hasBadLink(group, (nodeId) => {
       const { agent, agentIsStuck, agentSinceMs } = this.#world.node(nodeId);
-      return agent === null || agentIsStuck || this.#world.nowMs - agentSinceMs < windowMs;
+      return agent === null || agentIsStuck || this.#world.nowMs - agentSinceMs < noticeMs;
     });
   }
 
@@ -90,7 +106,7 @@ export class DecisionChecker {
     const conditions = this.#conditions;
     return this.#world.nodes.some(({ nodeId, corosync }) => {
       if (group.includes(nodeId) || corosync.state !== 'running' || !isMeant(nodeId)) return false;
-      const isGood = (id: number): boolean => conditions.linked.hasHeld(linkOf(id, nodeId), windowMs);
+      const isGood = (id: number): boolean => conditions.linked.hasHeld(linkOf(id, nodeId), probeEveryMs);
       return group.some((id) => conditions.carries(id, nodeId)) && !group.every(isGood);
     });
   }

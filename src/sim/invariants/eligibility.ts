@@ -11,6 +11,14 @@ export function shouldRun(state: ClusterState, service: ServiceRecord): boolean 
   });
 }
 
+/** True if the operator has chosen to deal with this error. */
+export function waitsForOperator(
+  { options }: ClusterState,
+  { state, stopFailed, onStopFailure }: ServiceRecord,
+): boolean {
+  return state === 'error' && (!options.retryErrors || (stopFailed && onStopFailure === 'error'));
+}
+
 /** Returns the nodes that could start the resource now; none while it waits for one that starts before it. */
 export function freeNodes(state: ClusterState, rules: RulesInForce, service: ServiceRecord): NodeRecord[] {
   const waits = [...service.requires, ...service.after].some((sid) => {

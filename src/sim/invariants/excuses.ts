@@ -9,7 +9,7 @@ export const excuses = {
   'started-unseen': 'it was started by hand on a node that could not be asked',
 
   // The reset of a healthy node.
-  unstoppable: 'a stop has failed on the node, so only a reset ends the resource',
+  unstoppable: 'a stop has failed on the node, or an operation hangs there, so only a reset ends the resource',
   'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time for a new ring',
@@ -47,7 +47,7 @@ export const excuses = {
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two returns in vain, a node would stay out of the ring for minutes',
-  'operator-confirms-off': 'a replaced machine had no armed watchdog',
+  'operator-confirms-off': 'a replaced machine had no armed watchdog, or a resource that is left to the operator',
   'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
   'operator-powers-on': 'Holdfast leaves a node off that is in maintenance, removed, or was replaced',
 } as const;

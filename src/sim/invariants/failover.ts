@@ -9,10 +9,10 @@ import type { SimNode } from '../world/node.js';
 import { needsSupplies, storageOf } from '../world/supplies.js';
 import type { World } from '../world/world.js';
 import { type Conditions, type Group, nodesHitBy } from './conditions.js';
-import { couldTake, freeNodes, matesOf, shouldRun, without } from './eligibility.js';
+import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from './eligibility.js';
 import type { Pleas } from './excuses.js';
 import { type RulesInForce, rulesInForce } from './placement.js';
-import { takeoverMs } from './promises.js';
+import { deviceMs, newViewMs, takeoverMs } from './promises.js';
 import type { Verdict } from './rules.js';
 import { Spans } from './spans.js';
 
@@ -24,6 +24,8 @@ const restartMs = 25_000;
 const backOffMs = 300_000;
 /** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
 const evacuationMs = 100_000;
+/** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
+const lateOffMs = 150_000;
 
 export class FailoverChecker {
   readonly #world: World;
@@ -34,6 +36,8 @@ export class FailoverChecker {
   readonly #down: Spans<string>;
   /** A quorum has a node with all that the VM needs, and its own node lacks something. */
   readonly #degraded: Spans<string>;
+  /** The node is in a quorum, and its power cycle is still open. */
+  readonly #cycling: Spans<number>;
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -43,6 +47,7 @@ export class FailoverChecker {
     this.#failedMs = failedMs;
     this.#down = new Spans(world);
     this.#degraded = new Spans(world);
+    this.#cycling = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -57,11 +62,14 @@ export class FailoverChecker {
   check(): void {
     const { state } = this.#world;
     const [group] = this.#inOneRing(0);
+    for (const { nodeId, power } of Object.values(state.nodes))
+      this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
     let known: RulesInForce | undefined;
     const rules = (): RulesInForce => (known ??= rulesInForce(state));
     for (const service of Object.values(state.services)) {
       const { sid } = service;
-      const isWanted = group !== undefined && state.disarm === null && shouldRun(state, service);
+      const isWanted =
+        group !== undefined && state.disarm === null && shouldRun(state, service) && !waitsForOperator(state, service);
       // The shutdown policy has said that it waits for its node.
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
@@ -90,9 +98,14 @@ export class FailoverChecker {
   #targets(service: ServiceRecord, rules: RulesInForce, group: Group): string[] {
     const { state, supplies } = this.#world;
     return freeNodes(state, rules, service)
-      .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance)
+      .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance && !this.#mayGoOff(nodeId))
       .filter(({ nodeId }) => supplies.suppliedMs(service.sid, nodeId) > 0)
       .map(({ name }) => name);
+  }
+
+  /** A power-off that was sent to the node may still land. Holdfast has a bounded time to rule that out. */
+  #mayGoOff(nodeId: number): boolean {
+    return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
   }
 
   #checkDown(service: ServiceRecord, rules: RulesInForce): void {
@@ -149,7 +162,10 @@ export class FailoverChecker {
   #refuges({ sid, nodeId: hostId }: ServiceRecord, rules: RulesInForce, group: Group): number[] {
     const { state, supplies } = this.#world;
     const isFit = (nodeId: number): boolean =>
-      nodeId !== hostId && state.nodes[nodeId]?.maintenance === false && supplies.suppliedMs(sid, nodeId) > 0;
+      nodeId !== hostId &&
+      state.nodes[nodeId]?.maintenance === false &&
+      !this.#mayGoOff(nodeId) &&
+      supplies.suppliedMs(sid, nodeId) > 0;
     if (matesOf(sid, rules).length > 0) return [];
     return group.filter((nodeId) => isFit(nodeId) && couldTake(without(state, sid), rules, sid, nodeId));
   }
@@ -159,7 +175,8 @@ export class FailoverChecker {
     const { sid, nodeId } = service;
     this.#verdict.exercised.add('no-evacuation');
     // VMs move a few at a time, and each migration takes up to 6 s.
-    const promisedMs = evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
+    const viewMs = deviceMs(this.#world) > 0 ? newViewMs(this.#world) + deviceMs(this.#world) : 0;
+    const promisedMs = viewMs + evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
     if (!this.#degraded.hasHeld(sid, promisedMs)) return;
     const rules = rulesInForce(state);
     const [group] = this.#inOneRing(promisedMs);

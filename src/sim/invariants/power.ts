@@ -193,7 +193,9 @@ export class PowerChecker {
     if (listenedMs < state.options.fenceSilenceS * 1_000 - 2_000) {
       this.#verdict.alarm('shot-alive', `${text} ${Math.round(listenedMs)} ms after its own network outage`);
     }
-    const listener = by.corosync.ring?.members.find(({ nodeId }) => this.#couldHear(nodeId, target));
+    const listener = by.corosync.ring?.members.find(
+      ({ nodeId }) => this.#couldHear(nodeId, target) || this.#hasHeard(nodeId, target),
+    );
     if (listener !== undefined)
       this.#verdict.alarm('shot-alive', `${text}, although node ${listener.nodeId} can hear it`);
     if (cycle?.type !== 'node-power' || cycle.bootId !== target.bootId) {
@@ -201,6 +203,16 @@ export class PowerChecker {
         'unheard-boot': cycle !== undefined,
       });
     }
+  }
+
+  /** True if a single pulse has reached the listener within `fence-silence`, early enough for its report to reach the leader. */
+  #hasHeard(listenerId: number, { nodeId }: SimNode): boolean {
+    const { nowMs, state } = this.#world;
+    const { pulses, corosync } = this.#world.node(listenerId);
+    if (!corosync.lists(nodeId) || !this.#conditions.healthy.hasHeld(listenerId, newsMs + 2_000)) return false;
+    const counts = (atMs: number): boolean =>
+      nowMs - atMs >= newsMs && nowMs - atMs < state.options.fenceSilenceS * 1_000;
+    return pulses?.arrivalsMs.get(nodeId)?.some(counts) ?? false;
   }
 
   /** True if the pulses of a healthy target have had a good path to a healthy listener for long enough. */

@@ -1,5 +1,6 @@
 /** Checks that no healthy node is reset while it reaches a quorum of healthy nodes, over the network or the heartbeat disk. */
 
+import type { SimNode } from '../world/node.js';
 import type { Reset } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { type Conditions, type Group, harmlessLoss, linkOf } from './conditions.js';
@@ -97,9 +98,9 @@ export class ResetChecker {
 
   /**
    * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
-   * form a view without it, it hands over its resources. That takes a leader with the disk, and any present node may lead.
+   * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
    */
-  #checkDisk({ nodeId, node, why, unstopped }: Reset, pleas: Pleas): void {
+  #checkDisk({ nodeId, node, why, unstopped, obstructed }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
     const { longestBoundMs, corosync } = this.#world.node(nodeId);
@@ -110,18 +111,29 @@ export class ResetChecker {
       () => false,
     );
     if (group === undefined || !group.includes(nodeId)) return;
-    const others = this.#world.nodes.filter((each) => !group.includes(each.nodeId));
-    if (
-      others.some(
-        (each) => present.heldWithin(each.nodeId, longestBoundMs) && !onDisk.hasHeld(each.nodeId, longestBoundMs),
-      )
-    )
-      return;
+    const lowestId = Math.min(...group.filter((id) => id !== nodeId));
+    const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#isConnected(group, nodeId);
+    const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
+      present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
+    if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
-      unstoppable: unstopped.length > 0,
+      unstoppable: unstopped.length + obstructed.length > 0,
       'conf-differs': !conditions.isConfigured(group) || !corosync.lists(nodeId),
     });
+  }
+
+  /** True if the lowest of the other nodes of the group has reached all present nodes but this one, so none above it has led. */
+  #isConnected(group: Group, nodeId: number): boolean {
+    const { present, linked } = this.#conditions;
+    const { longestBoundMs } = this.#world.node(nodeId);
+    const lowestId = Math.min(...group.filter((id) => id !== nodeId));
+    return this.#world.nodes.every(
+      ({ nodeId: id }) =>
+        [nodeId, lowestId].includes(id) ||
+        !present.heldWithin(id, longestBoundMs) ||
+        linked.hasHeld(linkOf(id, lowestId), longestBoundMs),
+    );
   }
 }

@@ -13,6 +13,7 @@ import type { Random, Timeline } from './time.js';
 const travelMs = [0.1, 2] as const;
 /** Time that corosync takes to stop or to start, milliseconds. */
 const serviceMs = [20, 500] as const;
+const arrivalsKept = 8;
 
 export interface PulseSurroundings {
   readonly timeline: Timeline;
@@ -28,6 +29,8 @@ export interface PulseSurroundings {
 }
 
 export class SimPulses implements Pulses {
+  /** When the agent was given the last few pulses of each node, oldest first. */
+  readonly arrivalsMs = new Map<number, number[]>();
   readonly #world: PulseSurroundings;
   #handler: (fromId: number, pulse: Pulse) => void = () => undefined;
 
@@ -51,7 +54,12 @@ export class SimPulses implements Pulses {
   }
 
   receive(fromId: number, pulse: Pulse): void {
-    this.#world.deliver(() => this.#handler(fromId, pulse));
+    this.#world.deliver(() => {
+      const timesMs = this.arrivalsMs.get(fromId) ?? [];
+      if (timesMs.push(this.#world.timeline.nowMs) > arrivalsKept) timesMs.shift();
+      this.arrivalsMs.set(fromId, timesMs);
+      this.#handler(fromId, pulse);
+    });
   }
 
   close(): void {

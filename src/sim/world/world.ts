@@ -33,6 +33,7 @@ const resourceTypes = ['vm', 'ct', 'fa', 'ocf'] as const;
  * The same seed and the same calls give the same course of events. Times are milliseconds since the world began.
  */
 export class World {
+  readonly seed: number;
   readonly random: Random;
   readonly network: SimNetwork;
   readonly resources: SimResources;
@@ -60,6 +61,7 @@ export class World {
 
   constructor(options: WorldOptions) {
     this.#options = options;
+    this.seed = options.seed;
     this.random = new Random(options.seed);
     this.resources = new SimResources(options.resources);
     this.#times = {
