@@ -40,6 +40,13 @@ function recordOf(entries: number, snapshotIndex = 0): DurableRecord {
   };
 }
 
+t.test('the members of the last view are stored with it', async (t) => {
+  const path = fresh();
+  const record = { ...recordOf(1), storingIds: [2] };
+  await (await opened(path)).save(record);
+  t.strictSame(await new FileStore(path).load(), { outcome: 'loaded', record });
+});
+
 t.test('an empty store, then the record that was saved last', async (t) => {
   const path = fresh();
   t.match(await new FileStore(path).load(), { outcome: 'empty' });

@@ -98,3 +98,15 @@ t.test('a level that hangs delays the next one by 15 s at most', async (t) => {
   t.ok(lines.some((line) => line.includes('by its fence device node3/1')));
   t.ok(lines.some((line) => line.includes('node3 is fenced: its fence devices')));
 });
+
+t.test('a validation of the leader outlasts a power-off that lands late', async (t) => {
+  const { world, shots } = await withDevices(1);
+  world.bmcs.behave('node1', { lagMs: 40_000 });
+  t.equal(await beginTest(world, 1, 2), 'done');
+  t.strictSame(shots, ['node1']);
+  // It goes down for another reason, so the next leader finds it off.
+  world.bmcs.behave('node1', { lagMs: 0 });
+  world.node(1).powerOff();
+  await world.runFor(200_000);
+  t.ok(world.node(1).up);
+});

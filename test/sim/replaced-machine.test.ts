@@ -1,6 +1,7 @@
 /** A machine is replaced by another one, which gets its node id. The old one may still run services. */
 
 import t from 'tap';
+import { clusterAtHome } from '../fixtures/cluster-at-home.js';
 import { clusterWithService } from '../fixtures/simulated-cluster.js';
 
 t.test('the services of a machine wait until it is fenced, though its successor is there', async (t) => {
@@ -35,5 +36,19 @@ t.test('a successor has to wait for an ignored service of the old machine, until
   await Promise.all([world.request(asked.name, confirm), world.runFor(5_000)]);
   t.equal(world.state.nodes[host.nodeId]?.state, 'online');
   t.not(world.state.nodes[host.nodeId]?.bootId, bootId);
+  t.same(world.violations, []);
+});
+
+t.test('a frozen resource does not wait for a machine that was replaced', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { shutdownPolicy: 'freeze' } }),
+    world.runFor(1_000),
+  ]);
+  world.node(3).agent?.prepareShutdown('reboot').catch(() => undefined);
+  await world.runUntil(() => world.state.services['vm:3']?.state === 'freeze', world.nowMs + 10_000);
+  world.replace(3);
+  await world.runFor(120_000);
+  t.equal(world.where('vm:3').length, 1);
   t.same(world.violations, []);
 });

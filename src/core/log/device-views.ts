@@ -3,7 +3,7 @@
  * share a node, and stricter conditions apply.
  */
 
-import { deviceTimeoutMs, type Electorate, hasDevice, namesOf } from '../state/electorate.js';
+import { deviceTimeoutMs, type Electorate, hasDevice, isDeviceQuorum, namesOf } from '../state/electorate.js';
 import { firstRecordedVersion } from '../versions.js';
 import type { DoViewChange, StartView } from './messages.js';
 import { heldMs, type QuorumHold } from './quorum-hold.js';
@@ -79,7 +79,9 @@ export function whyNotWithDevice(
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
   const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
   const witnessIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
-  if (witnessIds.length > 0 || knowLastView(counting) || (absent === '' && lost === ''))
+  const otherIds = electorate.nodes.flatMap(({ nodeId }) => (counting.some(([id]) => id === nodeId) ? [] : nodeId));
+  const couldOthersCommit = otherIds.length > 0 && isDeviceQuorum(electorate, otherIds);
+  if (!couldOthersCommit || witnessIds.length > 0 || knowLastView(counting))
     return deviceWait(hold, electorate, answeredIds, witnessIds, context);
   return absent === ''
     ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy, see holdfastd(8)`

@@ -18,6 +18,7 @@ import {
   holdersOf,
   isFenced,
   isSameMachine,
+  isWaitedFor,
   type NodeRecord,
   provedDead,
 } from '../state/cluster-state.js';
@@ -106,7 +107,8 @@ function absentNodes(input: ManagerInput): Command[] {
   // Finding the holders takes milliseconds with 10 000 services, and matters only until a node is proved dead.
   const isDead = ({ nodeId, bootId }: NodeRecord): boolean => provedDead(input.state, nodeId, bootId);
   const holders = absent.every(isDead) ? new Set() : holdersOf(input.state);
-  const isHolder = (node: NodeRecord): boolean => holders.has(node.nodeId) && !isDead(node);
+  const isReplaced = (nodeId: number): boolean => input.newcomers.has(nodeId) && isWaitedFor(input.state, nodeId);
+  const isHolder = (node: NodeRecord): boolean => (holders.has(node.nodeId) || isReplaced(node.nodeId)) && !isDead(node);
   const isNext = absent.some((node) => isHolder(node) && isNextToBeFenced(node, input));
   return absent.flatMap((node): Command[] => {
     const next = absentNode(node, isHolder(node), input);

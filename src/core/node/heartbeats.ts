@@ -24,13 +24,13 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
-import { holdersOf, limits, provedDead } from '../state/cluster-state.js';
+import { holdersOf, isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, isAbout } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
-import { isMissing } from './members.js';
+import { isInView, isMissing } from './members.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
 
@@ -116,7 +116,8 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
   if (cluster.holders.commitIndex !== commitIndex) {
     cluster.holders = { commitIndex, nodeIds: holdersOf(committed) };
   }
-  return lost.map(({ nodeId }) => nodeId).filter((nodeId) => cluster.holders.nodeIds.has(nodeId));
+  const isReplaced = (nodeId: number): boolean => isInView(cluster, nodeId) && isWaitedFor(committed, nodeId);
+  return lost.map(({ nodeId }) => nodeId).filter((nodeId) => cluster.holders.nodeIds.has(nodeId) || isReplaced(nodeId));
 }
 
 /** May the manager assign services to this node? */

@@ -404,6 +404,14 @@ export function holdersOf({ services, options }: ClusterState): ReadonlySet<numb
   return holders;
 }
 
+/**
+ * True if a frozen or failed resource waits for this node to return. It never will once another machine has its node id, so it
+ * then has to be fenced like one of `holdersOf`.
+ */
+export function isWaitedFor({ services }: ClusterState, nodeId: number): boolean {
+  return Object.values(services).some((each) => each.nodeId === nodeId && each.bootId !== null && mayRun(each.state));
+}
+
 /** True if a service that is to run could start elsewhere if only its node were proved dead. */
 function isHeldInError({ state, bootId, requested, removing }: ServiceRecord): boolean {
   return state === 'error' && bootId !== null && requested === 'started' && !removing;

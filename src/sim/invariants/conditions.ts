@@ -7,6 +7,7 @@ import type { Entry, Message } from '../../core/log/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum, isVoter } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
+import { protocolVersion } from '../../core/versions.js';
 import type { Fault } from '../faults.js';
 import { areQuorate } from '../world/corosync.js';
 import type { SimNode } from '../world/node.js';
@@ -46,6 +47,8 @@ export class Conditions {
   readonly #world: World;
   /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null: they keep no record. */
   #lastView: Set<number> | null = null;
+  /** The first view whose members the stores name. Older agents could not read that. */
+  #recordedEpoch = Number.POSITIVE_INFINITY;
   /** The protocol version that the true log needs, up to this many entries. */
   readonly #log = { version: 1, length: 0 };
 
@@ -96,16 +99,15 @@ export class Conditions {
 
   noteCommit({ epoch }: Entry): void {
     const storing = this.#world.nodes.filter(({ disk }) => (disk.record?.viewEpoch ?? 0) >= epoch);
-    if (this.#lastView !== null) this.#lastView = new Set(storing.map(({ nodeId }) => nodeId));
+    this.#lastView = epoch >= this.#recordedEpoch ? new Set(storing.map(({ nodeId }) => nodeId)) : null;
   }
 
   noteMessage(message: Message): void {
     if (message.type !== 'start-view') return;
     const memberIds = message.members.map(({ nodeId }) => nodeId);
     for (const a of memberIds) for (const b of memberIds) this.#viewed.add(linkOf(a, b));
-    // Older agents cannot read a store that names the members.
-    if (this.#world.state.clusterVersion !== undefined)
-      this.#lastView = new Set([...(this.#lastView ?? []), ...memberIds]);
+    for (const nodeId of memberIds) this.#lastView?.add(nodeId);
+    if (this.#world.state.clusterVersion !== undefined) this.#recordedEpoch = Math.min(this.#recordedEpoch, message.epoch);
   }
 
   /** Call this after each fault. It may be over before the next sample. */
@@ -164,11 +166,17 @@ export class Conditions {
    * neither all members of the last view, nor a node that has had quorum ever since the last view of a node that is absent now.
    */
   mayBeStale(group: Group): boolean {
-    const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));
-    if (!this.needsDevice(group) || hasLastView) return false;
-    const { state, invariants } = this.#world;
-    const newest = Math.max(...group.map((nodeId) => this.#world.node(nodeId).commitIndex));
+    if (!this.needsDevice(group)) return false;
+    const { state, invariants, nodes } = this.#world;
+    // An older agent that cannot store still claims the newest log, so nothing may be committed without it.
+    const isOlder = ({ nodeId, protocol }: SimNode): boolean =>
+      protocol < protocolVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
+    if (nodes.some(isOlder)) return true;
     const absent = state.electorate?.nodes.filter(({ nodeId }) => !group.includes(nodeId)) ?? [];
+    const absentIds = absent.map(({ nodeId }) => nodeId);
+    const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));
+    if (hasLastView || (state.electorate !== undefined && !isDeviceQuorum(state.electorate, absentIds))) return false;
+    const newest = Math.max(...group.map((nodeId) => this.#world.node(nodeId).commitIndex));
     const isUnbroken = (nodeId: number): boolean =>
       absent.every((other) => {
         const apartMs = this.#together.ageMs(linkOf(nodeId, other.nodeId));
@@ -199,8 +207,11 @@ export class Conditions {
     const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
     const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
     const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;
-    const writes = !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
-    return isInOrder && votes && writes && watchdog !== null && watchdog.trouble === null;
+    return isInOrder && votes && this.#writes(node) && watchdog !== null && watchdog.trouble === null;
+  }
+
+  #writes({ disk }: SimNode): boolean {
+    return !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
   }
 
   #isOnDisk({ nodeId, agent }: SimNode): boolean {

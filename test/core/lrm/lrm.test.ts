@@ -425,3 +425,17 @@ t.test('a node that shuts down stops what runs besides its services as soon as i
   reconcile(lrm, { ...stopAll, standing: 'isolated', forcedStopMs: 17_000 }, 300, effects);
   t.strictSame(operations(effects), ['stop']);
 });
+
+t.test('an isolated node cancels a migration, which would hold up the stop', async (t) => {
+  const { lrm, state, look, finish } = world(true);
+  look(0);
+  finish('running', '', 100);
+  apply(state, nodeUp(2), 4);
+  apply(state, serviceState(state, 'ocf:a', 'migrate', 1, 2), 5);
+  follow(lrm, state, 5);
+  const effects: Effect[] = [];
+  reconcile(lrm, permission, 200, effects);
+  t.strictSame(operations(effects), ['migrate']);
+  reconcile(lrm, { ...permission, standing: 'isolated', forcedStopMs: 17_000 }, 300, effects);
+  t.match(effects.at(-1), { type: 'cancel' });
+});

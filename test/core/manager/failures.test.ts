@@ -39,6 +39,20 @@ t.test('a service starts by itself when its storage is there, ten minutes after 
   }
 });
 
+t.test('view changes do not put off the next attempt after an error', async (t) => {
+  const { world } = await clusterWithService({ seed: 3, nodes: 3 });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? missing : null) });
+  for (const node of world.where('vm:1')) node.setRunning('vm:1', false);
+  await world.runFor(900_000);
+  await world.runUntil(() => world.state.services['vm:1']?.state === 'error', world.nowMs + limitMs);
+  world.setBehaviour('vm:1', null);
+  for (let i = 0; i < 3; i++) {
+    world.node(1).killAgent(500);
+    await world.runFor(100_000);
+  }
+  t.equal(world.where('vm:1').length, 1);
+});
+
 t.test('no node is reset because a service that it could not start cannot be stopped either', async (t) => {
   const { world } = await clusterWithService({ seed: 3, nodes: 3 });
   for (const node of world.nodes) node.powerOff();

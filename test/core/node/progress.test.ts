@@ -1,0 +1,16 @@
+import t from 'tap';
+import { clusterAtHome } from '../../fixtures/cluster-at-home.js';
+import { ask } from '../../fixtures/cluster-with-devices.js';
+
+t.test('a view that cannot commit refuses changes, and takes them again when it can', async (t) => {
+  const world = await clusterAtHome(1);
+  const change = { type: 'options-set', changes: { maxWorkers: 2 } } as const;
+  for (const nodeId of [2, 3]) world.node(nodeId).disk.full = true;
+  t.equal(await ask(world, change), 'no answer');
+  await world.runFor(15_000);
+  for (const by of ['node1', 'node2'])
+    t.match(await ask(world, change, by), /^nothing was changed: the cluster has committed nothing for 1\d s/);
+  world.node(2).disk.full = false;
+  await world.runFor(10_000);
+  t.equal(await ask(world, change), 'done');
+});

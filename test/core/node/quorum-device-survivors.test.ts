@@ -1,0 +1,109 @@
+/** Clusters that need the vote of their quorum device keep deciding whenever their stores show that they have the newest log. */
+
+import t from 'tap';
+import type { World } from '../../../src/sim/world/world.js';
+import { clusterAtHome, isAtHome, lostIn } from '../../fixtures/cluster-at-home.js';
+import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
+
+const short = { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false };
+
+async function commits(world: World, by = 'node1'): Promise<boolean> {
+  return (await ask(world, { type: 'options-set', changes: {} }, by)) === 'done';
+}
+
+async function reboot(world: World, ...nodeIds: number[]): Promise<void> {
+  for (const nodeId of nodeIds) world.node(nodeId).powerOff();
+  await world.runFor(20_000);
+  for (const nodeId of nodeIds) world.node(nodeId).powerOn();
+  await world.runFor(120_000);
+}
+
+t.test('the survivors of the last view continue after a reboot, and the node that they left behind does not', async (t) => {
+  const world = await clusterAtHome(1, 2, short);
+  world.node(2).powerOff();
+  await world.runFor(120_000);
+  await reboot(world, 1);
+  t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
+  world.node(1).powerOff();
+  await reboot(world, 2);
+  t.notOk(await commits(world, 'node2'));
+  t.equal(world.node(2).running.size, 0);
+  t.strictSame(world.violations, []);
+});
+
+t.test('a survivor is none any more once its partner has rejoined', async (t) => {
+  const world = await clusterAtHome(1, 2, short);
+  await reboot(world, 2);
+  world.node(2).powerOff();
+  await reboot(world, 1);
+  t.notOk(await commits(world));
+});
+
+t.test('two of three nodes need no proof, because the third cannot commit alone', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  world.node(3).powerOff();
+  await reboot(world, 1, 2);
+  t.ok(await commits(world));
+  t.strictSame(world.violations, []);
+});
+
+for (const fault of [{ full: true }, { hangsUntilMs: 400_000 }])
+  t.test(`a partner that cannot store holds nothing up: ${JSON.stringify(fault)}`, async (t) => {
+    const world = await clusterAtHome(1, 2, short);
+    const { disk } = world.node(2);
+    Object.assign(disk, fault);
+    await commits(world);
+    await world.runFor(20_000);
+    t.ok(await commits(world));
+    world.node(2).killAgent(500);
+    await world.runFor(120_000);
+    t.ok(await commits(world));
+    t.notMatch(lostIn(world), [1]);
+    t.ok(isAtHome(world.node(1)));
+    disk.full = false;
+    await world.run(450_000);
+    world.node(1).powerOff();
+    await world.runFor(120_000);
+    t.ok(await commits(world, 'node2'), 'it counts again when its disk works');
+    t.strictSame(world.violations, []);
+  });
+
+t.test('a partner that could not store does not continue alone with its old log', async (t) => {
+  const world = await clusterAtHome(1, 2, short);
+  world.node(2).disk.full = true;
+  await commits(world);
+  await world.runFor(20_000);
+  t.ok(await commits(world));
+  world.node(1).powerOff();
+  world.node(2).disk.full = false;
+  await world.runFor(120_000);
+  t.notOk(await commits(world, 'node2'));
+});
+
+t.test('a vote that is withdrawn for a moment is no gap', async (t) => {
+  const times = { deviceTimeoutMs: 500, deviceSyncTimeoutMs: 500 };
+  const world = await clusterAtHome(1, 2, { ...short, ...times, tokenMs: 3_000, consensusMs: 3_600 });
+  world.node(2).powerOff();
+  await world.runFor(9_000);
+  world.quorumDevice.setUp(false);
+  await world.runFor(2_000);
+  world.quorumDevice.setUp(true);
+  await world.runFor(60_000);
+  t.ok(await commits(world));
+});
+
+t.test('one end of a broken link leaves the ring although the others then need the device', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  world.setLinks([[2, 3]], false);
+  t.ok(await world.runUntil(() => world.node(3).aside !== null, world.nowMs + 120_000));
+  await world.runFor(20_000);
+  t.ok(await commits(world));
+});
+
+t.test("the leader's BMC is validated with the default times of a quorum device", async (t) => {
+  const times = { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
+  const { world } = await withDevices(1, 3, times);
+  t.equal(await beginTest(world, 1, 2), 'done');
+  await world.runFor(400_000);
+  t.match(deviceOf(world, 'node1/2'), { machine: 'machine1', problem: '' });
+});

@@ -1,0 +1,66 @@
+/** A node is cut off, and something else goes wrong before it has handed over. With a heartbeat disk, it is never reset. */
+
+import t from 'tap';
+import type { World } from '../../src/sim/world/world.js';
+import { add } from '../fixtures/add-resource.js';
+import { clusterAtHome, isAtHome, lostIn } from '../fixtures/cluster-at-home.js';
+
+async function until(world: World, what: string, condition: () => boolean): Promise<void> {
+  if (!(await world.runUntil(condition, world.nowMs + 90_000))) throw new Error(`it never happens that ${what}`);
+}
+
+const secondFaults: Readonly<Record<string, (world: World) => void>> = {
+  'lose their network': (world) => world.networkOff(2),
+  'cannot store their view': (world) => Object.assign(world.node(1).disk, { full: true }),
+};
+for (const [name, strike] of Object.entries(secondFaults))
+  t.test(`the others ${name}, so the node keeps its resources`, async (t) => {
+    const world = await clusterAtHome(1);
+    world.networkOff(3);
+    await until(world, 'node1 leaves it out', () => {
+      return world.node(1).agent?.node.cluster?.replica.leadership?.members.length === 2;
+    });
+    await until(world, 'corosync orders that', () => world.node(1).corosync.outgoing.length === 0);
+    strike(world);
+    await world.runFor(120_000);
+    t.strictSame(lostIn(world), []);
+    t.ok(world.nodes.every(isAtHome));
+    t.strictSame(world.violations, []);
+  });
+
+t.test('a resource whose start has failed is stopped for the hand-over', async (t) => {
+  const world = await clusterAtHome(1);
+  const halfStarted = { kind: 'fail', half: true } as const;
+  world.setBehaviour('vm:3', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 3 ? halfStarted : null),
+  });
+  await Promise.all([
+    world.request('node1', { type: 'resource-set', sid: 'vm:3', changes: { maxRestart: 0 }, unset: [] }),
+    world.runFor(1_000),
+  ]);
+  world.node(3).setRunning('vm:3', false);
+  await until(world, 'it is being started again', () => {
+    return [...(world.node(3).agent?.node.cluster?.lrm.operations.values() ?? [])].some((each) => each.operation === 'start');
+  });
+  world.networkOff(3);
+  await world.runFor(120_000);
+  t.strictSame(lostIn(world), []);
+  t.equal(world.where('vm:3').length, 1);
+  t.notOk(isAtHome(world.node(3)));
+});
+
+t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
+  const world = await clusterAtHome(1);
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
+    world.runFor(1_000),
+  ]);
+  world.request('node1', { ...add('vm:9'), nodeId: 3 }).catch(() => undefined);
+  await until(world, 'vm:9 is assigned', () => world.state.services['vm:9']?.state === 'started');
+  world.networkOff(3);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:9').length, 1);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(lostIn(world), []);
+  t.strictSame(world.violations, []);
+});
