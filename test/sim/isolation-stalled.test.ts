@@ -40,7 +40,9 @@ t.test('a resource whose start has failed is stopped for the hand-over', async (
   ]);
   world.node(3).setRunning('vm:3', false);
   await until(world, 'it is being started again', () => {
-    return [...(world.node(3).agent?.node.cluster?.lrm.operations.values() ?? [])].some((each) => each.operation === 'start');
+    return [...(world.node(3).agent?.node.cluster?.lrm.operations.values() ?? [])].some(
+      (each) => each.operation === 'start',
+    );
   });
   world.networkOff(3);
   await world.runFor(120_000);

@@ -45,7 +45,10 @@ t.test('a frozen resource does not wait for a machine that was replaced', async 
     world.request('node1', { type: 'options-set', changes: { shutdownPolicy: 'freeze' } }),
     world.runFor(1_000),
   ]);
-  world.node(3).agent?.prepareShutdown('reboot').catch(() => undefined);
+  world
+    .node(3)
+    .agent?.prepareShutdown('reboot')
+    .catch(() => undefined);
   await world.runUntil(() => world.state.services['vm:3']?.state === 'freeze', world.nowMs + 10_000);
   world.replace(3);
   await world.runFor(120_000);

@@ -108,7 +108,8 @@ function absentNodes(input: ManagerInput): Command[] {
   const isDead = ({ nodeId, bootId }: NodeRecord): boolean => provedDead(input.state, nodeId, bootId);
   const holders = absent.every(isDead) ? new Set() : holdersOf(input.state);
   const isReplaced = (nodeId: number): boolean => input.newcomers.has(nodeId) && isWaitedFor(input.state, nodeId);
-  const isHolder = (node: NodeRecord): boolean => (holders.has(node.nodeId) || isReplaced(node.nodeId)) && !isDead(node);
+  const isHolder = (node: NodeRecord): boolean =>
+    (holders.has(node.nodeId) || isReplaced(node.nodeId)) && !isDead(node);
   const isNext = absent.some((node) => isHolder(node) && isNextToBeFenced(node, input));
   return absent.flatMap((node): Command[] => {
     const next = absentNode(node, isHolder(node), input);

@@ -112,6 +112,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     heardMs: new Map(),
     managerMemory: newManagerMemory(),
     lastRound: { atMs: 0, commitIndex: 0, reports: null },
+    nodesLookedMs: 0,
     compiled: { state: null, key: '', rules: { bundles: new Map(), dropped: [], warnings: [] }, order: [] },
     serviceLoads: new Map(),
     holders: { commitIndex: -1, nodeIds: new Set() },

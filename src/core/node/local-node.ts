@@ -172,6 +172,8 @@ export interface ClusterPart {
   /** The manager's memory while this node leads. */
   readonly managerMemory: ManagerMemory;
   lastRound: ManagerRound;
+  /** When the leader last looked between two rounds whether a decision about a lost node is due. */
+  nodesLookedMs: number;
   compiled: CompiledRulesOf;
   /** The load of each service, as last reported by the node that ran it. It is still needed when that node is lost. */
   readonly serviceLoads: Map<string, ServiceLoad>;

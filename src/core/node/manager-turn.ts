@@ -8,6 +8,7 @@ import type { Heartbeat } from '../log/messages.js';
 import { isSettledLeader, type ViewContext } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decide } from '../manager/manager.js';
+import { decideNodes } from '../manager/nodes.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
@@ -36,14 +37,10 @@ export function manage(node: LocalNode, cluster: ClusterPart, context: ViewConte
   const { commitIndex } = node.log.record;
   const sinceMs = context.nowMs - lastRound.atMs;
   const hasCommit = commitIndex !== lastRound.commitIndex;
-  const gapMs = Math.max(
-    hasCommit ? roundGapAfterCommitMs : roundGapMs,
-    cluster.compiled.order.length * roundGapPerServiceMs,
-  );
-  if (sinceMs < gapMs) return;
-  const reports = reportsOf(node, cluster);
+  if (sinceMs < roundGapOf(cluster, hasCommit)) return;
+  const reports = reportsOf(cluster);
   const isSame = !hasCommit && reports !== null && reports === lastRound.reports;
-  if (isSame && sinceMs < idleGapMs) return;
+  if (isSame && sinceMs < idleGapMs && !isFencingDue(node, cluster, context.nowMs)) return;
   const commands = decide(managerInput(node, cluster, context.nowMs));
   cluster.lastRound = { atMs: context.nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
   if (commands.length === 0) return;
@@ -51,13 +48,24 @@ export function manage(node: LocalNode, cluster: ClusterPart, context: ViewConte
   propose(cluster.replica, proposals, context, effects);
 }
 
+/** A decision about a lost node becomes due by time alone, and must not be late. It needs no look at placement. */
+function isFencingDue(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  if (nowMs - cluster.nodesLookedMs < roundGapOf(cluster, false) || awaitedNodes(node, cluster).length === 0)
+    return false;
+  cluster.nodesLookedMs = nowMs;
+  return decideNodes(managerInput(node, cluster, nowMs)).length > 0;
+}
+
+function roundGapOf({ compiled }: ClusterPart, hasCommit: boolean): number {
+  return Math.max(hasCommit ? roundGapAfterCommitMs : roundGapMs, compiled.order.length * roundGapPerServiceMs);
+}
+
 /**
- * Returns what the members have reported, as a string that changes whenever the manager may decide something new. Null
- * if a node has to be declared fenced: that becomes due by time alone, and must not be late.
+ * Returns what the members have reported, as a string that changes whenever the manager may decide something new. Null if one
+ * has not reported yet.
  */
-function reportsOf(node: LocalNode, cluster: ClusterPart): string | null {
+function reportsOf(cluster: ClusterPart): string | null {
   const { view } = cluster.replica;
-  if (awaitedNodes(node, cluster).length > 0) return null;
   let reports = `${view?.epoch}`;
   for (const { nodeId } of view?.members ?? []) {
     const heartbeat = reportOf(cluster, nodeId);

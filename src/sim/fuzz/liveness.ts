@@ -132,8 +132,7 @@ export class Settling {
       if (node === undefined || node.state === 'online' || machine.up) continue;
       const isHeld =
         isSameMachine(node.bootId, machine.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
-      const isLeftThere = (service: ServiceRecord): boolean =>
-        service.bootId === node.bootId && !mayRun(service.state);
+      const isLeftThere = (service: ServiceRecord): boolean => service.bootId === node.bootId && !mayRun(service.state);
       const needsOperator = node.unprotected || Object.values(state.services).some(isLeftThere);
       if (verdict.isExcused({ 'operator-confirms-off': isHeld && needsOperator })) {
         commands.push({ type: 'node-fenced', nodeId, bootId: node.bootId, proof: 'operator' });

@@ -107,7 +107,8 @@ export class Conditions {
     const memberIds = message.members.map(({ nodeId }) => nodeId);
     for (const a of memberIds) for (const b of memberIds) this.#viewed.add(linkOf(a, b));
     for (const nodeId of memberIds) this.#lastView?.add(nodeId);
-    if (this.#world.state.clusterVersion !== undefined) this.#recordedEpoch = Math.min(this.#recordedEpoch, message.epoch);
+    if (this.#world.state.clusterVersion !== undefined)
+      this.#recordedEpoch = Math.min(this.#recordedEpoch, message.epoch);
   }
 
   /** Call this after each fault. It may be over before the next sample. */

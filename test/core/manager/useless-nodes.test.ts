@@ -225,12 +225,15 @@ t.test('a bridge on which no other node was ever heard may be a network of its o
   t.same(cluster.next(), []);
 });
 
-t.test('a VM leaves a node without a carrier for the only one that has one, even if that has never heard anybody', async (t) => {
-  const cluster = new Cluster(2, 1, 'move');
-  cluster.bridge(1, { downS: 60, deafS: 60 });
-  cluster.bridge(2, { deafS: null });
-  t.same(cluster.next(), ['vm:1 migrate move 2']);
-});
+t.test(
+  'a VM leaves a node without a carrier for the only one that has one, even if that has never heard anybody',
+  async (t) => {
+    const cluster = new Cluster(2, 1, 'move');
+    cluster.bridge(1, { downS: 60, deafS: 60 });
+    cluster.bridge(2, { deafS: null });
+    t.same(cluster.next(), ['vm:1 migrate move 2']);
+  },
+);
 
 t.test('what an older agent cannot read is written only when the cluster may use it', async (t) => {
   const cluster = new Cluster(3, 1, 'move');

@@ -18,18 +18,21 @@ async function reboot(world: World, ...nodeIds: number[]): Promise<void> {
   await world.runFor(120_000);
 }
 
-t.test('the survivors of the last view continue after a reboot, and the node that they left behind does not', async (t) => {
-  const world = await clusterAtHome(1, 2, short);
-  world.node(2).powerOff();
-  await world.runFor(120_000);
-  await reboot(world, 1);
-  t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
-  world.node(1).powerOff();
-  await reboot(world, 2);
-  t.notOk(await commits(world, 'node2'));
-  t.equal(world.node(2).running.size, 0);
-  t.strictSame(world.violations, []);
-});
+t.test(
+  'the survivors of the last view continue after a reboot, and the node that they left behind does not',
+  async (t) => {
+    const world = await clusterAtHome(1, 2, short);
+    world.node(2).powerOff();
+    await world.runFor(120_000);
+    await reboot(world, 1);
+    t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
+    world.node(1).powerOff();
+    await reboot(world, 2);
+    t.notOk(await commits(world, 'node2'));
+    t.equal(world.node(2).running.size, 0);
+    t.strictSame(world.violations, []);
+  },
+);
 
 t.test('a survivor is none any more once its partner has rejoined', async (t) => {
   const world = await clusterAtHome(1, 2, short);
