@@ -112,7 +112,7 @@ export function coverage(sum: FuzzSum): string {
   };
   return [
     ...section('seeds in which a node was proved to run nothing, by proof:', sum.proofs),
-    ...section('seeds in which a rule had something to check:', sum.rules),
+    ...section('seeds in which a rule had something to check (these are no violations):', sum.rules),
     ...section('seeds in which an excuse prevented an alarm:', sum.excuses),
   ].join('\n');
 }

@@ -112,7 +112,9 @@ export class FileStore implements Store {
       );
     });
     if (found === null) throw new HoldfastError('HF_STORE', `there is no store in ${from}: restore a copy there`);
-    await this.save(found);
+    // A copy cannot show that its view was the last one, so a node with a quorum device must not continue alone by it.
+    const { storingIds: _, ...record } = found;
+    await this.save(record);
   }
 
   async #setAside(): Promise<void> {

@@ -110,11 +110,7 @@ inline expire(i, from) {
     (has(n[from].grantees, to) || isKept(from, to)) && !isBarred(from, to))
 
 /* echoedWithDevice: the agents whose echo is needed beside the device's vote */
-#ifdef BUG_NEEDS_EVERY_ECHO
 #define mustEcho(i) without(n[i].ring, bit(i))
-#else
-#define mustEcho(i) without(n[i].ring & storing & valid, bit(i))
-#endif
 
 /* isKept in standing.ts. Whether the node has heard of the others' view is left open, which only allows more starts. */
 #ifdef DISK

@@ -135,6 +135,8 @@ inline startView(i) {
   printf("node%d starts view %d with the log of node%d: last entry %d, known commit %d\n",
     i + 1, epochNumber(n[i].entered), b + 1, entryNumber(n[i].last), entryNumber(n[i].commit));
   checkLog(i);
+  /* isBystander: it is a member in its memory, and grants leases. */
+  each(a) { n[a].grantees = (has(without(n[i].ring, storing), a) -> n[i].members : n[a].grantees) }
   install(i, i)
 }
 

@@ -4,8 +4,8 @@ export interface Bug extends Change {
   readonly flaw: string;
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
-  /** It shows only with this feature, and so rarely that every seed of the hunt has to have it. */
-  readonly needs?: 'fence-devices' | 'supplies';
+  /** It shows so rarely that every seed of the hunt has to have this feature, or a storm of faults in a plain cluster. */
+  readonly needs?: 'fence-devices' | 'supplies' | 'storms';
 }
 
 export interface Change {
@@ -112,6 +112,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/shots.ts',
     code: 'export const switchLimitMs = 60_000;',
     replacement: 'export const switchLimitMs = 15_000;',
+  },
+  'restarted-agent-keeps': {
+    flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
+    file: 'src/core/node/pulse-disk.ts',
+    code: 'if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;',
+    replacement: '',
   },
   'ack-before-fsync': {
     flaw: 'A node acknowledges entries before it has stored them.',
@@ -249,6 +255,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/fencing/budget.ts',
     code: 'const expiriesAfterLease = 3;',
     replacement: 'const expiriesAfterLease = 1;',
+    needs: 'storms',
   },
   'released-for-ever': {
     flaw: 'A release by one agent counts for the next agents of the same boot, too.',

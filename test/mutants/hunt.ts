@@ -1,3 +1,4 @@
+import { newPlan } from '../../src/sim/fuzz/plan.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 
@@ -16,7 +17,7 @@ function cpuS(): number {
 }
 
 for (let seed = firstSeed; ; seed++) {
-  const { violation } = await runPlan(swarmPlan(seed, mix));
+  const { violation } = await runPlan(needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix));
   if (violation === null && cpuS() < limitS) continue;
   process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);
   break;

@@ -51,7 +51,11 @@ export const configurations: readonly Configuration[] = [
   holds('keep-runs', 2, 'DISK KEEP NETWORK POWER', progress),
   holds('fence', 2, fencing, [...progress, 'poweredBackOn']),
   holds('device', 3, twoNodes, survival),
-  holds('device-stores', 4, twoStores, survival),
+  holds('device-stores', 4, twoStores, safety),
+  holds('partner-full', 2, 'DEVICE RESTART FULL_STORE', [...progress, 'survivorRuns']),
+
+  // A fault of that protocol.
+  fails('open-no-view-no-echo', 2, 'DEVICE RESTART LOST_STORE', 'leaseKept'),
 
   // Planted bugs, each within the bounds of a configuration that holds without it.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -65,7 +69,6 @@ export const configurations: readonly Configuration[] = [
   fails('bug-ignores-gap', 3, `${twoNodes} BUG_IGNORES_GAP`, 'logStable'),
   fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
   fails('bug-early-witness', 4, `${twoNodes} BUG_EARLY_WITNESS`, 'logStable'),
-  fails('bug-needs-every-echo', 2, 'DEVICE RESTART LOST_STORE BUG_NEEDS_EVERY_ECHO', 'leaseKept'),
   fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),
   fails('bug-kept-before-start', 2, 'DISK KEEP NETWORK POWER BUG_KEPT_BEFORE_START', 'quorumRuns'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),

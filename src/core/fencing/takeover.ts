@@ -9,6 +9,8 @@ export interface SilenceReport {
   readonly ageMs?: number;
   /** For how long it has heard nothing of the node in any way. Older agents do not say. */
   readonly unheardMs?: number;
+  /** The sender has not stored the view. Its next agent would grant leases to the members of an earlier one again. */
+  readonly isVolatile?: boolean;
 }
 
 /**
@@ -58,7 +60,7 @@ export function untilTakeoverMs(
 
 /** Do the members that have been silent for at least this long share a node with every possible quorum? */
 function areEnoughSilent(electorate: Electorate, reports: readonly SilenceReport[], forMs: number): boolean {
-  const silent = reports.filter((report) => report.silenceMs >= forMs);
+  const silent = reports.filter((report) => report.silenceMs >= forMs && !report.isVolatile);
   return meetsEveryQuorum(
     electorate,
     silent.map((report) => report.fromId),

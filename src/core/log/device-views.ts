@@ -3,7 +3,7 @@
  * share a node, and stricter conditions apply.
  */
 
-import { deviceTimeoutMs, type Electorate, hasDevice, isDeviceQuorum, namesOf } from '../state/electorate.js';
+import { deviceTimeoutMs, type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { firstRecordedVersion } from '../versions.js';
 import type { DoViewChange, StartView } from './messages.js';
 import { heldMs, type QuorumHold } from './quorum-hold.js';
@@ -25,21 +25,16 @@ export function storingIds({ members, answers }: Leadership): number[] {
   return members.flatMap(({ nodeId }) => (isBystander(answers.get(nodeId)) ? [] : nodeId));
 }
 
-/** True if the disk of a member has failed or recovered since it answered, so that it needs another role in a new view. */
-export function hasChangedRole({ members, answers, epoch }: Leadership, { participants }: ViewContext): boolean {
-  return members.some(({ nodeId }) => {
+/** True if a new view is needed because the disk of a member has recovered, or has failed and holds up the commits. */
+export function hasChangedRole(leadership: Leadership, electorate: Electorate, { participants }: ViewContext): boolean {
+  const says = (nodeId: number, storing: boolean): boolean => {
     const heartbeat = participants.get(nodeId)?.heartbeat;
-    if (heartbeat?.epoch !== epoch || (heartbeat.protocol ?? 2) < sinceVersion) return false;
-    return heartbeat.storing === isBystander(answers.get(nodeId));
-  });
-}
-
-/** Returns the agents whose echo a lease needs beside the vote of the device: those that could commit something against it. */
-export function echoerIds(selfId: number, { participants }: ViewContext): number[] {
-  return [...participants.values()].flatMap(({ nodeId, heartbeat }) => {
-    const isUseless = heartbeat !== null && (!heartbeat.storing || heartbeat.commitIndex === 0);
-    return isUseless && !heartbeat.echoes.some((echo) => echo.nodeId === selfId) ? [] : nodeId;
-  });
+    return heartbeat?.epoch === leadership.epoch && heartbeat.storing === storing && (heartbeat.protocol ?? 2) >= sinceVersion;
+  };
+  const ids = storingIds(leadership);
+  if (leadership.members.some(({ nodeId }) => !ids.includes(nodeId) && says(nodeId, true))) return true;
+  const working = ids.filter((nodeId) => !says(nodeId, false));
+  return working.length < ids.length && !isQuorum(electorate, working) && isDeviceQuorum(electorate, working);
 }
 
 /** Returns what the members store with the view that begins. Older agents could neither read it, nor keep the rule it rests on. */

@@ -23,10 +23,9 @@ export function save(replica: Replica, effects: Effect[]): void {
  * Notices a disk that hangs. It reports no error, but this node has to tell the others that it cannot store anything.
  */
 export function watchSaves(replica: Replica, nowMs: number, effects: Effect[]): void {
-  if (!replica.storing) return;
   const saving = effects.some((effect) => effect.type === 'save');
   if (replica.unsavedSinceMs === 0 && saving) replica.unsavedSinceMs = nowMs;
-  if (replica.unsavedSinceMs === 0 || nowMs - replica.unsavedSinceMs <= saveLimitMs) return;
+  if (!replica.storing || !isOverdue(replica, nowMs)) return;
   replica.storing = false;
   notice(
     effects,
@@ -34,6 +33,10 @@ export function watchSaves(replica: Replica, nowMs: number, effects: Effect[]): 
     'error',
     `the disk has not confirmed a write for ${saveLimitMs} ms: this node acknowledges nothing until it does`,
   );
+}
+
+function isOverdue({ unsavedSinceMs }: Replica, nowMs: number): boolean {
+  return unsavedSinceMs !== 0 && nowMs - unsavedSinceMs > saveLimitMs;
 }
 
 export function retrySave(replica: Replica, context: ViewContext, effects: Effect[]): void {
@@ -44,8 +47,12 @@ export function retrySave(replica: Replica, context: ViewContext, effects: Effec
 
 /** The record is on disk. Now the others may be told what it holds. */
 export function onSaved(replica: Replica, record: DurableRecord, nowMs: number, effects: Effect[]): void {
-  if (!replica.storing) notice(effects, 'store', 'info', 'the disk works again');
-  replica.storing = true;
+  // Only a write that ends in time shows that the disk works again. Otherwise a slow one would keep changing the node's role.
+  if (!replica.storing && isOverdue(replica, nowMs)) replica.retrySaveMs = nowMs;
+  else {
+    if (!replica.storing) notice(effects, 'store', 'info', 'the disk works again');
+    replica.storing = true;
+  }
   replica.unsavedSinceMs = record === replica.lastSave ? 0 : nowMs;
   if (replica.entering !== 0 && record.enteredEpoch === replica.entering) {
     const message = doViewChange(replica, record.enteredEpoch, record.enteredFor, record, true);
@@ -88,7 +95,8 @@ export function doViewChange(
   record: DurableRecord,
   entered: boolean,
 ): DoViewChange {
-  if (!entered && !replica.storing) giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
+  // A candidate starts no view without its own store, so its answer to itself lets nobody commit.
+  if (!entered && !replica.storing && to !== replica.selfId) giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
   return {
     type: 'do-view-change',
     epoch,

@@ -128,8 +128,8 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   }
   const { undeliveredSinceMs } = leadership;
   if (undeliveredSinceMs > 0 && context.nowMs - undeliveredSinceMs > phaseLimitMs) return true;
-  const isDeviceCluster = hasDevice(electorateOf(replica, context));
-  if (isDeviceCluster && inPhaseMs > adoptWaitMs && hasChangedRole(leadership, context)) return true;
+  const electorate = electorateOf(replica, context);
+  if (hasDevice(electorate) && inPhaseMs > adoptWaitMs && hasChangedRole(leadership, electorate, context)) return true;
   const gone = leadership.members.some((member) => !live.some((peer) => peer.nodeId === member.nodeId));
   return gone || leadership.hasLateAnswer || live.some((peer) => belongsInNewView(peer, leadership, inPhaseMs));
 }
@@ -223,7 +223,7 @@ export function onStartViewChange(
   replica.entering = message.epoch;
   replica.enteredMs = context.nowMs;
   // A disk that hangs reports no error, and a view that needs a quorum device needs an answer.
-  if (!replica.storing && replica.unsavedSinceMs !== 0 && hasDevice(electorateOf(replica, context)))
+  if (!replica.storing && hasDevice(electorateOf(replica, context)))
     effects.push({ type: 'send', message: doViewChange(replica, message.epoch, fromId, replica.log.record, false) });
   save(replica, effects);
 }

@@ -98,7 +98,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
       if (report.nodeId === nodeId) continue;
       const reports = silences.get(report.nodeId) ?? [];
       const { nodeId: _, ...silence } = report;
-      reports.push({ fromId: nodeId, ageMs, ...silence });
+      reports.push({ fromId: nodeId, ageMs, isVolatile: heartbeat.stored?.epoch !== heartbeat.epoch, ...silence });
       silences.set(report.nodeId, reports);
     }
   }

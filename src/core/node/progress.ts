@@ -8,6 +8,7 @@ import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
 import { hasCurrentView } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { reportOf } from './members.js';
 
 /** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
 const stalledAfterMs = 10_000;
@@ -20,7 +21,7 @@ export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: nu
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
   const isWorking = hasCaughtUp(replica) && (isIdle || record.commitIndex !== progress.commitIndex);
   // A view shows nothing beyond the last heartbeat of its leader.
-  if (isWorking && view?.epoch === record.enteredEpoch)
+  if (isWorking && view?.epoch === record.enteredEpoch && reportOf(cluster, view.leaderId) !== null)
     progress.atMs = Math.max(progress.atMs, heardMs.get(view.leaderId) ?? 0);
   progress.commitIndex = record.commitIndex;
   progress.stalledMs = nowMs - progress.atMs;

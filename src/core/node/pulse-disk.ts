@@ -94,7 +94,9 @@ export function onDiskPulse(
 /**
  * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it, or if it keeps the sender. That
  * is safe for the same reason as `isGranting`: the break is shorter than the silence after which the sender is declared fenced.
- * An agent that has just started may have granted it leases before, and counts its silence from its start.
+ *
+ * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first has to catch
+ * up in a view, which settles any declaration that rests on that report.
  */
 export function mayGrantOnDisk(
   node: LocalNode,
@@ -106,11 +108,12 @@ export function mayGrantOnDisk(
   if (mayGrant(node, cluster, fromId, sender, nowMs)) return true;
   const known = node.log.committed.nodes[fromId];
   if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
+  if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
   const isKept = isStalled(cluster) || isKeptByOption(node, fromId);
   return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
 }
 
-/** While this node sees no view that can commit, nobody could take over from a node outside, so its lease must not end. */
+/** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */
 function isStalled({ replica, progress, lease }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
   return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);

@@ -2,7 +2,6 @@ import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
-import { echoerIds } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, sameRing, settleReach } from '../log/membership.js';
@@ -338,7 +337,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
-  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? echoerIds(cluster.selfId, context) : null;
+  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? [...context.participants.keys()] : null;
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));

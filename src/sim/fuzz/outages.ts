@@ -4,6 +4,7 @@
  */
 
 import type { Command } from '../../core/state/cluster-state.js';
+import { settingDefaults } from '../../core/state/settings.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
 import { storages } from '../world/supplies.js';
 import type { Random } from '../world/time.js';
@@ -63,6 +64,10 @@ export const outages: readonly Outage[] = [
     draw: degradedNode,
     needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
   },
+  { draw: frozenOwner, needs: { hasPulseDisk: true, hasFenceDevices: false } },
+  { draw: frozenOwner, needs: { hasFenceDevices: false } },
+  { draw: lostInMigration, needs: {} },
+  { draw: replacedMachine, needs: {} },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
@@ -173,6 +178,41 @@ function strikeAtStep(scene: Scene): TimedFault[] {
     ...at(0, step === 'node-released' ? release : loss(scene)),
     ...(random.chance(0.7) ? at(random.int(5_000, 2 * plan.fenceBoundMs), fix) : []),
   ];
+}
+
+/**
+ * The victim freezes as it is given a resource, before it arms its watchdog, so it outlives its fencing. It wakes with a stale view
+ * while another node cannot store the log, or has forgotten what it could not store.
+ */
+function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): TimedFault[] {
+  const stops = plan.sids.map((sid) => ask(leader, { type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] }));
+  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  const frozenMs = 25_000;
+  const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
+  const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs) + random.int(2_000, 20_000);
+  const restart: Fault = { kind: 'kill-agent', node: bystander, restartMs: 500 };
+  return [
+    ...at(0, ...stops),
+    atStep(frozenMs, 'assignment', { kind: 'stop-agent', node }, random),
+    { atMs: frozenMs, fault: { kind: 'stop-corosync', node }, trigger: { step: 'assignment', delayMs: 300 } },
+    ...at(frozenMs, ask(leader, { type: 'resource-add', sid: 'ct:299', nodeId: node, ...settings })),
+    ...at(fullMs, { kind: 'disk-full', node: bystander, full: true }),
+    ...(random.chance(0.6) ? at(wakeMs - 1_500, restart) : []),
+    ...at(wakeMs, { kind: 'continue-agent', node }),
+    ...at(wakeMs + random.int(0, 10_000), { kind: 'continue-corosync', node }),
+    ...at(wakeMs + random.int(5_000, 20_000), { kind: 'disk-full', node: bystander, full: false }),
+  ];
+}
+
+/** Only the cluster network fails, so a VM may arrive after its target has last been asked. */
+function lostInMigration({ random, plan, victim, leader }: Scene): TimedFault[] {
+  const moves = plan.sids.map((sid) => ask(leader, { type: 'resource-move', sid, kind: 'migrate', nodeId: leader }));
+  return [...at(0, ...moves), ...at(random.int(100, 1_500), cable(victim, false))];
+}
+
+/** Another machine takes the node id of the victim, which may still run resources. */
+function replacedMachine({ victim }: Scene): TimedFault[] {
+  return at(0, { kind: 'replace', node: victim });
 }
 
 function slowBmc({ random, victim }: Scene): TimedFault[] {

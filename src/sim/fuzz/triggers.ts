@@ -21,7 +21,8 @@ export class Triggers {
   noteMessage(message: Message): void {
     if (this.#armed.length === 0) return;
     if (message.type === 'start-view') this.noteStep(message.type);
-    if (message.type === 'append') for (const { command } of message.entries) this.noteStep(command.type);
+    for (const { command } of message.type === 'append' ? message.entries : [])
+      this.noteStep(command.type === 'service-state' && command.state === 'started' ? 'assignment' : command.type);
   }
 
   /** @param step a `ProtocolStep`; anything else triggers nothing */

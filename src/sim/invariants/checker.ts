@@ -19,6 +19,8 @@ import { UnseenCopies } from './unseen-copies.js';
 
 /** A service that ran on a node this recently may be found there. That is not a placement. */
 const foundMs = 30_000;
+/** An ordinary view change delays a commit by less than this. */
+const commitMs = 5_000;
 
 /**
  * Rules that a resource may break if it reports a wrong state. A node that believes it stopped releases its watchdog, and one
@@ -48,6 +50,8 @@ export class Checker {
   #before: Readonly<Record<string, ServiceRecord>> = {};
   /** The epoch of the newest view that has begun. */
   #epoch = 0;
+  /** By index, when a leader last sent a new entry. */
+  readonly #sentMs = new Map<number, number>();
   /** Time at which each `sid/nodeId` ended last. */
   readonly #endedMs = new Map<string, number>();
 
@@ -112,12 +116,13 @@ export class Checker {
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');
     this.#placement.committed(entry, state);
-    this.#rescues.committed(entry, before, entry.epoch < this.#epoch);
+    this.#rescues.committed(entry, before, entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs);
     this.#before = { ...state.services };
   }
 
   noteMessage(message: Message): void {
     this.#conditions.noteMessage(message);
+    if (message.type === 'append') for (const { index } of message.entries) this.#sentMs.set(index, this.#world.nowMs);
     if (message.type === 'start-view') this.#epoch = Math.max(this.#epoch, message.epoch);
   }
 

@@ -7,7 +7,7 @@ import type { Entry, Message } from '../../core/log/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum, isVoter } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
-import { protocolVersion } from '../../core/versions.js';
+import { firstRecordedVersion } from '../../core/versions.js';
 import type { Fault } from '../faults.js';
 import { areQuorate } from '../world/corosync.js';
 import type { SimNode } from '../world/node.js';
@@ -171,7 +171,7 @@ export class Conditions {
     const { state, invariants, nodes } = this.#world;
     // An older agent that cannot store still claims the newest log, so nothing may be committed without it.
     const isOlder = ({ nodeId, protocol }: SimNode): boolean =>
-      protocol < protocolVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
+      protocol < firstRecordedVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
     if (nodes.some(isOlder)) return true;
     const absent = state.electorate?.nodes.filter(({ nodeId }) => !group.includes(nodeId)) ?? [];
     const absentIds = absent.map(({ nodeId }) => nodeId);

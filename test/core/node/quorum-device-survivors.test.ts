@@ -83,6 +83,29 @@ t.test('a partner that could not store does not continue alone with its old log'
   t.notOk(await commits(world, 'node2'));
 });
 
+t.test('a survivor whose own write fails once still takes over', async (t) => {
+  const world = await clusterAtHome(1, 2, short);
+  world.node(2).disk.full = true;
+  world.node(1).powerOff();
+  await world.runFor(20_000);
+  world.node(2).disk.full = false;
+  await world.runFor(120_000);
+  t.ok(world.node(2).running.has('vm:1'));
+});
+
+t.test('a very slow disk causes no series of views', async (t) => {
+  for (const nodes of [2, 4]) {
+    const world = await clusterAtHome(1, nodes, short);
+    world.node(nodes).disk.delayMs = 6_000;
+    await commits(world);
+    await world.runFor(30_000);
+    const epoch = world.node(1).stored?.enteredEpoch;
+    for (let i = 0; i < 60; i++) t.ok(await commits(world));
+    t.equal(world.node(1).stored?.enteredEpoch, epoch);
+    t.strictSame(lostIn(world), []);
+  }
+});
+
 t.test('a vote that is withdrawn for a moment is no gap', async (t) => {
   const times = { deviceTimeoutMs: 500, deviceSyncTimeoutMs: 500 };
   const world = await clusterAtHome(1, 2, { ...short, ...times, tokenMs: 3_000, consensusMs: 3_600 });

@@ -1,0 +1,53 @@
+/**
+ * A node freezes as it is given a resource, before it arms its watchdog, so it outlives its fencing. It wakes in its old view,
+ * and only the lack of a lease keeps it from starting the resource a second time.
+ */
+
+import t from 'tap';
+import type { WorldOptions } from '../../src/sim/world/options.js';
+import type { World } from '../../src/sim/world/world.js';
+import { add } from '../fixtures/add-resource.js';
+import { newWorld } from '../fixtures/simulated-cluster.js';
+
+/** The last node is the one that is frozen. */
+async function withFrozenOwner(nodes: number, options: Partial<WorldOptions>): Promise<World> {
+  const world = newWorld({ seed: 1, nodes, options: { fenceBoundMs: 60_000, ...options } });
+  await world.run(30_000);
+  world.request('node1', { ...add('vm:9'), nodeId: nodes }).catch(() => undefined);
+  await world.runUntil(() => world.state.services['vm:9']?.state === 'started', world.nowMs + 5_000);
+  world.node(nodes).stopAgent();
+  await world.runFor(200);
+  world.node(nodes).corosync.stop();
+  return world;
+}
+
+t.test('a quorum device gives it no lease against a partner that cannot store the log', async (t) => {
+  const world = await withFrozenOwner(2, { deviceVotes: 1 });
+  await world.runFor(120_000);
+  t.ok(world.node(1).running.has('vm:9'));
+  world.node(1).disk.full = true;
+  world.request('node1', { type: 'options-set', changes: {} }).catch(() => undefined);
+  await world.runFor(3_000);
+  world.node(2).continueAgent();
+  world.node(2).corosync.goOn();
+  await world.runFor(15_000);
+  t.strictSame(world.violations, []);
+});
+
+for (const isolated of ['stop', 'keep'] as const)
+  t.test(`an agent that has forgotten the declaration gives it no lease over the disk: isolated=${isolated}`, async (t) => {
+    const world = await withFrozenOwner(3, { hasPulseDisk: true, tokenMs: 3_650, consensusMs: 4_380 });
+    await world.runFor(20_000);
+    world.request('node1', { type: 'options-set', changes: { isolated } }).catch(() => undefined);
+    await world.runFor(30_000);
+    world.node(2).disk.full = true;
+    await world.runFor(20_000);
+    world.node(2).killAgent(500);
+    await world.runFor(2_000);
+    world.node(3).continueAgent();
+    await world.runFor(15_000);
+    world.node(2).disk.full = false;
+    await world.runFor(15_000);
+    t.equal(world.where('vm:9').length, 1);
+    t.strictSame(world.violations, []);
+  });
