@@ -14,6 +14,7 @@ import {
   newNode,
 } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
+import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -378,14 +379,14 @@ export class Agent {
     this.dispatch({ type: 'load', load: { storage, ...load, ...more, ...supplies } });
   }
 
-  /** Logs why there is no view, once for each reason. */
+  /** Logs why no view begins, once for each reason. */
   #logWaiting(): void {
-    const replica = this.node.cluster?.replica;
-    const waitingFor = replica?.view === null ? replica.waitingFor : null;
-    if (waitingFor !== null && waitingFor !== undefined && waitingFor !== this.#waitingFor) {
+    const { cluster } = this.node;
+    const waitingFor = cluster !== null && stallOf(this.node, cluster) !== null ? cluster.replica.waitingFor : null;
+    if (waitingFor !== null && waitingFor !== this.#waitingFor) {
       this.#ports.log.warn({}, `the cluster cannot decide anything yet: ${waitingFor}`);
     }
-    this.#waitingFor = waitingFor ?? null;
+    this.#waitingFor = waitingFor;
   }
 
   #fail(error: Error): void {

@@ -111,7 +111,9 @@ inline install(i, leader) {
 #define mayStartWithDevice(i) ((n[i].followers & valid & unbroken) != 0 && without(vote | unbroken, n[i].ring) == 0)
 #else
 /* knowLastView: with two nodes, it matters only for a view that one has stored alone. */
-#define mayStartWithDevice(i) ((n[i].followers & valid & (unbroken | sole)) != 0 && without(vote | unbroken, n[i].ring) == 0)
+#define mayStartWithDevice(i) \
+  ((n[i].followers & valid & sole) != 0 || \
+    ((n[i].followers & valid & unbroken) != 0 && without(vote | unbroken, n[i].ring) == 0))
 #endif
 
 /* countingAnswers */
@@ -135,8 +137,6 @@ inline startView(i) {
   printf("node%d starts view %d with the log of node%d: last entry %d, known commit %d\n",
     i + 1, epochNumber(n[i].entered), b + 1, entryNumber(n[i].last), entryNumber(n[i].commit));
   checkLog(i);
-  /* isBystander: it is a member in its memory, and grants leases. */
-  each(a) { n[a].grantees = (has(without(n[i].ring, storing), a) -> n[i].members : n[a].grantees) }
   install(i, i)
 }
 
@@ -294,6 +294,16 @@ inline settleViews() {
     :: else
     fi
   }
+#ifdef FULL_STORE
+  /* isBystander: an agent that cannot store joins each view in its memory, and grants the leader a lease. */
+  each(a) {
+    b = n[a].candidate;
+    if
+    :: !has(storing, a) && b != NOBODY && n[b].leadership >= STARTING -> n[a].grantees = n[b].members
+    :: else
+    fi
+  }
+#endif
 #ifndef BUG_ABSENT_KEEPS_HOLD
   /* giveUpHold. The partner may commit alone although this node has quorum. */
   unbroken = unbroken & storing;

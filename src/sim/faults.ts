@@ -150,7 +150,14 @@ export type ResourceTrouble =
   | 'killed';
 
 /** Steps of the protocol at which a fault can strike: a message or a log entry is sent, or a BMC accepts a power-off. */
-export const protocolSteps = ['start-view', 'assignment', 'node-released', 'node-fenced', 'node-power', 'power-command'] as const;
+export const protocolSteps = [
+  'start-view',
+  'assignment',
+  'node-released',
+  'node-fenced',
+  'node-power',
+  'power-command',
+] as const;
 export type ProtocolStep = (typeof protocolSteps)[number];
 
 export interface TimedFault {

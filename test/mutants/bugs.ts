@@ -147,7 +147,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'arrivals-forgotten': {
     flaw: 'The target of a move reports that it runs nothing while the service is on its way there.',
     file: 'src/core/lrm/report.ts',
-    code: 'incoming.length > 0 || present.size > 0',
+    code: '(incoming.length > 0 && !areMovesOver) || present.size > 0',
     replacement: 'present.size > 0',
   },
   'both-ends-step-aside': {

@@ -35,19 +35,22 @@ t.test('a quorum device gives it no lease against a partner that cannot store th
 });
 
 for (const isolated of ['stop', 'keep'] as const)
-  t.test(`an agent that has forgotten the declaration gives it no lease over the disk: isolated=${isolated}`, async (t) => {
-    const world = await withFrozenOwner(3, { hasPulseDisk: true, tokenMs: 3_650, consensusMs: 4_380 });
-    await world.runFor(20_000);
-    world.request('node1', { type: 'options-set', changes: { isolated } }).catch(() => undefined);
-    await world.runFor(30_000);
-    world.node(2).disk.full = true;
-    await world.runFor(20_000);
-    world.node(2).killAgent(500);
-    await world.runFor(2_000);
-    world.node(3).continueAgent();
-    await world.runFor(15_000);
-    world.node(2).disk.full = false;
-    await world.runFor(15_000);
-    t.equal(world.where('vm:9').length, 1);
-    t.strictSame(world.violations, []);
-  });
+  t.test(
+    `an agent that has forgotten the declaration gives it no lease over the disk: isolated=${isolated}`,
+    async (t) => {
+      const world = await withFrozenOwner(3, { hasPulseDisk: true, tokenMs: 3_650, consensusMs: 4_380 });
+      await world.runFor(20_000);
+      world.request('node1', { type: 'options-set', changes: { isolated } }).catch(() => undefined);
+      await world.runFor(30_000);
+      world.node(2).disk.full = true;
+      await world.runFor(20_000);
+      world.node(2).killAgent(500);
+      await world.runFor(2_000);
+      world.node(3).continueAgent();
+      await world.runFor(15_000);
+      world.node(2).disk.full = false;
+      await world.runFor(15_000);
+      t.equal(world.where('vm:9').length, 1);
+      t.strictSame(world.violations, []);
+    },
+  );

@@ -51,6 +51,18 @@ t.test('a resource whose start has failed is stopped for the hand-over', async (
   t.notOk(isAtHome(world.node(3)));
 });
 
+t.test('the target of a migration hands over once the leader says that nothing arrives', async (t) => {
+  const world = await clusterAtHome(1);
+  world.setBehaviour('vm:1', { migrateMs: [15_000, 15_000] });
+  world.request('node1', { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
+  await world.runFor(2_000);
+  world.networkOff(3);
+  await world.runFor(120_000);
+  t.strictSame(lostIn(world), []);
+  t.notOk(isAtHome(world.node(3)));
+  t.strictSame(world.violations, []);
+});
+
 t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
   const world = await clusterAtHome(1);
   await Promise.all([

@@ -15,7 +15,7 @@ export interface DiskPulse {
   /** For each other node, its newest heartbeat or pulse for which the sender has granted a lease. */
   readonly echoes: readonly { readonly nodeId: number; readonly incarnation: string; readonly seq: number }[];
   /** The view that the sender leads; null if it leads none. So a node outside learns that the others go on without it. */
-  readonly leads: { readonly epoch: number; readonly memberIds: readonly number[] } | null;
+  readonly leads: LedView | null;
   /**
    * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one. It had
    * committed the log up to this index.
@@ -23,6 +23,13 @@ export interface DiskPulse {
   readonly withdrawn: { readonly epoch: number; readonly commitIndex: number } | null;
   /** For the status only. Agents of protocol 2 do not send it, and it is the first thing to go if a slot is too small. */
   readonly hearing?: DiskHearing;
+}
+
+export interface LedView {
+  readonly epoch: number;
+  readonly memberIds: readonly number[];
+  /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not say. */
+  readonly targetIds?: readonly number[];
 }
 
 /** Whom an agent hears through the disk. Of a node in neither list, it cannot tell. */
@@ -67,7 +74,14 @@ export function newDiskLinks(): DiskLinks {
 export interface Isolation {
   phase: IsolationPhase;
   /** The newest view of the others that this node is not in, and when it was last heard of; null: there is none. */
-  others: { readonly epoch: number; readonly leaderId: number; readonly heardMs: number } | null;
+  others: {
+    readonly epoch: number;
+    readonly leaderId: number;
+    readonly heardMs: number;
+    readonly mayArrive: boolean;
+  } | null;
+  /** The migrations to this node that its own log still has are known to have ended, and it has probed again since. */
+  areMovesOver: boolean;
   /** The newest word of each node outside the view that it runs nothing. */
   readonly withdrawn: Map<number, Withdrawal>;
 }
@@ -88,7 +102,7 @@ export type IsolationPhase =
   | 'withdrawn';
 
 export function newIsolation(): Isolation {
-  return { phase: 'none', others: null, withdrawn: new Map() };
+  return { phase: 'none', others: null, areMovesOver: false, withdrawn: new Map() };
 }
 
 /** An isolated node stops its services by force this long before its lease ends. */

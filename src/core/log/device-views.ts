@@ -29,7 +29,11 @@ export function storingIds({ members, answers }: Leadership): number[] {
 export function hasChangedRole(leadership: Leadership, electorate: Electorate, { participants }: ViewContext): boolean {
   const says = (nodeId: number, storing: boolean): boolean => {
     const heartbeat = participants.get(nodeId)?.heartbeat;
-    return heartbeat?.epoch === leadership.epoch && heartbeat.storing === storing && (heartbeat.protocol ?? 2) >= sinceVersion;
+    return (
+      heartbeat?.epoch === leadership.epoch &&
+      heartbeat.storing === storing &&
+      (heartbeat.protocol ?? 2) >= sinceVersion
+    );
   };
   const ids = storingIds(leadership);
   if (leadership.members.some(({ nodeId }) => !ids.includes(nodeId) && says(nodeId, true))) return true;
@@ -76,7 +80,9 @@ export function whyNotWithDevice(
   const witnessIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
   const otherIds = electorate.nodes.flatMap(({ nodeId }) => (counting.some(([id]) => id === nodeId) ? [] : nodeId));
   const couldOthersCommit = otherIds.length > 0 && isDeviceQuorum(electorate, otherIds);
-  if (!couldOthersCommit || witnessIds.length > 0 || knowLastView(counting))
+  // The others noticed their gap before that view began, so there is nothing to wait for.
+  if (knowLastView(counting)) return null;
+  if (!couldOthersCommit || witnessIds.length > 0)
     return deviceWait(hold, electorate, answeredIds, witnessIds, context);
   return absent === ''
     ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy, see holdfastd(8)`

@@ -96,7 +96,8 @@ export function doViewChange(
   entered: boolean,
 ): DoViewChange {
   // A candidate starts no view without its own store, so its answer to itself lets nobody commit.
-  if (!entered && !replica.storing && to !== replica.selfId) giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
+  if (!entered && !replica.storing && to !== replica.selfId)
+    giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
   return {
     type: 'do-view-change',
     epoch,

@@ -189,7 +189,8 @@ function whyNotAsk(replica: Replica, live: readonly number[], context: ViewConte
   if (!deviceCounts(electorate, context) || !isDeviceQuorum(electorate, live)) {
     return 'the agents that are running have too few votes for a quorum';
   }
-  return deviceWait(replica.hold, electorate, live, live, context);
+  const hasLastView = replica.log.record.storingIds?.every((nodeId) => live.includes(nodeId)) ?? false;
+  return hasLastView ? null : deviceWait(replica.hold, electorate, live, live, context);
 }
 
 /** A candidate asks this node to enter an epoch. The answer is sent in `onSaved`, or here if the epoch is not new. */

@@ -44,8 +44,8 @@ function mayBeLeftOver(lrm: Lrm, { service, lastKnown, lookedMs }: LocalService)
  * True if no managed service runs here, none is being started or stopped, and none may arrive by a move. A routine probe of a
  * stopped service does not count, or a node that has released its services would take that back with each one.
  */
-export function allStopped({ operations, incoming, present }: Lrm): boolean {
-  if (incoming.length > 0 || present.size > 0) return false;
+export function allStopped({ operations, incoming, present }: Lrm, areMovesOver = false): boolean {
+  if ((incoming.length > 0 && !areMovesOver) || present.size > 0) return false;
   for (const { operation } of operations.values()) if (operation !== 'monitor') return false;
   return true;
 }

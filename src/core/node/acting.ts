@@ -94,7 +94,7 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
     };
     controlWatchdog(watchdog, need, effects);
   }
-  noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm), context.nowMs);
+  noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm, cluster.isolation.areMovesOver), context.nowMs);
   cluster.standing = standingOf(node, cluster, context.nowMs);
   const permission: Permission = {
     standing: cluster.standing,

@@ -57,7 +57,8 @@ export function hearOfView(
   else isolation.withdrawn.set(fromId, { bootId, ...withdrawn });
   if (leads === null || leads.memberIds.includes(selfId)) return;
   if (leads.epoch <= node.log.record.viewEpoch || leads.epoch < (isolation.others?.epoch ?? 0)) return;
-  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs };
+  const mayArrive = leads.targetIds?.includes(selfId) ?? true;
+  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, mayArrive };
 }
 
 /** Returns the view that the others have without this node, if its leader has confirmed it lately. */
@@ -78,6 +79,7 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
     if (hasCaughtUp(replica)) enter(isolation, 'none');
     if (isolation.phase === 'none') {
       isolation.others = null;
+      isolation.areMovesOver = false;
       return;
     }
   }
@@ -91,6 +93,10 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
     return;
   }
   if (isolation.phase === 'stopping') {
+    if (!isolation.areMovesOver && lrm.incoming.length > 0 && isolation.others?.mayArrive === false) {
+      isolation.areMovesOver = true;
+      lookForAll(lrm);
+    }
     if (lrm.operations.size > 0 || !runsNothing(node)) return;
     enter(isolation, 'withdrawn');
     const text = 'nothing runs here any more: the others may start what ran here, and this node need not be reset';

@@ -4,13 +4,14 @@
  */
 
 import { grant, noteEcho, silenceMs, slowRenewalMs } from '../fencing/lease.js';
-import type { DiskHearing, DiskPulse, DiskSlot } from '../links/disk-pulse.js';
+import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../links/disk-pulse.js';
 import type { Effect } from '../log/effects.js';
 import { isLive } from '../log/membership.js';
 import { hasCaughtUp, leads } from '../log/replica.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { isInView, memberIds } from './members.js';
 import { isBarred, mayGrant } from './pulses.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
@@ -33,10 +34,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       seq,
       electorate: electorate.version ?? '',
       echoes,
-      leads:
-        view !== null && leads(replica)
-          ? { epoch: view.epoch, memberIds: view.members.map(({ nodeId }) => nodeId) }
-          : null,
+      leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
       hearing: disk.hearing,
     },
@@ -45,6 +43,15 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
+}
+
+function ledView({ log }: LocalNode, cluster: ClusterPart, epoch: number): LedView {
+  const isTarget = (nodeId: number): boolean =>
+    Object.values(log.committed.services).some(
+      ({ targetId, targetBootId }) => targetId === nodeId && targetBootId !== null,
+    );
+  const targetIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId) && isTarget(nodeId));
+  return { epoch, memberIds: memberIds(cluster), targetIds };
 }
 
 /** Notes which agents are running, and returns which of the nodes this agent hears through the disk. */

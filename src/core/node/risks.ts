@@ -20,7 +20,7 @@ import {
 } from '../state/electorate.js';
 import { mayRun } from '../state/service-states.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
-import { memberIds } from './members.js';
+import { memberIds, reportOf } from './members.js';
 
 /** Corosync also counts the vote of a node whose agent is too old to take part (§7). */
 function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart): number[] {
@@ -68,6 +68,9 @@ function changeRisks(former: Votes, inReach: readonly number[]): string[] {
   return [`the votes are changing, and until then nothing can be decided without ${names}: wait about a minute`];
 }
 
+/** A resource that no node has taken by then finds none. A failover waits up to 15 s for probes. */
+const failoverMs = 20_000;
+
 /**
  * Returns why this node is not switched off yet, although it is empty and about to go down; null if it can be. Without its
  * vote, nodes that run services would have no quorum, and would be reset.
@@ -88,8 +91,15 @@ export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): 
   const isLater = (nodeId: number): boolean => releases.lastIndexOf(nodeId) > releases.lastIndexOf(selfId);
   const staying = others.filter((nodeId) => !isReleased(nodeId) || isLater(nodeId));
   if (hasQuorum(electorate, staying, cluster.configuration.deviceIsVoting)) return null;
-  const holders = new Set(Object.values(committed.services).map((each) => (mayRun(each.state) ? each.nodeId : null)));
-  const inNeed = others.filter((nodeId) => holders.has(nodeId) && !isReleased(nodeId));
+  const services = Object.values(committed.services);
+  const holders = new Set(services.map((each) => (mayRun(each.state) ? each.nodeId : null)));
+  // What this node has just given up may start on any of them in a moment.
+  const isFailingOver = services.some((each) => each.state === 'recovery' && each.nodeId === selfId);
+  const mayTake = (nodeId: number): boolean =>
+    isFailingOver &&
+    cluster.lastHeartbeat.atMs - (shutdown.doneSinceMs ?? 0) < failoverMs &&
+    reportOf(cluster, nodeId)?.lrm.canRun === true;
+  const inNeed = others.filter((nodeId) => (holders.has(nodeId) || mayTake(nodeId)) && !isReleased(nodeId));
   if (inNeed.length === 0) return null;
   const absent = electorate.nodes.filter(({ nodeId }) => nodeId !== selfId && !others.includes(nodeId));
   const back = absent.length === 0 ? '' : `bring back ${list(absent.map(({ name }) => name))}, `;

@@ -220,7 +220,7 @@ function finish({ watchdog }: ClusterPart, clean: boolean, effects: Effect[]): v
 export function runsNothing(node: LocalNode): boolean {
   const { cluster } = node;
   if (cluster === null || !cluster.hasKnownAll || !hasLooked(node, cluster)) return false;
-  return allStopped(cluster.lrm);
+  return allStopped(cluster.lrm, cluster.isolation.areMovesOver);
 }
 
 /** Has this node looked for every resource that is committed? */

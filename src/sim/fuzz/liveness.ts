@@ -257,7 +257,7 @@ function isKeptOut(state: ClusterState, rules: RulesInForce, sid: string): boole
 }
 
 /** A service runs where it breaks a strict rule, or on a node of lower priority, although a better node is free. */
-function misplaced({ state, supplies }: World, rules: RulesInForce, service: ServiceRecord): Problem[] {
+function misplaced({ state, supplies, nowMs }: World, rules: RulesInForce, service: ServiceRecord): Problem[] {
   const { sid, nodeId, failedMoves } = service;
   if (nodeId === null) return [];
   const group = [sid, ...matesOf(sid, rules)];
@@ -270,7 +270,8 @@ function misplaced({ state, supplies }: World, rules: RulesInForce, service: Ser
     breach === null ? free.filter((node) => group.length === 1 && isPreferred(state, rules, service, node)) : free;
   if (better.length === 0) return [];
   const isOnProbation = (node: NodeRecord): boolean =>
-    group.some((each) => supplies.suppliedMs(each, node.nodeId) < probationMs);
+    group.some((each) => supplies.suppliedMs(each, node.nodeId) < probationMs) ||
+    nowMs - (supplies.aloneMs.get(node.nodeId) ?? Number.NEGATIVE_INFINITY) < probationMs;
   const text = `${breach ?? `${sid} runs on a node of lower priority`}, though ${better.map(({ name }) => name).join(' ')} could take it`;
   return [
     problem(text, {

@@ -185,7 +185,9 @@ function strikeAtStep(scene: Scene): TimedFault[] {
  * while another node cannot store the log, or has forgotten what it could not store.
  */
 function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): TimedFault[] {
-  const stops = plan.sids.map((sid) => ask(leader, { type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] }));
+  const stops = plan.sids.map((sid) =>
+    ask(leader, { type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] }),
+  );
   const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const frozenMs = 25_000;
   const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);

@@ -116,7 +116,11 @@ export class Checker {
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');
     this.#placement.committed(entry, state);
-    this.#rescues.committed(entry, before, entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs);
+    this.#rescues.committed(
+      entry,
+      before,
+      entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs,
+    );
     this.#before = { ...state.services };
   }
 

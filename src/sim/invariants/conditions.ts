@@ -80,8 +80,7 @@ export class Conditions {
       this.aside.note(nodeId, node.aside !== null);
       this.onDisk.note(nodeId, this.#isOnDisk(node));
       this.voted.note(nodeId, quorumDevice.votesFor(corosync));
-      const ringIds = this.voted.hasHeld(nodeId) ? corosync.ring?.members.map((member) => member.nodeId) : undefined;
-      this.#quorate.note(nodeId, ringIds !== undefined && areQuorate(corosync.conf, ringIds, true));
+      this.#quorate.note(nodeId, this.voted.hasHeld(nodeId) && this.#isInQuorateRing(node));
       for (const other of nodes) {
         if (other.nodeId <= nodeId) continue;
         const [link, isLinked] = [linkOf(nodeId, other.nodeId), this.#areLinked(node, other)];
@@ -209,6 +208,18 @@ export class Conditions {
     const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
     const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;
     return isInOrder && votes && this.#writes(node) && watchdog !== null && watchdog.trouble === null;
+  }
+
+  /** A ring that has delivered nothing for longer than a new one needs to form proves no quorum. */
+  #isInQuorateRing({ corosync: { ring, conf } }: SimNode): boolean {
+    const { nowMs, times } = this.#world;
+    const formsMs = times.tokenMs + times.consensusMs + times.deviceSyncTimeoutMs;
+    if (ring === null || (!ring.whole && nowMs - ring.brokenMs > formsMs)) return false;
+    return areQuorate(
+      conf,
+      ring.members.map(({ nodeId }) => nodeId),
+      true,
+    );
   }
 
   #writes({ disk }: SimNode): boolean {

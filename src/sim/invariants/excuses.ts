@@ -42,7 +42,8 @@ export const excuses = {
   'reset-twice': 'two nodes were already reset for a resource that cannot be stopped',
   'fails-for-good': 'the resource cannot be stopped, or fails to start more often than it is tried',
   'move-backs-off': 'a move has failed, and the next attempt is minutes away',
-  'supply-on-probation': 'the better node lost its storage or network within the last ten minutes',
+  'supply-on-probation':
+    'the better node lost its storage or network, or heard nobody there, within the last ten minutes',
   'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
 
   // The repair does what only an operator can.

@@ -47,6 +47,8 @@ export class SimSupplies {
   readonly #storage = new Map<string, Since<StorageState>>();
   readonly #uplinks = new Map<number, Since<UplinkState>>();
   readonly #linkUps = new Map<number, number>();
+  /** When each node last listened on its bridge while no other one sent beacons. It cannot tell that from a fault. */
+  readonly aloneMs = new Map<number, number>();
   /** Machines that have arrived paused, and whose node has not let them go on yet. */
   readonly suspended = new Map<string, Arrival>();
 
@@ -137,6 +139,7 @@ export class SimSupplies {
       watch: () => undefined,
       conditions: () => {
         const hasCarrier = this.uplink(nodeId).state !== 'unplugged';
+        if (senders().every((other) => other === nodeId)) this.aloneMs.set(nodeId, this.#timeline.nowMs);
         for (const other of senders()) {
           const atMs = lastHeardMs(other);
           if (other !== nodeId && atMs > (heardMs.get(other) ?? beganMs)) heardMs.set(other, atMs);

@@ -177,3 +177,13 @@ t.test('maintenance warns of nodes that cannot be switched off together', async 
     /^if node2 and node3 are switched off together, the other nodes have no quorum/,
   );
 });
+
+t.test('a node that shuts down waits for the one that is about to take its resources', async (t) => {
+  const world = await lastOneRuns();
+  world.node(3).powerOff();
+  await world.runFor(10_000);
+  world.node(1).shutDown('poweroff');
+  await world.runFor(100_000);
+  t.ok(world.node(2).running.has('vm:1'));
+  t.same(world.resets, []);
+});
