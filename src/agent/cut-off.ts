@@ -17,7 +17,7 @@ export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
   if (othersView(cluster, nowMs) !== null && aside.state === 'in') {
     if (!isEnforced(watchdog)) return { kind: 'empty', ms: null };
-    if (isKeptByOption(node, cluster.selfId) && !cluster.runningOut) return { kind: 'kept', ms: null };
+    if (isKeptByOption(node, cluster, cluster.selfId) && !cluster.runningOut) return { kind: 'kept', ms: null };
     return { kind: 'waiting', ms: Math.max(0, lease.deadlineMs - lease.leaseMs * (1 - patience) - nowMs) };
   }
   // If too few nodes reach the disk, the lease runs out all the same.
@@ -59,7 +59,7 @@ export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: numbe
   return lost.flatMap(({ nodeId, unprotected }) => {
     if (!isHeardOnDiskOnly(cluster, nodeId, nowMs)) return [];
     const isEmpty = !Object.values(services).some((service) => service.nodeId === nodeId && mayRun(service.state));
-    const stays = isKeptByOption(node, nodeId) || unprotected;
+    const stays = isKeptByOption(node, cluster, nodeId) || unprotected;
     const fate = isEmpty
       ? 'It runs nothing'
       : stays

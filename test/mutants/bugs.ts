@@ -274,6 +274,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/nodes.ts',
     code: 'if (known.bootId !== bootId) {',
     replacement: "if (known.bootId !== bootId || known.state === 'fence') {",
+    needs: 'storms',
   },
   'stale-answers': {
     flaw: 'A leader counts answers to an earlier view change, and answers meant for another node.',
@@ -304,12 +305,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/services.ts',
     code: 'if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);',
     replacement: '',
+    needs: 'storms',
   },
   'started-by-hand-overlooked': {
     flaw: 'Nobody looks again for a stopped service before it is started.',
     file: 'src/core/manager/services.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
+    needs: 'storms',
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',
@@ -362,6 +365,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/state/apply-policy.ts',
     code: 'state.nodes[node.nodeId] = { ...node, unprotected: true };',
     replacement: 'state.nodes[node.nodeId] = { ...node, unprotected: false };',
+    needs: 'storms',
   },
   'unvalidated-device-counts': {
     flaw: 'The word of a fence device counts although nobody has seen it work.',

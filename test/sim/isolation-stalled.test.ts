@@ -63,6 +63,19 @@ t.test('the target of a migration hands over once the leader says that nothing a
   t.strictSame(world.violations, []);
 });
 
+t.test('with isolated=keep, a node is not kept if its new agent may not start what is down', async (t) => {
+  const world = await clusterAtHome(1);
+  world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
+  await world.runFor(1_000);
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.node(3).killAgent(500);
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(world.violations, []);
+});
+
 t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
   const world = await clusterAtHome(1);
   await Promise.all([

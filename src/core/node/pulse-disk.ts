@@ -36,6 +36,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       echoes,
       leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
+      ...(isStranded(cluster) && { isStranded: true }),
       hearing: disk.hearing,
     },
   });
@@ -43,6 +44,15 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
+}
+
+/** Outside a view, an agent restarts only what it has seen running (lrm/standing.ts). */
+function isStranded({ replica, lrm }: ClusterPart): boolean {
+  const isDown = ({ sid, state }: ServiceRecord): boolean => {
+    const local = lrm.services.get(sid);
+    return state === 'started' && local?.condition === 'stopped' && local.runningSinceMs === 0;
+  };
+  return !hasCaughtUp(replica) && lrm.mine.some(isDown);
 }
 
 function ledView({ log }: LocalNode, cluster: ClusterPart, epoch: number): LedView {
@@ -116,7 +126,7 @@ export function mayGrantOnDisk(
   const known = node.log.committed.nodes[fromId];
   if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
   if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
-  const isKept = isStalled(cluster) || isKeptByOption(node, fromId);
+  const isKept = isStalled(cluster) || isKeptByOption(node, cluster, fromId);
   return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
 }
 
@@ -127,11 +137,12 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
 }
 
 /**
- * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not while one of them is
- * between two nodes or about to start: the node may never have heard of that, and the resource would run nowhere.
+ * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them would run
+ * nowhere: the node cannot restart it, or it is between two nodes or about to start, of which the node may never have heard.
  */
-export function isKeptByOption({ options, log }: LocalNode, nodeId: number): boolean {
+export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
+  if (nodeId === cluster.selfId ? isStranded(cluster) : cluster.disk.slots.get(nodeId)?.pulse.isStranded) return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
     state === 'relocate' || state === 'request_stop' || (state === 'started' && !running);
   return !Object.values(log.committed.services).some(
