@@ -173,6 +173,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     electorate: shortText,
     configured: longText,
     deviceIsVoting: z.exactOptional(z.boolean()),
+    wantsNewView: z.literal(true).exactOptional(),
     apart: z.exactOptional(z.array(z.object({ nodeId: count, ms: count })).max(maxGroupMembers)),
     stored: ack.nullable(),
     echoes: z.array(z.object({ nodeId: count, incarnation: shortText, seq: count })).max(maxGroupMembers),

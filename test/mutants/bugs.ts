@@ -305,14 +305,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/services.ts',
     code: 'if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);',
     replacement: '',
-    needs: 'storms',
   },
   'started-by-hand-overlooked': {
     flaw: 'Nobody looks again for a stopped service before it is started.',
     file: 'src/core/manager/services.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
-    needs: 'storms',
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',

@@ -25,19 +25,24 @@ export function storingIds({ members, answers }: Leadership): number[] {
   return members.flatMap(({ nodeId }) => (isBystander(answers.get(nodeId)) ? [] : nodeId));
 }
 
-/** True if a new view is needed because the disk of a member has recovered, or has failed and holds up the commits. */
+/** True if this node has given up or broken its hold in its view, and could hold quorum again in the next one. */
+export function wantsNewView({ view, hold, storing }: Replica, electorate: Electorate): boolean {
+  return view !== null && hasDevice(electorate) && storing && hold.sinceMs !== null && hold.brokenEpoch >= view.epoch;
+}
+
+/** True if a member wants a new view, or its disk has failed and holds up the commits. */
 export function hasChangedRole(leadership: Leadership, electorate: Electorate, { participants }: ViewContext): boolean {
-  const says = (nodeId: number, storing: boolean): boolean => {
+  const reports = leadership.members.flatMap(({ nodeId }) => {
     const heartbeat = participants.get(nodeId)?.heartbeat;
-    return (
-      heartbeat?.epoch === leadership.epoch &&
-      heartbeat.storing === storing &&
-      (heartbeat.protocol ?? 2) >= sinceVersion
+    return heartbeat?.epoch === leadership.epoch ? { nodeId, heartbeat } : [];
+  });
+  if (reports.some(({ heartbeat }) => heartbeat.wantsNewView)) return true;
+  const hasFailed = (id: number): boolean =>
+    reports.some(
+      ({ nodeId, heartbeat }) => nodeId === id && !heartbeat.storing && (heartbeat.protocol ?? 2) >= sinceVersion,
     );
-  };
   const ids = storingIds(leadership);
-  if (leadership.members.some(({ nodeId }) => !ids.includes(nodeId) && says(nodeId, true))) return true;
-  const working = ids.filter((nodeId) => !says(nodeId, false));
+  const working = ids.filter((nodeId) => !hasFailed(nodeId));
   return working.length < ids.length && !isQuorum(electorate, working) && isDeviceQuorum(electorate, working);
 }
 

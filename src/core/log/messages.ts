@@ -159,6 +159,8 @@ export interface Heartbeat extends Versioned {
    * with a quorum device. Older agents do not send it.
    */
   readonly apart?: readonly { readonly nodeId: number; readonly ms: number }[];
+  /** See `wantsNewView` in device-views.ts. */
+  readonly wantsNewView?: true;
   /** The last acknowledgement, repeated in case it was lost. */
   readonly stored: Ack | null;
   /** The newest heartbeat of each node that the sender has granted a lease for (§2.1). */

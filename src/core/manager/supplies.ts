@@ -24,6 +24,8 @@ export interface SupplyTrouble {
   readonly error: string | null;
   /** The nodes that can use it now. */
   readonly better: readonly number[];
+  /** A single node that hears others on the bridge. That does not show whose fault the silence is, but that node is no worse. */
+  readonly noWorse?: readonly number[];
   /** Other nodes watch it, too. */
   readonly isShared: boolean;
   /** Nothing that needs it may run on the node. */
@@ -136,7 +138,8 @@ function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): Supp
     // Where nobody was ever heard, the bridges may belong to separate networks.
     if (deafS === 0 || (deafS === null && !isCutOff)) return [];
     const lastsS = (isCutOff ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
-    return [{ ...common, kind: 'silence', lastsS, better: isCutOff ? hearing : [], isShared: beaconing.length > 1 }];
+    const others = isCutOff ? { better: hearing } : { better: [], noWorse: hearing };
+    return [{ kind: 'silence', ...common, lastsS, ...others, isShared: beaconing.length > 1 }];
   });
 }
 

@@ -120,7 +120,9 @@ function justEnded(current: readonly SupplyTrouble[], { memory, nowMs }: Manager
     if (nowMs - known.endedMs >= reportSpreadMs) recentFaults.delete(key);
   }
   for (const fault of current) recentFaults.set(`${fault.nodeId} ${fault.name}`, { fault, endedMs: null });
-  return [...recentFaults.values()].flatMap(({ fault, endedMs }) => (endedMs === null ? [] : { ...fault, better: [] }));
+  return [...recentFaults.values()].flatMap(({ fault, endedMs }) =>
+    endedMs === null ? [] : { ...fault, better: [], noWorse: [] },
+  );
 }
 
 /** Returns the departures of the service and of those that a rule keeps on the same node; null if one of them has to stay. */
@@ -185,8 +187,9 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
     kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
   // The other node has to have all that they need, and not only what is missing here.
   const isFit = (id: number): boolean =>
-    here.every(({ better, surelyBetter }) => (isKill ? surelyBetter : better).includes(id)) &&
-    !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
+    here.every(
+      ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
+    ) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
   const targetId = targetOf(first, isFit, round);
   if (targetId === null) return false;
   const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
@@ -233,7 +236,9 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   const own = troublesOf(service);
   if (own.length === 0 || !service.running) return null;
   const what = loss(own, round);
-  const nowhere = own.find(({ better }) => better.length === 0);
+  const nowhere = own.find(
+    ({ better, noWorse = [] }) => better.length === 0 && (own.length === 1 || noWorse.length === 0),
+  );
   if (nowhere !== undefined)
     return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
   if (own.every(({ lastsS }) => lastsS === null))

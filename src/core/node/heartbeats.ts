@@ -6,6 +6,7 @@ import { grant, isHeld, noteDelivery, noteEcho, silenceMs, stamp } from '../fenc
 import { neededSilenceMs } from '../fencing/takeover.js';
 import { isExposed, isUsable } from '../fencing/watchdog-control.js';
 import { protocolOf } from '../log/compatibility.js';
+import { wantsNewView } from '../log/device-views.js';
 import type { Effect } from '../log/effects.js';
 import { heard } from '../log/membership.js';
 import type { Heartbeat, LoadReport, LrmReport } from '../log/messages.js';
@@ -152,6 +153,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | nul
     configured: fingerprint(cluster.configured),
     ...(cluster.configuration.deviceIsVoting ? { deviceIsVoting: true } : {}),
     ...apartOf(cluster, nowMs),
+    ...(wantsNewView(replica, cluster.electorate) && { wantsNewView: true }),
     stored: replica.stored,
     echoes: [...grants.echoes].map(([nodeId, echo]) => ({ nodeId, ...echo })),
     silences: awaitedNodes(node, cluster).map((nodeId) => ({

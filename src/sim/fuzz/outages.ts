@@ -64,8 +64,10 @@ export const outages: readonly Outage[] = [
     draw: degradedNode,
     needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
   },
+  { draw: storageOutage, needs: { hasSupplies: true } },
   { draw: frozenOwner, needs: { hasPulseDisk: true, hasFenceDevices: false } },
   { draw: frozenOwner, needs: { hasFenceDevices: false } },
+  { draw: startedByHand, needs: {} },
   { draw: lostInMigration, needs: {} },
   { draw: replacedMachine, needs: {} },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
@@ -100,6 +102,10 @@ function cable(node: number, plugged: boolean): Fault {
 
 function ask(node: number, command: Command): Fault {
   return { kind: 'ask', node, command };
+}
+
+function request(node: number, sid: string, requested: 'started' | 'stopped'): Fault {
+  return ask(node, { type: 'resource-set', sid, changes: { requested }, unset: [] });
 }
 
 function loss({ random, victim }: Scene): Fault {
@@ -185,16 +191,13 @@ function strikeAtStep(scene: Scene): TimedFault[] {
  * while another node cannot store the log, or has forgotten what it could not store.
  */
 function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): TimedFault[] {
-  const stops = plan.sids.map((sid) =>
-    ask(leader, { type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] }),
-  );
   const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const frozenMs = 25_000;
   const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
   const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs) + random.int(2_000, 20_000);
   const restart: Fault = { kind: 'kill-agent', node: bystander, restartMs: 500 };
   return [
-    ...at(0, ...stops),
+    ...at(0, ...plan.sids.map((sid) => request(leader, sid, 'stopped'))),
     atStep(frozenMs, 'assignment', { kind: 'stop-agent', node }, random),
     { atMs: frozenMs, fault: { kind: 'stop-corosync', node }, trigger: { step: 'assignment', delayMs: 300 } },
     ...at(frozenMs, ask(leader, { type: 'resource-add', sid: 'ct:299', nodeId: node, ...settings })),
@@ -206,10 +209,29 @@ function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): 
   ];
 }
 
-/** Only the cluster network fails, so a VM may arrive after its target has last been asked. */
+/** A user starts a stopped resource by hand, and then asks Holdfast to run it. Its node may be unable to protect it, and be lost. */
+function startedByHand({ random, plan, victim: node, leader }: Scene): TimedFault[] {
+  const sid = random.pick(plan.sids) ?? '';
+  const askedMs = 21_000 + random.int(0, 5_000);
+  const unprotected = [
+    ...at(15_000, { kind: 'watchdog-fails', node, how: 'open' }),
+    atStep(askedMs, 'assignment', cable(node, false), random),
+  ];
+  return [
+    ...at(0, ...plan.sids.map((each) => request(leader, each, 'stopped'))),
+    ...(random.chance(0.5) ? unprotected : []),
+    ...at(20_000, { kind: 'by-hand', node, sid }),
+    ...at(askedMs, request(leader, sid, 'started')),
+  ];
+}
+
+/** A migration outlives the agent that began it, so a VM may arrive after its target has last been asked. */
 function lostInMigration({ random, plan, victim, leader }: Scene): TimedFault[] {
   const moves = plan.sids.map((sid) => ask(leader, { type: 'resource-move', sid, kind: 'migrate', nodeId: leader }));
-  return [...at(0, ...moves), ...at(random.int(100, 1_500), cable(victim, false))];
+  const node = random.chance(0.7) ? victim : leader;
+  const fault: Fault =
+    node === victim && random.chance(0.7) ? { kind: 'kill-agent', node, restartMs: null } : cable(node, false);
+  return [...at(0, ...moves), ...at(random.int(100, 1_500), fault)];
 }
 
 /** Another machine takes the node id of the victim, which may still run resources. */
@@ -261,6 +283,13 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
   const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
   // The last step only lets the fault last.
   return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
+}
+
+/** The storage server reboots. The nodes notice its return one after the other, which is no reason to move anything. */
+function storageOutage({ random, plan }: Scene): TimedFault[] {
+  const everywhere = (how: 'fails' | 'works'): Fault[] =>
+    plan.nodes.flatMap(({ nodeId: node }) => storages.map((name): Fault => ({ kind: 'storage', node, name, how })));
+  return [...at(0, ...everywhere('fails')), ...at(random.int(40_000, 70_000), ...everywhere('works'))];
 }
 
 /** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */

@@ -235,6 +235,16 @@ t.test(
   },
 );
 
+t.test('a silence that cannot be proved does not keep a VM on a node that has lost its storage', async (t) => {
+  const cluster = new Cluster(2, 1, 'move');
+  const bridges = [{ bridge, downS: 0, deafS: 60, sids: ['vm:1'] }];
+  cluster.loads.set(1, load({ ...fine, bridges }));
+  t.same(cluster.next(), [], 'it is no reason to move');
+  const storage = [{ place, silentS: 60, error: 'EIO', sids: ['vm:1'] }];
+  cluster.loads.set(1, load({ storage, halted: ['vm:1'], bridges }));
+  t.same(cluster.next(), ['vm:1 migrate move 2']);
+});
+
 t.test('what an older agent cannot read is written only when the cluster may use it', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   cluster.bridge(1, { downS: 60, deafS: 60 });

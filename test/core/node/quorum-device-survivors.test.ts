@@ -1,6 +1,7 @@
 /** Clusters that need the vote of their quorum device keep deciding whenever their stores show that they have the newest log. */
 
 import t from 'tap';
+import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, lostIn } from '../../fixtures/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
@@ -104,6 +105,16 @@ t.test('a very slow disk causes no series of views', async (t) => {
     t.equal(world.node(1).stored?.enteredEpoch, epoch);
     t.strictSame(lostIn(world), []);
   }
+});
+
+t.test('a gap in a view that survives it does not count for ever', async (t) => {
+  const world = await clusterAtHome(1, 2, short);
+  const { hold, view } = world.node(2).agent?.node.cluster?.replica ?? {};
+  if (hold && view) giveUpHold(hold, view.epoch);
+  await world.runFor(20_000);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  t.ok(world.node(2).running.has('vm:1'));
 });
 
 t.test('a vote that is withdrawn for a moment is no gap', async (t) => {
