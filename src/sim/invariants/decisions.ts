@@ -10,7 +10,7 @@ import type { Verdict } from './rules.js';
 /** It is committed like any other command, and changes nothing because there is no such group. */
 const probe: Command = { type: 'group-remove', name: 'probe' };
 const probeEveryMs = 10_000;
-/** A probe has succeeded if anything is committed within this time. */
+/** A probe has succeeded if anything is committed within this time, or within the time that corosync needs for a new ring. */
 const answerMs = 4_000;
 /** More than a third of the probes in this time have to succeed. */
 const windowMs = 90_000;
@@ -40,7 +40,9 @@ export class DecisionChecker {
 
   noteCommit(): void {
     const last = this.#probes.at(-1);
-    if (last !== undefined && this.#world.nowMs - last.atMs <= answerMs) last.isAnswered = true;
+    const { nowMs, times } = this.#world;
+    if (last !== undefined && nowMs - last.atMs <= Math.max(answerMs, times.tokenMs + times.consensusMs))
+      last.isAnswered = true;
   }
 
   check(): void {

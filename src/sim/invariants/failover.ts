@@ -10,7 +10,7 @@ import { needsSupplies, storageOf } from '../world/supplies.js';
 import type { World } from '../world/world.js';
 import { type Conditions, type Group, nodesHitBy } from './conditions.js';
 import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from './eligibility.js';
-import type { Pleas } from './excuses.js';
+import type { Excuse, Pleas } from './excuses.js';
 import { type RulesInForce, rulesInForce } from './placement.js';
 import { deviceMs, newViewMs, takeoverMs } from './promises.js';
 import type { Verdict } from './rules.js';
@@ -38,6 +38,7 @@ export class FailoverChecker {
   readonly #degraded: Spans<string>;
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
+  readonly #obstacles: Spans<Excuse>;
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -48,6 +49,7 @@ export class FailoverChecker {
     this.#down = new Spans(world);
     this.#degraded = new Spans(world);
     this.#cycling = new Spans(world);
+    this.#obstacles = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -73,6 +75,7 @@ export class FailoverChecker {
       // The shutdown policy has said that it waits for its node.
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
+      if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
       const isDegraded = isWanted && this.#isDegraded(service, group);
       this.#degraded.note(sid, isDegraded && this.#refuges(service, rules(), group).length > 0);
@@ -103,6 +106,12 @@ export class FailoverChecker {
       .map(({ name }) => name);
   }
 
+  /** The promised time begins only when these have ended. */
+  #noteObstacles(group: Group): void {
+    this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
+    this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
+  }
+
   /** A power-off that was sent to the node may still land. Holdfast has a bounded time to rule that out. */
   #mayGoOff(nodeId: number): boolean {
     return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
@@ -125,13 +134,14 @@ export class FailoverChecker {
       world.state.nodes[id]?.state === 'online';
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
-      ...this.#pleasOf(service, rules, group),
+      ...this.#pleasOf(service, rules, group, promisedMs),
       'unprotected-owner': owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
       'sick-owner': owners.some(isSick),
     });
   }
 
-  #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group): Pleas {
+  #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
+    this.#noteObstacles(group);
     const { nodes, supplies, nowMs } = this.#world;
     const hasFailed = (each: string): boolean =>
       each.startsWith('fa:') || nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
@@ -142,8 +152,8 @@ export class FailoverChecker {
     const { state, failedStarts, stopFailed } = this.#world.state.services[sid] ?? {};
     const hasTried = state === 'error' || failedStarts !== 0 || stopFailed === true;
     return {
-      'conf-differs': !this.#conditions.isConfigured(group),
-      'log-may-be-stale': this.#conditions.mayBeStale(group),
+      'conf-differs': this.#obstacles.heldWithin('conf-differs', promisedMs),
+      'log-may-be-stale': this.#obstacles.heldWithin('log-may-be-stale', promisedMs),
       'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || (lackedStorage && hasTried),
     };
   }
@@ -185,6 +195,6 @@ export class FailoverChecker {
     // An agent of the first version cannot read an evacuation in the log.
     if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
     const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
-    this.#verdict.alarm('no-evacuation', text, this.#pleasOf(service, rules, group));
+    this.#verdict.alarm('no-evacuation', text, this.#pleasOf(service, rules, group, promisedMs));
   }
 }
