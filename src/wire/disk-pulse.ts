@@ -32,7 +32,7 @@ const slotSchema = z.object({
   echoes: z.array(z.tuple([count, shortText, count])).max(highestSlot),
   leads: z.object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids) }).nullable(),
   withdrawn: z.object({ epoch: count, commitIndex: count }).nullable(),
-  isStranded: z.exactOptional(z.literal(true)),
+  cannotRestart: z.exactOptional(z.literal(true)),
   hearing: z.exactOptional(diskHearing),
 });
 

@@ -115,7 +115,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
-    file: 'src/core/node/pulse-disk.ts',
+    file: 'src/core/node/disk-grants.ts',
     code: 'if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;',
     replacement: '',
   },

@@ -3,16 +3,15 @@
  * nobody anything as long as the network works.
  */
 
-import { grant, noteEcho, silenceMs, slowRenewalMs } from '../fencing/lease.js';
+import { grant, noteEcho } from '../fencing/lease.js';
 import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../links/disk-pulse.js';
 import type { Effect } from '../log/effects.js';
 import { isLive } from '../log/membership.js';
-import { hasCaughtUp, leads } from '../log/replica.js';
-import type { ServiceRecord } from '../state/cluster-state.js';
+import { leads } from '../log/replica.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView, memberIds } from './members.js';
-import { isBarred, mayGrant } from './pulses.js';
+import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
@@ -36,7 +35,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       echoes,
       leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
-      ...(isStranded(cluster) && { isStranded: true }),
+      ...(cannotRestart(cluster) && { cannotRestart: true }),
       hearing: disk.hearing,
     },
   });
@@ -44,15 +43,6 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
-}
-
-/** Outside a view, an agent restarts only what it has seen running (lrm/standing.ts). */
-function isStranded({ replica, lrm }: ClusterPart): boolean {
-  const isDown = ({ sid, state }: ServiceRecord): boolean => {
-    const local = lrm.services.get(sid);
-    return state === 'started' && local?.condition === 'stopped' && local.runningSinceMs === 0;
-  };
-  return !hasCaughtUp(replica) && lrm.mine.some(isDown);
 }
 
 function ledView({ log }: LocalNode, cluster: ClusterPart, epoch: number): LedView {
@@ -106,55 +96,6 @@ export function onDiskPulse(
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, pulse.electorate);
   hearOfView(node, cluster, fromId, pulse, nowMs);
-}
-
-/**
- * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it, or if it keeps the sender. That
- * is safe for the same reason as `isGranting`: the break is shorter than the silence after which the sender is declared fenced.
- *
- * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first has to catch
- * up in a view, which settles any declaration that rests on that report.
- */
-export function mayGrantOnDisk(
-  node: LocalNode,
-  cluster: ClusterPart,
-  fromId: number,
-  sender: { readonly incarnation: string; readonly bootId: string },
-  nowMs: number,
-): boolean {
-  if (mayGrant(node, cluster, fromId, sender, nowMs)) return true;
-  const known = node.log.committed.nodes[fromId];
-  if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
-  if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
-  const isKept = isStalled(cluster) || isKeptByOption(node, cluster, fromId);
-  return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
-}
-
-/** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */
-function isStalled({ replica, progress, lease }: ClusterPart): boolean {
-  const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
-  return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
-}
-
-/**
- * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them would run
- * nowhere: the node cannot restart it, or it is between two nodes or about to start, of which the node may never have heard.
- */
-export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
-  if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
-  if (nodeId === cluster.selfId ? isStranded(cluster) : cluster.disk.slots.get(nodeId)?.pulse.isStranded) return false;
-  const isPending = ({ state, running }: ServiceRecord): boolean =>
-    state === 'relocate' || state === 'request_stop' || (state === 'started' && !running);
-  return !Object.values(log.committed.services).some(
-    (service) => service.nodeId === nodeId && service.requested === 'started' && isPending(service),
-  );
-}
-
-/** Returns how long the longest break between two grants to a node outside the view may be. 0: no node is kept. */
-export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): number {
-  if (options.pulseDisk === null) return 0;
-  if (isStalled(cluster)) return cluster.lease.leaseMs;
-  return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
 /** A slot that has not changed for longer than this says nothing about now. A slow disk may need some seconds. */

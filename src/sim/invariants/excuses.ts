@@ -24,7 +24,7 @@ export const excuses = {
   'ring-disturbed': 'a node without a working agent has bad links, and nothing can take it out of the ring',
   'large-packets': 'a link has begun to drop large packets, which takes a minute to find and to work around',
   'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
-  'unprotected-owner': 'its node was lost without an armed watchdog, so only an operator can prove it dead',
+  'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty',
 
   // Fence devices.

@@ -128,6 +128,7 @@ export class FailoverChecker {
     const [target] = group === undefined ? [] : this.#targets(service, rules, group);
     if (group === undefined || target === undefined) return;
     const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
+    const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
     const isSick = ({ nodeId: id }: SimNode): boolean =>
       conditions.present.heldWithin(id, promisedMs) &&
       !conditions.healthy.hasHeld(id, promisedMs) &&
@@ -135,7 +136,7 @@ export class FailoverChecker {
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
-      'unprotected-owner': owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
+      'unprotected-owner': wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
       'sick-owner': owners.some(isSick),
     });
   }

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { Entry } from '../../core/log/messages.js';
-import { mayGrantOnDisk } from '../../core/node/pulse-disk.js';
+import { mayGrantOnDisk } from '../../core/node/disk-grants.js';
 import { linkReports, mayGrant } from '../../core/node/pulses.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import { quorumVotes, votesOf } from '../../core/state/electorate.js';
