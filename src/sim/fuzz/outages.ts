@@ -64,7 +64,7 @@ export const outages: readonly Outage[] = [
     draw: degradedNode,
     needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
   },
-  { draw: storageOutage, needs: { hasSupplies: true } },
+  { draw: sharedOutage, needs: { hasSupplies: true } },
   { draw: frozenOwner, needs: { hasPulseDisk: true, hasFenceDevices: false } },
   { draw: frozenOwner, needs: { hasFenceDevices: false } },
   { draw: startedByHand, needs: {} },
@@ -285,11 +285,15 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
   return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
 }
 
-/** The storage server reboots. The nodes notice its return one after the other, which is no reason to move anything. */
-function storageOutage({ random, plan }: Scene): TimedFault[] {
-  const everywhere = (how: 'fails' | 'works'): Fault[] =>
-    plan.nodes.flatMap(({ nodeId: node }) => storages.map((name): Fault => ({ kind: 'storage', node, name, how })));
-  return [...at(0, ...everywhere('fails')), ...at(random.int(40_000, 70_000), ...everywhere('works'))];
+/** The storage server or the switch of the VMs reboots. The nodes notice its return one after the other, and nothing has to move. */
+function sharedOutage({ random, plan }: Scene): TimedFault[] {
+  const isStorage = random.chance(0.3);
+  const faultsOn = (node: number, works: boolean): Fault[] =>
+    isStorage
+      ? storages.map((name) => ({ kind: 'storage', node, name, how: works ? 'works' : 'fails' }))
+      : [{ kind: 'uplink', node, how: works ? 'works' : 'unplugged' }];
+  const backMs = random.int(40_000, 70_000);
+  return plan.nodes.flatMap(({ nodeId }) => [...at(0, ...faultsOn(nodeId, false)), ...at(backMs, ...faultsOn(nodeId, true))]);
 }
 
 /** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */

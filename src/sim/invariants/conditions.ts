@@ -49,6 +49,8 @@ export class Conditions {
   #lastView: Set<number> | null = null;
   /** The first view whose members the stores name. Older agents could not read that. */
   #recordedEpoch = Number.POSITIVE_INFINITY;
+  /** By node, until when a slow write to the heartbeat disk may still be under way. */
+  readonly #slowUntilMs = new Map<number, number>();
   /** The protocol version that the true log needs, up to this many entries. */
   readonly #log = { version: 1, length: 0 };
 
@@ -227,10 +229,11 @@ export class Conditions {
   }
 
   #isOnDisk({ nodeId, agent }: SimNode): boolean {
-    const { pulseDisk } = this.#world;
+    const { pulseDisk, nowMs } = this.#world;
     if (pulseDisk === null || agent === null) return false;
     const { fails, hangs, writeMs, tornRate } = pulseDisk.behaviourOn(nodeId);
-    return !fails && !hangs && writeMs <= slowDiskMs && tornRate === 0;
+    if (writeMs > slowDiskMs) this.#slowUntilMs.set(nodeId, nowMs + writeMs);
+    return !fails && !hangs && nowMs >= (this.#slowUntilMs.get(nodeId) ?? 0) && tornRate === 0;
   }
 
   #areLinked(a: SimNode, b: SimNode): boolean {

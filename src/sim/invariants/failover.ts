@@ -196,6 +196,11 @@ export class FailoverChecker {
     // An agent of the first version cannot read an evacuation in the log.
     if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
     const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
-    this.#verdict.alarm('no-evacuation', text, this.#pleasOf(service, rules, group, promisedMs));
+    // If the only other node hears nobody either, it may be the one that has lost the network.
+    const working = nodes.filter((node) => node.agent !== null && supplies.uplink(node.nodeId).state === 'works');
+    this.#verdict.alarm('no-evacuation', text, {
+      ...this.#pleasOf(service, rules, group, promisedMs),
+      'mute-switch': supplies.uplink(nodeId).state === 'mute' && working.length < 2,
+    });
   }
 }

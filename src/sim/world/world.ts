@@ -439,7 +439,7 @@ export class World {
   }
 
   #noteCut(node: SimNode): void {
-    const inReach = (this.replaced.includes(node) ? [node] : this.nodes)
+    const inReach = (this.replaced.includes(node) ? [node, ...this.nodes] : this.nodes)
       .filter((other) => this.network.reaches(node.corosync, other.corosync) || this.#grants(other, node))
       .map((other) => other.corosync);
     const lastGrantMs = this.#noteGrants(node, new Set(inReach.map(({ nodeId }) => nodeId)));

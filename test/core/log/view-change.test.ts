@@ -1,6 +1,7 @@
 /** View changes, replication and leases, message by message: orders of messages that random schedules rarely produce. */
 
 import t from 'tap';
+import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
 import type { Effect } from '../../../src/core/log/effects.js';
 import { blankRecord, type DurableRecord, openLog } from '../../../src/core/log/log.js';
 import type { DoViewChange, Entry, Heartbeat, Message, StartView } from '../../../src/core/log/messages.js';
@@ -395,8 +396,14 @@ t.test('the manager uses only reports that were sent in this view', async (t) =>
   t.ok(managerInput(world.node, cluster, 1_400).unheard.has(2));
   world.at(1_400, heartbeatOf(2, { seq: 9, silences }));
   t.strictSame(managerInput(world.node, cluster, 1_400).silences.get(3), [
-    { fromId: 2, ageMs: 0, silenceMs: 1_000_000 },
+    { fromId: 2, ageMs: 0, isVolatile: true, silenceMs: 1_000_000 },
   ]);
+  const electorate = { nodes, expectedVotes: 3 };
+  const own = { fromId: 1, silenceMs: 1_000_000 };
+  for (const isVolatile of [true, false]) {
+    const isFenced = mayDeclareFenced(electorate, [own, { ...own, fromId: 2, isVolatile }], 60_000);
+    t.equal(isFenced, !isVolatile, 'only a member that has stored the view counts');
+  }
 });
 
 /** The log of node 1 holds a service that it has to stop. */

@@ -47,7 +47,7 @@ async function play({ stoppedId, cause, afterMs, seed }: Schedule): Promise<Worl
     replaced.powerOn();
   }
   await world.runFor(60_000);
-  await Promise.all([world.request(other.name, add('vm:2')), world.runFor(5_000)]);
+  await Promise.all([world.request(other.name, add('vm:2')).catch(() => 0), world.runFor(5_000)]);
   other.powerOff();
   await world.runFor(1_000);
   stopped.corosync.goOn();
@@ -64,6 +64,8 @@ const schedules: readonly Schedule[] = [
 for (const schedule of schedules)
   t.test(`a held-back start of a view is no proof of quorum: ${schedule.cause}`, async (t) => {
     const world = await play(schedule);
-    t.ok(world.state.services['vm:2'], 'the other node has committed it alone');
+    // A node with an empty disk cannot continue alone by a view that its partner has not stored.
+    const committed = schedule.cause === 'empty disk of the other' ? [] : ['vm:2'];
+    t.strictSame(Object.keys(world.state.services), committed);
     t.same(world.violations, []);
   });
