@@ -2,9 +2,9 @@
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
+import { isKeptByOption } from '../core/node/disk-grants.js';
 import { hasCurrentView, othersView, patience } from '../core/node/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { isKeptByOption } from '../core/node/disk-grants.js';
 import { slotLifeMs, withoutNetworkMs } from '../core/node/pulse-disk.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';

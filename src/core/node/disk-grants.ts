@@ -40,7 +40,8 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
  */
 export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
-  if (nodeId === cluster.selfId ? cannotRestart(cluster) : cluster.disk.slots.get(nodeId)?.pulse.cannotRestart) return false;
+  if (nodeId === cluster.selfId ? cannotRestart(cluster) : cluster.disk.slots.get(nodeId)?.pulse.cannotRestart)
+    return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
     state === 'relocate' || state === 'request_stop' || (state === 'started' && !running);
   return !Object.values(log.committed.services).some(

@@ -8,10 +8,10 @@ import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../links/disk-pu
 import type { Effect } from '../log/effects.js';
 import { isLive } from '../log/membership.js';
 import { leads } from '../log/replica.js';
+import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView, memberIds } from './members.js';
-import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {

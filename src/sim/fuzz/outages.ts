@@ -293,7 +293,10 @@ function sharedOutage({ random, plan }: Scene): TimedFault[] {
       ? storages.map((name) => ({ kind: 'storage', node, name, how: works ? 'works' : 'fails' }))
       : [{ kind: 'uplink', node, how: works ? 'works' : 'unplugged' }];
   const backMs = random.int(40_000, 70_000);
-  return plan.nodes.flatMap(({ nodeId }) => [...at(0, ...faultsOn(nodeId, false)), ...at(backMs, ...faultsOn(nodeId, true))]);
+  return plan.nodes.flatMap(({ nodeId }) => [
+    ...at(0, ...faultsOn(nodeId, false)),
+    ...at(backMs, ...faultsOn(nodeId, true)),
+  ]);
 }
 
 /** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */

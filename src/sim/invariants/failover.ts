@@ -110,6 +110,11 @@ export class FailoverChecker {
   #noteObstacles(group: Group): void {
     this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
     this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
+    // A single node with a working uplink hears nobody either, so it may be the one that has lost the network.
+    const { nodes, supplies } = this.#world;
+    const working = nodes.filter(({ nodeId, agent }) => agent !== null && supplies.uplink(nodeId).state === 'works');
+    const isMute = group.some((nodeId) => supplies.uplink(nodeId).state === 'mute');
+    this.#obstacles.note('mute-switch', isMute && working.length < 2);
   }
 
   /** A power-off that was sent to the node may still land. Holdfast has a bounded time to rule that out. */
@@ -196,11 +201,9 @@ export class FailoverChecker {
     // An agent of the first version cannot read an evacuation in the log.
     if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
     const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
-    // If the only other node hears nobody either, it may be the one that has lost the network.
-    const working = nodes.filter((node) => node.agent !== null && supplies.uplink(node.nodeId).state === 'works');
     this.#verdict.alarm('no-evacuation', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
-      'mute-switch': supplies.uplink(nodeId).state === 'mute' && working.length < 2,
+      'mute-switch': this.#obstacles.heldWithin('mute-switch', promisedMs),
     });
   }
 }
