@@ -76,6 +76,21 @@ t.test('with isolated=keep, a node is not kept if its new agent may not start wh
   t.strictSame(world.violations, []);
 });
 
+t.test('with isolated=keep, a node hands over when it gives up restarting a resource', async (t) => {
+  const world = await clusterAtHome(1);
+  world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
+  await world.runFor(1_000);
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.setBehaviour('vm:3', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 3 ? { kind: 'fail' } : null),
+  });
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(lostIn(world), []);
+});
+
 t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
   const world = await clusterAtHome(1);
   await Promise.all([

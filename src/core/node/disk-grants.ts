@@ -56,11 +56,12 @@ export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): 
   return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
-/** Outside a view, an agent restarts only what it has seen running (lrm/standing.ts). */
+/** Outside a view, an agent restarts only what it has seen running (lrm/standing.ts), and only until it gives up. */
 export function cannotRestart({ replica, lrm }: ClusterPart): boolean {
   const isDown = ({ sid, state }: ServiceRecord): boolean => {
     const local = lrm.services.get(sid);
-    return state === 'started' && local?.condition === 'stopped' && local.runningSinceMs === 0;
+    if (state !== 'started' || local === undefined || local.condition === 'running') return false;
+    return local.failure !== null || (local.condition === 'stopped' && local.runningSinceMs === 0);
   };
   return !hasCaughtUp(replica) && lrm.mine.some(isDown);
 }

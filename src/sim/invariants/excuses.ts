@@ -25,7 +25,7 @@ export const excuses = {
   'large-packets': 'a link has begun to drop large packets, which takes a minute to find and to work around',
   'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
-  'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty',
+  'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty, or all its workers hang',
 
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not know yet that it had lost quorum',

@@ -142,8 +142,19 @@ export class FailoverChecker {
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
       'unprotected-owner': wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
-      'sick-owner': owners.some(isSick),
+      'sick-owner': owners.some((node) => isSick(node) || this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */
+  #hasNoWorker({ nodeId }: SimNode, sid: string): boolean {
+    const { state, supplies } = this.#world;
+    const hangs = (other: ServiceRecord): boolean =>
+      other.sid !== sid &&
+      other.nodeId === nodeId &&
+      needsSupplies(other.sid) &&
+      ['hangs', 'sticks'].includes(supplies.storage(nodeId, storageOf(other.sid)).state);
+    return needsSupplies(sid) && Object.values(state.services).filter(hangs).length >= state.options.maxWorkers;
   }
 
   #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
