@@ -398,6 +398,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/useless-nodes.ts',
     code: 'const contrastMs = 25_000;',
     replacement: 'const contrastMs = 0;',
+    also: {
+      file: 'src/core/manager/useless-nodes.ts',
+      code: 'const reportSpreadMs = 3_000;',
+      replacement: 'const reportSpreadMs = 0;',
+    },
     needs: 'supplies',
   },
   'useless-last-writes': {
