@@ -16,6 +16,7 @@ import { lastingS, supplyTroubles } from '../core/manager/supplies.js';
 import { list, sortedUnique } from '../core/names.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import { isInView } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
@@ -82,8 +83,8 @@ export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof 
   if (command === 'service-state' && state === 'error') return resourceError(known, String(sid));
   if (command === 'node-fenced' && record !== undefined) return nodeFenced(known, record, String(proof));
   // A node that goes down in order is still in the view when it says that it runs nothing.
-  const members = known.node.cluster?.replica.view?.members ?? [];
-  const isCutOff = command === 'node-released' && !members.some((member) => member.nodeId === record?.nodeId);
+  const { cluster } = known.node;
+  const isCutOff = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
   if (isCutOff && record !== undefined) return nodeFenced(known, record, 'withdrawal');
   // The loss of a node in maintenance is no news, because an administrator has planned it.
   const isNews = command === 'node-state' && state === 'unknown' && record?.maintenance === false;

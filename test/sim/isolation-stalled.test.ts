@@ -3,10 +3,15 @@
 import t from 'tap';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { clusterAtHome, isAtHome, lostIn } from '../fixtures/cluster-at-home.js';
+import { clusterAtHome, isAtHome, lostIn, until } from '../fixtures/cluster-at-home.js';
 
-async function until(world: World, what: string, condition: () => boolean): Promise<void> {
-  if (!(await world.runUntil(condition, world.nowMs + 90_000))) throw new Error(`it never happens that ${what}`);
+async function keepingCluster(): Promise<World> {
+  const world = await clusterAtHome(1);
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
+    world.runFor(1_000),
+  ]);
+  return world;
 }
 
 const secondFaults: Readonly<Record<string, (world: World) => void>> = {
@@ -64,9 +69,7 @@ t.test('the target of a migration hands over once the leader says that nothing a
 });
 
 t.test('with isolated=keep, a node is not kept if its new agent may not start what is down', async (t) => {
-  const world = await clusterAtHome(1);
-  world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
-  await world.runFor(1_000);
+  const world = await keepingCluster();
   world.networkOff(3);
   await world.runFor(30_000);
   world.node(3).killAgent(500);
@@ -77,9 +80,7 @@ t.test('with isolated=keep, a node is not kept if its new agent may not start wh
 });
 
 t.test('with isolated=keep, a node hands over when it gives up restarting a resource', async (t) => {
-  const world = await clusterAtHome(1);
-  world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
-  await world.runFor(1_000);
+  const world = await keepingCluster();
   world.networkOff(3);
   await world.runFor(30_000);
   world.setBehaviour('vm:3', {
@@ -92,11 +93,7 @@ t.test('with isolated=keep, a node hands over when it gives up restarting a reso
 });
 
 t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
-  const world = await clusterAtHome(1);
-  await Promise.all([
-    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
-    world.runFor(1_000),
-  ]);
+  const world = await keepingCluster();
   world.request('node1', { ...add('vm:9'), nodeId: 3 }).catch(() => undefined);
   await until(world, 'vm:9 is assigned', () => world.state.services['vm:9']?.state === 'started');
   world.networkOff(3);

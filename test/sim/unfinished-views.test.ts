@@ -2,14 +2,10 @@
 
 import t from 'tap';
 import type { World } from '../../src/sim/world/world.js';
-import { clusterAtHome } from '../fixtures/cluster-at-home.js';
+import { clusterAtHome, until } from '../fixtures/cluster-at-home.js';
 
 const clusterOf = (world: World, nodeId: number) => world.node(nodeId).agent?.node.cluster;
 const replicaOf = (world: World, nodeId: number) => clusterOf(world, nodeId)?.replica;
-
-async function until(world: World, what: string, condition: () => boolean): Promise<void> {
-  if (!(await world.runUntil(condition, world.nowMs + 90_000))) throw new Error(`it never happens that ${what}`);
-}
 
 t.test('a view that no quorum has stored ends no isolation, since the release may still be committed', async (t) => {
   for (let seed = 1; seed <= 8; seed++) {

@@ -112,7 +112,7 @@ export class ResetChecker {
     );
     if (group === undefined || !group.includes(nodeId)) return;
     const lowestId = Math.min(...group.filter((id) => id !== nodeId));
-    const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#isConnected(group, nodeId);
+    const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#reachesAll(lowestId, nodeId);
     const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
       present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
@@ -124,11 +124,10 @@ export class ResetChecker {
     });
   }
 
-  /** True if the lowest of the other nodes of the group has reached all present nodes but this one, so none above it has led. */
-  #isConnected(group: Group, nodeId: number): boolean {
+  /** True if `lowestId` has reached all present nodes but the one that is reset, so none above it has led. */
+  #reachesAll(lowestId: number, nodeId: number): boolean {
     const { present, linked } = this.#conditions;
     const { longestBoundMs } = this.#world.node(nodeId);
-    const lowestId = Math.min(...group.filter((id) => id !== nodeId));
     return this.#world.nodes.every(
       ({ nodeId: id }) =>
         [nodeId, lowestId].includes(id) ||

@@ -62,7 +62,7 @@ for (const fault of [{ full: true }, { hangsUntilMs: 400_000 }])
     world.node(2).killAgent(500);
     await world.runFor(120_000);
     t.ok(await commits(world));
-    t.notMatch(lostIn(world), [1]);
+    t.notOk(lostIn(world).includes(1));
     t.ok(isAtHome(world.node(1)));
     disk.full = false;
     await world.run(450_000);
