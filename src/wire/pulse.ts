@@ -41,6 +41,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
         ageMs: count,
         inRing: z.boolean(),
         hasLease: z.boolean(),
+        cannotVote: z.exactOptional(z.literal(true)),
         services: count,
         missing: z
           .array(z.object({ nodeId: count, pulses, isRecovering: z.exactOptional(z.literal(true)) }))

@@ -218,8 +218,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'nobody-steps-aside': {
     flaw: "A node whose links are broken stays in corosync's ring.",
     file: 'src/core/links/aside.ts',
-    code: 'if (aside.unrestMs >= situation.settleMs &&',
-    replacement: 'if (aside.unrestMs > situation.settleMs &&',
+    code: 'if (aside.unrestMs >= situation.patienceMs &&',
+    replacement: 'if (aside.unrestMs > situation.patienceMs &&',
   },
   'no-second-look': {
     flaw: 'The target of a move does not look for the service again when the source is proved dead.',

@@ -251,3 +251,35 @@ t.test('two nodes with a quorum device: one goes on while the link between them 
     await checkReturn(t, outcome, `seed ${seed}`);
   }
 });
+
+/** Returns in how many of the next seconds a change was committed that node2 asked for. */
+async function committingS(world: World, seconds: number, each: (second: number) => void = () => undefined) {
+  let count = 0;
+  for (let second = 0; second < seconds; second++) {
+    each(second);
+    const before = world.invariants.committedIndex;
+    world.request('node2', { type: 'group-remove', name: 'probe' }).catch(() => undefined);
+    await world.runFor(1_000);
+    if (world.invariants.committedIndex > before) count++;
+  }
+  return count;
+}
+
+t.test('the node that has left the ring changes places with one that cannot store the log', async (t) => {
+  for (const seed of seeds) {
+    const { world } = await suffer(seed, 3, cut([[1, 3]]), 30_000);
+    world.node(1).disk.full = true;
+    await committingS(world, 100);
+    t.ok((await committingS(world, 60)) > 40, `seed ${seed}`);
+    t.same(world.violations, []);
+  }
+});
+
+t.test('a node that loses packets does not wait for the quorum device before it leaves the ring', async (t) => {
+  for (const seed of seeds) {
+    const device = { deviceVotes: 2, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
+    const { world } = await suffer(seed, 3, () => undefined, 0, device);
+    lose(world, 1, 0.4);
+    t.ok(await world.runUntil(() => world.node(1).aside !== null, world.nowMs + 42_000), `seed ${seed}`);
+  }
+});

@@ -127,6 +127,8 @@ export interface RingSituation {
   readonly deliveredMs: number;
   /** How long corosync may need to form a new ring after a node was lost. */
   readonly settleMs: number;
+  /** The same without the wait for a quorum device. A node that loses packets bears a silent ring for no longer. */
+  readonly patienceMs: number;
   readonly electorate: Electorate;
   /** Until this node's lease ends; 0 or less: it holds none. */
   readonly leaseLeftMs: number;
@@ -148,7 +150,7 @@ export function considerRing(aside: Aside, situation: RingSituation): AsideComma
     case 'in':
       noteUnrest(aside, situation);
       if (!connected) return null;
-      if (aside.unrestMs >= situation.settleMs && isStillAtFault(situation)) return command(aside, 'leaving', nowMs);
+      if (aside.unrestMs >= situation.patienceMs && isStillAtFault(situation)) return command(aside, 'leaving', nowMs);
       return aside.stuckMs >= situation.settleMs * 2 ** recentRestarts(aside, nowMs) ? restart(aside, nowMs) : null;
     case 'leaving':
       if (!connected) enter(aside, 'aside', nowMs);
@@ -198,20 +200,20 @@ function isRestarted(aside: Aside, { selfId, electorate, reports, settleMs, nowM
 /**
  * Adds up the time in which corosync delivers nothing while this node is one of those that should leave. A broken ring may
  * deliver for some seconds now and then, so all other time counts back at a quarter of the speed. After the loss of a node,
- * the ring is silent for less than `settleMs`.
+ * the ring is silent for less than `patienceMs`, unless it waits for a quorum device.
  *
  * It is urgent if another node has left although this one should have. That node can return only as long as it holds a
  * lease. So the time counts double, and also while the ring works.
  */
 function noteUnrest(aside: Aside, situation: RingSituation): void {
-  const { deliveredMs, settleMs, selfId, electorate, reports, nowMs } = situation;
+  const { deliveredMs, patienceMs, selfId, electorate, reports, nowMs } = situation;
   const passedMs = Math.min(nowMs - aside.lookedMs, lateMs);
   aside.lookedMs = nowMs;
   const isUrgent = reports.some(({ inRing, hasLease }) => !inRing && hasLease);
   const isOdd = believesOthers(situation) || oddNodes(reports, electorate).includes(selfId);
   const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isOdd;
   const speed = isUnrest ? (isUrgent ? 2 : 1) : -1 / 4;
-  aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs), settleMs);
+  aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs), patienceMs);
   const isStuck = nodeToRestart(reports, electorate) === selfId;
   aside.stuckMs = Math.max(0, aside.stuckMs + (isStuck ? passedMs : -passedMs / 4));
 }

@@ -38,6 +38,8 @@ export interface LinkReport {
    * that has stepped aside counts: that node returns by itself when it may.
    */
   readonly hasLease: boolean;
+  /** Its store is lost or cannot be written, so its vote helps no view. Absent if not, and from older agents. */
+  readonly cannotVote?: true;
   /** Number of services that run there. */
   readonly services: number;
   /** The nodes of whose last 32 pulses some are missing here, with how many. 32: the node is not heard at all. */
@@ -68,6 +70,8 @@ export const badPulses = 5;
  * one more missing pulse is enough from now on.
  */
 const afterOutage = ~((2 ** (badPulses - 1) - 1) << 1);
+/** After the second outage in a row, the link stays bad until that is no longer among the counted pulses. */
+const afterFlap = ~((2 ** badPulses - 1) << 1);
 /** Fewer missing pulses than this are not worth a report. */
 export const reportedPulses = 3;
 /** The bits of the newest pulses. If these have arrived, the link is not losing packets now. */
@@ -130,7 +134,8 @@ export function hear(
   } else {
     const steps = pulse.number - known.newest;
     isNewest = steps > 0;
-    if (nowMs - known.atMs > silentMs) known.arrived = afterOutage;
+    if (nowMs - known.atMs > silentMs)
+      known.arrived = zerosIn(known.arrived) >= badPulses - 1 ? afterFlap : afterOutage;
     else if (steps > 0) known.arrived = steps >= countedPulses ? 1 : (known.arrived << steps) | 1;
     else if (steps > -countedPulses) known.arrived |= 1 << -steps;
     known.newest = Math.max(known.newest, pulse.number);
@@ -178,9 +183,13 @@ export function isCalledOdd({ heard }: Links, nowMs: number): boolean {
 function missingPulses({ heard, startedMs }: Links, nodeId: number, nowMs: number): number {
   const node = heard.get(nodeId);
   if (nowMs - (node?.atMs ?? startedMs) > silentMs) return countedPulses;
-  let missing = 0;
-  for (let bits = ~(node?.arrived ?? ~0); bits !== 0; bits &= bits - 1) missing++;
-  return missing;
+  return zerosIn(node?.arrived ?? ~0);
+}
+
+function zerosIn(arrived: number): number {
+  let zeros = 0;
+  for (let bits = ~arrived; bits !== 0; bits &= bits - 1) zeros++;
+  return zeros;
 }
 
 /** Returns the reports that are still true. `own` is this node's report. */

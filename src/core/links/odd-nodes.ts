@@ -15,6 +15,7 @@ const maxSteps = 5_000;
 /**
  * Returns the nodes that should leave; empty if there is no bad link, or if the others would have no quorum.
  *
+ * If possible, the nodes that stay are a quorum without those that cannot store the log, because only then can they commit.
  * As few nodes as possible leave. Those without a lease count for nothing, because their services are lost anyway. Among
  * equals, those leave that miss pulses on more links, even if not all of these are bad yet: a node that loses packets does
  * so on all its links. Then a node stays out that has left already. Then those leave that miss more pulses, then those with
@@ -28,14 +29,15 @@ export function oddNodes(reports: readonly LinkReport[], electorate: Electorate,
   const inRing = reports.filter((report) => report.inRing || report.hasLease || report.nodeId === returningId);
   const links = badLinks(inRing);
   if (links.length === 0) return [];
-  const search: Search = { electorate, costs: costsOf(inRing, links), best: null, steps: 0 };
-  leave(
-    search,
-    links,
-    [],
-    inRing.map(({ nodeId }) => nodeId),
-  );
-  return search.steps > maxSteps ? [] : [...(search.best?.nodeIds ?? [])].sort((a, b) => a - b);
+  const costs = costsOf(inRing, links);
+  const keepingQuorumOf = (voters: readonly LinkReport[]): number[] | null => {
+    const search: Search = { electorate, costs, best: null, steps: 0 };
+    const voterIds = voters.map(({ nodeId }) => nodeId);
+    leave(search, links, [], voterIds);
+    return search.steps > maxSteps || search.best === null ? null : [...search.best.nodeIds].sort((a, b) => a - b);
+  };
+  const able = inRing.filter(({ cannotVote }) => !cannotVote);
+  return (able.length < inRing.length ? keepingQuorumOf(able) : null) ?? keepingQuorumOf(inRing) ?? [];
 }
 
 /**

@@ -77,6 +77,7 @@ function situation(
     connected: cluster.connected,
     deliveredMs: Math.max(quorumValue(electorate, cluster.heardMs) ?? 0, cluster.connectedMs),
     settleMs: budget.rideThroughMs,
+    patienceMs: budget.rideThroughMs - (cluster.budgetInput.deviceSyncTimeoutMs ?? 0),
     electorate,
     leaseLeftMs: lease.deadlineMs - nowMs,
     handOverMs: node.options.pulseDisk === null ? 0 : forcedStopLeadMs(lease.leaseMs),
@@ -100,12 +101,13 @@ function withoutUnlisted({ selfId, otherIds }: ClusterPart, reports: readonly Li
 
 /** Returns what is known of the links now, this node's own report first. */
 export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
-  const { links, selfId, otherIds, lease, lrm, connected, aside, budget, heardMs, connectedMs } = cluster;
+  const { links, selfId, otherIds, lease, lrm, connected, aside, budget, heardMs, connectedMs, replica } = cluster;
   const own: LinkReport = {
     nodeId: selfId,
     ageMs: 0,
     inRing: connected,
     hasLease: isHeld(lease, nowMs) && (connected || aside.state !== 'in'),
+    ...(!(replica.storing && replica.log.record.valid) && { cannotVote: true }),
     services: lrm.mine.length,
     missing: missingHere(links, otherIds, nowMs),
     large: {

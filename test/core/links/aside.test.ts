@@ -64,6 +64,7 @@ function pass(on: Scene, seconds: number): string[] {
       connected: on.connected,
       deliveredMs: on.delivers ? on.nowMs : lastDeliveryMs(on),
       settleMs,
+      patienceMs: settleMs,
       electorate: voters(on.count),
       leaseLeftMs: on.leaseLeftMs,
       handOverMs: 0,

@@ -78,6 +78,7 @@ function commandsIn(seconds: number, narrow: readonly (readonly [number, number]
       connected,
       deliveredMs: -60_000,
       settleMs,
+      patienceMs: settleMs,
       electorate: voters(3),
       leaseLeftMs: 40_000,
       handOverMs: 0,

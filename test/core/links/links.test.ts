@@ -65,6 +65,14 @@ t.test('an outage that has ended does not make a link bad, but the next missing 
   t.equal(missing(140_000), 0);
 });
 
+t.test('a link that fails twice in a row stays bad when it works again', async (t) => {
+  const isDown = (number: number): boolean => (number > 10 && number < 18) || (number > 25 && number < 33);
+  const { missing, pass } = listening(40, (number) => !isDown(number));
+  t.equal(missing(), 5);
+  pass(41, 70, () => true);
+  t.equal(missing(70_000), 0);
+});
+
 t.test('a new agent begins to count anew', async (t) => {
   const { links, missing } = listening(50, (number) => number % 2 === 0);
   t.not(missing(), 0);
