@@ -304,19 +304,26 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   const loads = presentLoads(input);
   const bars = supplyBars(loads, input.state, input.rules);
   const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
+  // No node is reset while another one is absent. Until then, it still takes what can run nowhere else.
+  const mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId));
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
+    const stuckSid = stuck.get(record.nodeId);
+    const lastResort = stuckSid === undefined || mayReset ? [] : services;
     return {
       nodeId: record.nodeId,
       name: record.name,
-      unavailable: unavailability(record, input, stuck.get(record.nodeId)),
+      unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
       load: report?.node ?? null,
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
         ...(bars.get(record.nodeId)?.barred ?? []),
       ]),
-      lacking: bars.get(record.nodeId)?.lacking ?? new Map(),
+      lacking: new Map([
+        ...lastResort.map(({ sid }) => [sid, `that node cannot stop ${stuckSid}`] as const),
+        ...(bars.get(record.nodeId)?.lacking ?? []),
+      ]),
       doubtAbout: (sid) => doubtAbout(record.nodeId, sid),
     };
   });

@@ -20,7 +20,7 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
   readonly barred: ReadonlyMap<string, string>;
-  /** The resources for which the node lacks a supply that another node has, and their mates, each with the reason. */
+  /** The resources for which the node is the last resort, each with the reason. Mostly it lacks a supply that another node has. */
   readonly lacking: ReadonlyMap<string, string>;
   /** Says why a service that runs elsewhere should come here only if it has no other place; null if it is welcome. */
   readonly doubtAbout: (sid: string) => string | null;

@@ -9,7 +9,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService, idsOf } from '../../fixtures/simulated-cluster.js';
 
 /** A service runs again this soon after it has broken. */
 const limitMs = 300_000;
@@ -59,6 +59,19 @@ t.test('a node that cannot stop a service moves the others away, and resets itse
   t.ok(movedFirst);
   t.equal(world.where('vm:2').length, 1);
   t.same(world.violations, []);
+});
+
+t.test('while a node is absent, one that cannot stop a service is the last resort for a failover', async (t) => {
+  for (const isLast of [false, true]) {
+    const { world } = await unstoppable({}, 5, 2);
+    await ask(world, { ...add('vm:3'), nodeId: 3 });
+    await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: isLast });
+    await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
+    world.node(3).powerOff();
+    await world.runFor(25_000);
+    t.match(world.state.services['vm:1'], { stopFailed: true });
+    t.same(idsOf(world.where('vm:3')), [isLast ? 2 : 1]);
+  }
 });
 
 t.test('a service does not return to the node that could not stop it', async (t) => {
