@@ -22,12 +22,14 @@ export function mayRunOn(
 
 /**
  * True if the disks of the service may be unusable on the node by design: it depends on a resource that does not run there, and
- * that may activate a volume or mount a file system. A VM cannot do that for its node.
+ * that may activate a volume or mount a file system. A VM cannot do that for its node, and neither does a resource that runs
+ * on another node than the service.
  */
 export function awaitsProvider(service: ServiceRecord, selfId: number, services: ClusterState['services']): boolean {
   if (service.running && service.nodeId === selfId) return false;
   return [...service.requires, ...service.after].some((sid) => {
     const provider = services[sid];
-    return provider !== undefined && typeOf(sid) !== 'vm' && !runsOn(provider, selfId);
+    if (provider === undefined || typeOf(sid) === 'vm' || runsOn(provider, selfId)) return false;
+    return !(service.state === 'started' && service.running && provider.running && provider.nodeId !== service.nodeId);
   });
 }

@@ -52,3 +52,11 @@ t.test('the storage of a pinned VM is not missed on the other nodes', async (t) 
   await pass(30);
   t.same(lost(), []);
 });
+
+t.test('a resource that runs on another node than the VM does not provide its storage', async (t) => {
+  const { pass, ask, lost } = await clusterWith('vm:1');
+  await ask({ ...add('ct:2'), nodeId: 2 });
+  await ask({ ...add('vm:1', { after: ['ct:2'] }), nodeId: 1 });
+  await pass(60);
+  t.same(lost(), ['node2', 'node3']);
+});

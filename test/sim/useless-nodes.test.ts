@@ -424,3 +424,19 @@ t.test('an evacuation goes by the current state of the networks, not by the last
     t.equal(await leaves(all, 60), null, `node${nodeId} is ${state} just before the decision`);
   }
 });
+
+t.test('a VM does not follow a mate to a node whose storage hangs', async (t) => {
+  const { world, host } = await cluster('tell');
+  await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.setBehaviour('ct:2', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 1 ? { kind: 'fail' } : null),
+  });
+  await ask(world, { ...add('ct:2'), nodeId: 1, requested: 'stopped' });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ct:2') });
+  await ask(world, { type: 'resource-set', sid: 'ct:2', changes: { requested: 'started' }, unset: [] });
+  world.supplies.setStorage(2, '/srv/a', 'hangs');
+  await world.runFor(60_000);
+  t.same(idsOf(world.where('ct:2')), [2]);
+  t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 300_000));
+});

@@ -186,6 +186,7 @@ function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 
     nodeId !== null &&
     !failedNodeIds.includes(nodeId) &&
     round.placement.node(nodeId)?.unavailable === null &&
+    (nodeId === service.nodeId || round.placement.node(nodeId)?.lacking.has(sid) === false) &&
     cannotFollowTo(nodeId) === undefined;
   const home = mates.find(isFit);
   if (home === undefined) return selection;
