@@ -64,6 +64,20 @@ t.test('a failover has to happen while the node is still off', async (t) => {
   t.equal(await run(15), 'no-failover');
 });
 
+t.test('the time that a start waits for one of the workers that max_workers allows does not count', async (t) => {
+  const { world, ask, inject, run } = await checked(3);
+  ask({ type: 'options-set', changes: { maxWorkers: 1 } });
+  ask({ type: 'node-maintenance', nodeId: 2, enabled: true });
+  world.setBehaviour('vm:1', { startMs: forEver });
+  world.setBehaviour('vm:2', { startMs: [30_000, 30_000] });
+  await run(1);
+  inject({ kind: 'power-off', nodes: [3] });
+  await run(50);
+  ask(add('vm:2'));
+  t.equal(await run(30), undefined);
+  t.equal(await run(20), 'no-failover');
+});
+
 t.test('the survivor of two nodes is held to the same promises while the quorum device votes for it', async (t) => {
   const { world, inject, run } = await checked(2, { deviceVotes: 1 });
   world.setBehaviour('vm:1', { startMs: forEver });

@@ -69,6 +69,7 @@ export const outages: readonly Outage[] = [
   { draw: frozenOwner, needs: { hasFenceDevices: false } },
   { draw: startedByHand, needs: {} },
   { draw: lostInMigration, needs: {} },
+  { draw: frozenTarget, needs: {} },
   { draw: replacedMachine, needs: {} },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
@@ -232,6 +233,18 @@ function lostInMigration({ random, plan, victim, leader }: Scene): TimedFault[] 
   const fault: Fault =
     node === victim && random.chance(0.7) ? { kind: 'kill-agent', node, restartMs: null } : cable(node, false);
   return [...at(0, ...moves), ...at(random.int(100, 1_500), fault)];
+}
+
+/** The agent of an idle node freezes as VMs are sent there. libvirt would accept them, and no watchdog is armed. */
+function frozenTarget({ random, plan, victim: node, leader }: Scene): TimedFault[] {
+  const movesTo = (nodeId: number): Fault[] =>
+    plan.sids.map((sid) => ask(leader, { type: 'resource-move', sid, kind: 'migrate', nodeId }));
+  const idleMs = 35_000;
+  return [
+    ...at(0, ...movesTo(leader)),
+    ...at(idleMs, ...movesTo(node)),
+    ...at(idleMs + random.int(0, 100), { kind: 'stop-agent', node }),
+  ];
 }
 
 /** Another machine takes the node id of the victim, which may still run resources. */

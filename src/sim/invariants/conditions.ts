@@ -44,6 +44,8 @@ export class Conditions {
   readonly #quorate: Spans<number>;
   /** The links whose ends have been in one ring since a view began with both. */
   readonly #viewed = new Set<string>();
+  /** By boot id, the nodes that have been in a view with that boot. */
+  readonly #met = new Map<string, Set<number>>();
   readonly #world: World;
   /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null: they keep no record. */
   #lastView: Set<number> | null = null;
@@ -107,7 +109,11 @@ export class Conditions {
     if (message.type !== 'start-view') return;
     const memberIds = message.members.map(({ nodeId }) => nodeId);
     for (const a of memberIds) for (const b of memberIds) this.#viewed.add(linkOf(a, b));
-    for (const nodeId of memberIds) this.#lastView?.add(nodeId);
+    for (const nodeId of memberIds) {
+      const { bootId } = this.#world.node(nodeId);
+      this.#met.set(bootId, new Set([...(this.#met.get(bootId) ?? []), ...memberIds]));
+      this.#lastView?.add(nodeId);
+    }
     if (this.#world.state.clusterVersion !== undefined)
       this.#recordedEpoch = Math.min(this.#recordedEpoch, message.epoch);
   }
@@ -185,6 +191,11 @@ export class Conditions {
         return this.healthy.hasHeld(nodeId, apartMs) && this.#quorate.hasHeld(nodeId, apartMs);
       });
     return newest < invariants.committedIndex || !group.some(isUnbroken);
+  }
+
+  /** True if the node has been in a view with that boot. Nobody grants a lease to a boot that it does not know. */
+  hasMet(nodeId: number, bootId: string): boolean {
+    return this.#met.get(bootId)?.has(nodeId) ?? false;
   }
 
   /** True if something passes between the two nodes in both directions, even if much is lost. */

@@ -3,6 +3,7 @@
  * running, and no VM stays on a degraded node.
  */
 
+import { typeOf } from '../../core/names.js';
 import type { ServiceRecord } from '../../core/state/cluster-state.js';
 import type { Fault } from '../faults.js';
 import type { SimNode } from '../world/node.js';
@@ -39,6 +40,9 @@ export class FailoverChecker {
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
   readonly #obstacles: Spans<Excuse>;
+  /** For how long each resource that is down has waited for one of the workers that `max_workers` allows. */
+  readonly #queuedMs = new Map<string, number>();
+  #checkedMs = 0;
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -77,10 +81,12 @@ export class FailoverChecker {
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
       if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
+      else this.#queuedMs.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
       this.#degraded.note(sid, isDegraded && this.#refuges(service, rules(), group).length > 0);
       if (this.#degraded.hasHeld(sid)) this.#checkDegraded(service);
     }
+    this.#checkedMs = this.#world.nowMs;
   }
 
   /** Returns the healthy quorums that have shared a ring for this long. That they get one is for `DecisionChecker` to see. */
@@ -128,7 +134,9 @@ export class FailoverChecker {
     const { sid, nodeId, state, reason } = service;
     const promisedMs = Math.max(restartMs, takeoverMs(world) + startMs);
     if (nodeId !== null && !conditions.healthy.hasHeld(nodeId)) this.#verdict.exercised.add('no-failover');
-    if (!this.#down.hasHeld(sid, promisedMs)) return;
+    const queuedMs = (this.#queuedMs.get(sid) ?? 0) + (this.#isQueued(service) ? world.nowMs - this.#checkedMs : 0);
+    this.#queuedMs.set(sid, queuedMs);
+    if (!this.#down.hasHeld(sid, promisedMs + queuedMs)) return;
     const [group] = this.#inOneRing(promisedMs);
     const [target] = group === undefined ? [] : this.#targets(service, rules, group);
     if (group === undefined || target === undefined) return;
@@ -144,6 +152,14 @@ export class FailoverChecker {
       'unprotected-owner': wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
       'sick-owner': owners.some((node) => isSick(node) || this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /** True if the resource is assigned to a node on which operations on others of its type hold all workers. */
+  #isQueued({ sid, nodeId, state }: ServiceRecord): boolean {
+    const ahead = [...this.#world.resources.pending].filter(
+      (each) => each.nodeId === nodeId && each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
+    );
+    return state !== 'fence' && state !== 'recovery' && ahead.length >= this.#world.state.options.maxWorkers;
   }
 
   /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */

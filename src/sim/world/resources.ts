@@ -39,6 +39,8 @@ export class SimResources {
   readonly #overrides = new Map<string, Partial<ResourceBehaviour>>();
   readonly #cache = new Map<string, ResourceBehaviour>();
   readonly #failures = new Map<string, { start: number; move: number }>();
+  /** The operations that were begun and have not answered. `isAlive`: their agent still waits. */
+  readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
 
   constructor(configured: (sid: string) => Partial<ResourceBehaviour> = () => ({})) {
     this.#configured = configured;
@@ -201,8 +203,11 @@ class SimDriver implements ResourceDriver {
     if (beginsMs === Number.POSITIVE_INFINITY) return new Promise(() => undefined);
     const endsMs = beginsMs + (limitMs === 0 ? 0 : Math.min(limitMs, random.within(behaviour[`${operation}Ms`])));
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
+    const pending = { nodeId: this.#world.nodeId, sid, isAlive };
+    resources.pending.add(pending);
     return new Promise((resolve) => {
       const answer: Answer = (result) => {
+        resources.pending.delete(pending);
         if (result.outcome === 'stopped') unstopped.delete(sid);
         else if (operation === 'stop') unstopped.add(sid);
         if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
