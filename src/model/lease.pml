@@ -1,6 +1,6 @@
 /*
- * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, disk-grants.ts and
- * standing.ts.
+ * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, disk-grants.ts,
+ * device-lease.ts and standing.ts.
  *
  * Time is order only. Bit j of `n[i].grants` is set while node j grants node i a lease, and is cleared at some later
  * step. That one step stands for three instants: the lease that rests on the grant ends, the watchdog resets the node
@@ -109,8 +109,17 @@ inline expire(i, from) {
   (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \
     (has(n[from].grantees, to) || isKept(from, to)) && !isBarred(from, to))
 
-/* echoedWithDevice: the agents whose echo is needed beside the device's vote */
-#define mustEcho(i) without(n[i].ring, bit(i))
+/* echoersOf */
+#define hasLapsed(i) (n[i].view != NONE && n[i].grants == 0)
+#define isStale(i) (hasLapsed(i) && !has(unbroken, i))
+
+/* echoedWithDevice, waiveEchoes: whether the partner's echo is needed beside the device's vote */
+#ifdef BUG_NO_VIEW_NO_ECHO
+#define isWaived(i) false
+#else
+#define isWaived(i) (n[1 - (i)].view == NONE && !hasLapsed(i))
+#endif
+#define needsEcho(i) (n[i].ring != bit(i) && !isWaived(i))
 
 /* isKept in standing.ts. Whether the node has heard of the others' view is left open, which only allows more starts. */
 #ifdef DISK
@@ -123,7 +132,7 @@ inline settleLease(i) {
   n[i].granting = 0;
   each(b) { n[i].granting = n[i].granting | (grantsNow(b, i) << b) }
 #if defined(DEVICE) && !defined(BUG_NO_LEASE_BY_VOTE)
-  n[i].granting = n[i].granting | ((has(quorate, i) && mustEcho(i) == 0) << BY_VOTE);
+  n[i].granting = n[i].granting | ((has(quorate, i) && !isStale(i) && !needsEcho(i)) << BY_VOTE);
 #endif
   /* An old grant matters only to a node that may run the resource. Forgetting the others saves most of the states. */
   n[i].grants = n[i].granting | (isMine(i) || has(armed, i) -> n[i].grants : 0);

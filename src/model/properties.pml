@@ -11,7 +11,7 @@ inline checkStep() {
 #ifdef CHECK_leaseKept
   /* If no message is under way, only a timer can still help, and the lease may end first. A fenced boot has no claim. */
   set = without(vote & storing & valid, fencedIn(newest(0)) | fencedIn(newest(1)));
-  each(a) { check(leaseKept, !isQuiet || !has(set, a) || n[a].granting != 0) }
+  each(a) { check(leaseKept, !isQuiet || !has(set, a) || hasLapsed(a) || n[a].granting != 0) }
 #endif
 #ifdef CHECK_noFailover
   /* Meant to fail: the counterexample is a failover to another node by the proof PROOF. */

@@ -209,6 +209,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: "if (permission.isAwaited(service)) return 'migrate';",
     replacement: "return 'migrate';",
   },
+  'stale-view-device-lease': {
+    flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
+    file: 'src/core/node/device-lease.ts',
+    code: 'deviceCounts(electorate, context) && !isStale ?',
+    replacement: 'deviceCounts(electorate, context) ?',
+  },
   'new-boot-id-is-proof': {
     flaw: 'Another machine with the same node id proves by its boot id that the old machine is off.',
     file: 'src/core/state/cluster-state.ts',

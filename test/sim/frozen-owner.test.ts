@@ -34,6 +34,25 @@ t.test('a quorum device gives it no lease against a partner that cannot store th
   t.strictSame(world.violations, []);
 });
 
+for (const partner of ['off', 'frozen', 'restarted'] as const)
+  t.test(`its old view gets no lease by a quorum device while the partner is ${partner}`, async (t) => {
+    const world = await withFrozenOwner(2, { deviceVotes: 1 });
+    await world.runFor(120_000);
+    t.ok(world.node(1).running.has('vm:9'));
+    if (partner === 'off') world.node(1).powerOff();
+    else if (partner === 'frozen') world.node(1).stopAgent();
+    else {
+      // It can form no view.
+      world.node(1).disk.full = true;
+      world.node(1).killAgent(500);
+      await world.runFor(3_000);
+    }
+    world.node(2).continueAgent();
+    world.node(2).corosync.goOn();
+    await world.runFor(20_000);
+    t.strictSame(world.violations, []);
+  });
+
 for (const isolated of ['stop', 'keep'] as const)
   t.test(
     `an agent that has forgotten the declaration gives it no lease over the disk: isolated=${isolated}`,

@@ -52,10 +52,8 @@ export const configurations: readonly Configuration[] = [
   holds('fence', 2, fencing, [...progress, 'poweredBackOn']),
   holds('device', 3, twoNodes, survival),
   holds('device-stores', 4, twoStores, safety),
-  holds('partner-full', 2, 'DEVICE RESTART FULL_STORE', [...progress, 'survivorRuns']),
-
-  // A fault of that protocol.
-  fails('open-no-view-no-echo', 2, 'DEVICE RESTART LOST_STORE', 'leaseKept'),
+  holds('partner-full', 2, 'DEVICE RESTART FULL_STORE', survival),
+  holds('partner-empty', 3, 'DEVICE RESTART LOST_STORE', survival),
 
   // Planted bugs, each within the bounds of a configuration that holds without it.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -72,6 +70,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),
   fails('bug-kept-before-start', 2, 'DISK KEEP NETWORK POWER BUG_KEPT_BEFORE_START', 'quorumRuns'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
+  fails('bug-no-view-no-echo', 2, 'DEVICE RESTART LOST_STORE BUG_NO_VIEW_NO_ECHO', 'leaseKept'),
   fails('bug-only-leader-powers-on', 2, `${fencing} BUG_ONLY_LEADER_POWERS_ON`, 'poweredBackOn'),
   fails('bug-forgets-late-off', 2, `${fencing} BUG_FORGETS_LATE_OFF`, 'poweredBackOn'),
   fails('bug-never-takes-over', 1, 'POWER BUG_NEVER_TAKES_OVER', 'quorumRuns'),

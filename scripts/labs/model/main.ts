@@ -7,7 +7,7 @@ import { check, isExpected, type Result, type Verdict } from './spin.js';
 
 const usage = `usage: npm run model [-- NAME...]
 
-Checks the named configurations, or all. 'open', 'fixed', 'bug' and 'reach' each name a group. A counterexample is
+Checks the named configurations, or all. 'bug' and 'reach' each name a group. A counterexample is
 printed if it is unexpected, or if only one configuration is checked.
 
 Exits with 0 if every result is the expected one, with 1 if not, and with 2 if the check could not run.

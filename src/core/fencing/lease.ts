@@ -29,6 +29,8 @@ export interface Lease {
   deliveredSeq: number;
   /** The agents whose echo is needed together with the votes of a quorum device; null if those may not be counted now. */
   echoerIds: readonly number[] | null;
+  /** For each of those agents, the newest of our heartbeats that needs no echo from it, see node/device-lease.ts. */
+  readonly waived: Map<number, number>;
   /** When the newest of our heartbeats that enough nodes have echoed was sent; 0 if there is none. */
   echoedMs: number;
   /** End of the lease. It never goes back. 0 if no lease was ever held. */
@@ -51,6 +53,7 @@ export function newLease(selfId: number, incarnation: string, leaseMs: number): 
     echoed: new Map(),
     deliveredSeq: 0,
     echoerIds: null,
+    waived: new Map(),
     echoedMs: 0,
     deadlineMs: 0,
   };
@@ -120,17 +123,15 @@ function echoedByNodes(lease: Lease, electorate: Electorate): number | undefined
  * The newest of our heartbeats that counts where the nodes need the votes of a quorum device.
  *
  * The device echoes nothing, so two other things have to stand in for its echo. All agents in reach must have echoed
- * the heartbeat, because any of them may know that this node was declared fenced. And corosync must have delivered the
+ * the heartbeat unless that is waived, because any of them may know that this node was declared fenced. And corosync must have delivered the
  * heartbeat back to us while it said that there is quorum. If no other agent is left, this is the only sign that
  * corosync still works: a corosync that was stopped goes on saying what it said last.
  */
 function echoedWithDevice(lease: Lease, electorate: Electorate): number | undefined {
   if (lease.echoerIds === null) return undefined;
-  return deviceValue(
-    electorate,
-    [...new Set([...lease.echoerIds, lease.selfId])],
-    countingEchoes(lease, electorate).set(lease.selfId, lease.deliveredSeq),
-  );
+  const reached = countingEchoes(lease, electorate).set(lease.selfId, lease.deliveredSeq);
+  for (const [nodeId, seq] of lease.waived) reached.set(nodeId, Math.max(seq, reached.get(nodeId) ?? 0));
+  return deviceValue(electorate, [...new Set([...lease.echoerIds, lease.selfId])], reached);
 }
 
 /**
@@ -171,10 +172,12 @@ export interface Grants {
   readonly lastGrantMs: Map<number, number>;
   /** The newest heartbeat granted to each member of the view. Our heartbeats echo these. */
   readonly echoes: Map<number, { readonly incarnation: string; readonly seq: number }>;
+  /** When each node may last have renewed its lease without an echo from this one, see node/device-lease.ts. */
+  readonly waivedMs: Map<number, number>;
 }
 
 export function newGrants(startedMs: number): Grants {
-  return { startedMs, lastGrantMs: new Map(), echoes: new Map() };
+  return { startedMs, lastGrantMs: new Map(), echoes: new Map(), waivedMs: new Map() };
 }
 
 /** Grants a lease for a heartbeat that was delivered now. The caller decides whether its sender may be granted one. */
@@ -220,5 +223,6 @@ export function echoOnlyTo(grants: Grants, viewMembers: ReadonlySet<number>, spa
  * counts only from `quorateSinceMs` on, see takeover.ts.
  */
 export function silenceMs(grants: Grants, nodeId: number, nowMs: number, quorateSinceMs = 0): number {
-  return Math.max(0, nowMs - Math.max(grants.startedMs, grants.lastGrantMs.get(nodeId) ?? 0, quorateSinceMs));
+  const grantedMs = Math.max(grants.lastGrantMs.get(nodeId) ?? 0, grants.waivedMs.get(nodeId) ?? 0);
+  return Math.max(0, nowMs - Math.max(grants.startedMs, grantedMs, quorateSinceMs));
 }

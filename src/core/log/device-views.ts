@@ -5,8 +5,9 @@
 
 import { deviceTimeoutMs, type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { firstRecordedVersion } from '../versions.js';
+import type { Peer } from './membership.js';
 import type { DoViewChange, StartView } from './messages.js';
-import { heldMs, type QuorumHold } from './quorum-hold.js';
+import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
 import type { Answers, Leadership, Replica, ViewContext } from './replica.js';
 
 /** Agents give up their hold when they cannot store, and hold quorum only for established views, from this protocol version on. */
@@ -76,8 +77,10 @@ export function whyNotWithDevice(
   context: ViewContext,
 ): string | null {
   const answeredIds = [...answers].flatMap(([nodeId, answer]) => (answer.entered || isBystander(answer) ? nodeId : []));
-  // Any reachable agent may be the only one that has the newest log.
-  if (![...context.participants.keys()].every((nodeId) => answeredIds.includes(nodeId)))
+  // Any reachable agent may be the only one that has the newest log. One that is frozen counts as absent once it has had a gap.
+  const isAwaited = (peer: Peer): boolean =>
+    !answeredIds.includes(peer.nodeId) && unprovedMs(hold, peer) < noticeMs(electorate, context);
+  if ([...context.participants.values()].some(isAwaited))
     return 'the quorum needs the vote of the quorum device: every agent in reach has to answer';
   const hasEntered = (nodeId: number): boolean => answers.get(nodeId)?.entered === true;
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
@@ -111,7 +114,7 @@ export function deviceWait(
   witnessIds: readonly number[],
   context: ViewContext,
 ): string | null {
-  const neededMs = context.rideThroughMs + deviceTimeoutMs(electorate);
+  const neededMs = noticeMs(electorate, context);
   const reports = witnessIds.flatMap((nodeId) => context.participants.get(nodeId)?.heartbeat?.apart ?? []);
   const hasNoticed = (nodeId: number): boolean =>
     inReach.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
@@ -120,4 +123,9 @@ export function deviceWait(
   return remainingMs > 0
     ? `the quorum needs the vote of the quorum device, so it has to last for ${neededMs} ms first`
     : null;
+}
+
+/** Returns how long another node may need to notice that it has lost its quorum. */
+function noticeMs(electorate: Electorate, { rideThroughMs }: ViewContext): number {
+  return rideThroughMs + deviceTimeoutMs(electorate);
 }

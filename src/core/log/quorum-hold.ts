@@ -1,4 +1,4 @@
-import { silentAfterMs } from './membership.js';
+import { type Peer, silentAfterMs } from './membership.js';
 
 /**
  * The time for which this node has held quorum without a gap. It matters only where there is a quorum device.
@@ -125,4 +125,12 @@ export function proveHold(
 /** Returns for how long quorum has been proved in the present ring. */
 export function heldMs(hold: QuorumHold, nowMs: number): number {
   return hold.sinceMs === null ? 0 : nowMs - hold.sinceMs;
+}
+
+/**
+ * Returns for how long a peer in the ring has had no proof of quorum, since this node would have received that heartbeat too. It
+ * counts only up to this node's own last proof: after a freeze of this node, the peer's heartbeats are still queued.
+ */
+export function unprovedMs(hold: QuorumHold, { heardMs }: Peer): number {
+  return hold.provedMs - heardMs;
 }

@@ -28,6 +28,7 @@ import {
 import { holdersOf, isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, isAbout } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
+import { noteWaiver, waiveEchoes } from './device-lease.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
@@ -301,6 +302,7 @@ export function onHeartbeat(
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, context.nowMs);
   }
   if (fromId === selfId) onOwnHeartbeat(node, cluster, heartbeat, context);
+  else noteWaiver(node, cluster, fromId, heartbeat, context.nowMs);
   const echo = heartbeat.echoes.find(({ nodeId }) => nodeId === selfId);
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, heartbeat.electorate);
 }
@@ -322,4 +324,5 @@ function onOwnHeartbeat(
   const present = membership.quorum?.members ?? [];
   const absentIds = electorate.nodes.flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);
+  waiveEchoes(cluster, heartbeat, nowMs);
 }

@@ -8,7 +8,7 @@ import { isInquorate, isQuorate, joined, newMembership, sameRing, settleReach } 
 import type { Message } from '../log/messages.js';
 import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
-import { deviceCounts, electorateOf, leaveView, type ViewContext } from '../log/replica.js';
+import { electorateOf, leaveView, type ViewContext } from '../log/replica.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
@@ -18,6 +18,7 @@ import { act, resetIfFenced, watchLease } from './acting.js';
 import { onEnd } from './agent-end.js';
 import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
+import { echoersOf } from './device-lease.js';
 import { keptBreakMs } from './disk-grants.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
@@ -338,7 +339,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
-  cluster.lease.echoerIds = deviceCounts(cluster.electorate, context) ? [...context.participants.keys()] : null;
+  cluster.lease.echoerIds = echoersOf(cluster, context);
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));

@@ -189,13 +189,15 @@ function strikeAtStep(scene: Scene): TimedFault[] {
 
 /**
  * The victim freezes as it is given a resource, before it arms its watchdog, so it outlives its fencing. It wakes with a stale view
- * while another node cannot store the log, or has forgotten what it could not store.
+ * while another node cannot store the log, has forgotten what it could not store, or is lost.
  */
-function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): TimedFault[] {
+function frozenOwner(scene: Scene): TimedFault[] {
+  const { random, plan, victim: node, leader, bystander } = scene;
   const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const frozenMs = 25_000;
   const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
-  const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs) + random.int(2_000, 20_000);
+  const deviceMs = plan.deviceVotes > 0 ? 50_000 : 0;
+  const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs + deviceMs) + random.int(2_000, 20_000);
   const restart: Fault = { kind: 'kill-agent', node: bystander, restartMs: 500 };
   return [
     ...at(0, ...plan.sids.map((sid) => request(leader, sid, 'stopped'))),
@@ -204,6 +206,7 @@ function frozenOwner({ random, plan, victim: node, leader, bystander }: Scene): 
     ...at(frozenMs, ask(leader, { type: 'resource-add', sid: 'ct:299', nodeId: node, ...settings })),
     ...at(fullMs, { kind: 'disk-full', node: bystander, full: true }),
     ...(random.chance(0.6) ? at(wakeMs - 1_500, restart) : []),
+    ...(random.chance(0.4) ? at(wakeMs, loss({ ...scene, victim: leader })) : []),
     ...at(wakeMs, { kind: 'continue-agent', node }),
     ...at(wakeMs + random.int(0, 10_000), { kind: 'continue-corosync', node }),
     ...at(wakeMs + random.int(5_000, 20_000), { kind: 'disk-full', node: bystander, full: false }),

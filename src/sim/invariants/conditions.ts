@@ -28,6 +28,8 @@ export class Conditions {
   readonly healthy: Spans<number>;
   /** Its agent and its corosync run, however badly. Others may form a view with it. */
   readonly present: Spans<number>;
+  /** It is present, but its agent is frozen. */
+  readonly frozen: Spans<number>;
   /** Its agent keeps its corosync stopped. */
   readonly aside: Spans<number>;
   /** The heartbeat disk works there. */
@@ -61,6 +63,7 @@ export class Conditions {
     this.#log.version = versionOfState(world.state);
     this.healthy = new Spans(world);
     this.present = new Spans(world);
+    this.frozen = new Spans(world);
     this.aside = new Spans(world);
     this.onDisk = new Spans(world);
     this.voted = new Spans(world);
@@ -81,6 +84,7 @@ export class Conditions {
       this.healthy.note(nodeId, this.#isHealthy(node));
       this.healthy.restart(nodeId, node.agentSinceMs);
       this.present.note(nodeId, agent !== null && corosync.state === 'running');
+      this.frozen.note(nodeId, this.present.hasHeld(nodeId) && node.agentIsStuck);
       this.aside.note(nodeId, node.aside !== null);
       this.onDisk.note(nodeId, this.#isOnDisk(node));
       this.voted.note(nodeId, quorumDevice.votesFor(corosync));

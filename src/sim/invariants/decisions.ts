@@ -64,11 +64,14 @@ export class DecisionChecker {
     for (const { nodeId } of inRing.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
   }
 
-  /** A view that needs the quorum device begins only when the absent nodes must have lost its vote. */
+  /** A view that needs the quorum device begins only when the absent nodes must have lost its vote. A frozen agent is absent too. */
   #waitsForDevice(group: Group): boolean {
     const world = this.#world;
+    const { frozen } = this.#conditions;
+    const waitMs = newViewMs(world) + deviceMs(world);
+    const hasJustFrozen = world.nodes.some(({ nodeId }) => frozen.hasHeld(nodeId) && !frozen.hasHeld(nodeId, waitMs));
     const formedMs = Math.max(...group.map((nodeId) => world.node(nodeId).corosync.ring?.freeMs ?? 0));
-    return this.#conditions.needsDevice(group) && world.nowMs - formedMs < newViewMs(world) + deviceMs(world);
+    return this.#conditions.needsDevice(group) && (world.nowMs - formedMs < waitMs || hasJustFrozen);
   }
 
   #checkProbes(): void {

@@ -119,7 +119,8 @@ export class PowerChecker {
       if (node.isHeldOff) this.#checkLeftOff(node);
     }
     const [calm = []] = this.#conditions.healthyQuorums(calmMs);
-    this.#wasCalm = calm.length === world.nodes.filter(({ up }) => up).length ? calm : [];
+    const areInRing = calm.every((nodeId) => !this.#conditions.aside.heldWithin(nodeId, calmMs));
+    this.#wasCalm = areInRing && calm.length === world.nodes.filter(({ up }) => up).length ? calm : [];
     this.#checkLoss();
   }
 

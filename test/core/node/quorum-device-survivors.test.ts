@@ -144,3 +144,37 @@ t.test("the leader's BMC is validated with the default times of a quorum device"
   await world.runFor(400_000);
   t.match(deviceOf(world, 'node1/2'), { machine: 'machine1', problem: '' });
 });
+
+/** Two nodes, of which only the first runs something. */
+async function withIdlePartner(): Promise<World> {
+  const world = await clusterAtHome(1, 2, short);
+  await ask(world, { type: 'resource-set', sid: 'vm:2', changes: { requested: 'stopped' }, unset: [] });
+  await world.runFor(60_000);
+  return world;
+}
+
+t.test('a partner whose agent is frozen costs no more than one that is off', async (t) => {
+  const world = await withIdlePartner();
+  world.node(2).stopAgent();
+  await world.runFor(120_000);
+  t.ok(await commits(world));
+  t.strictSame(lostIn(world), []);
+  world.node(1).powerOff();
+  world.node(2).continueAgent();
+  await world.runFor(200_000);
+  t.notOk(await commits(world, 'node2'), 'it does not continue with its old log');
+  t.strictSame(world.violations, []);
+});
+
+t.test('a node keeps its lease while no view can begin, because its partner has lost its store', async (t) => {
+  const world = await withIdlePartner();
+  world.node(2).powerOff();
+  world.node(2).disk.record = null;
+  world.node(1).killAgent(500);
+  await world.runFor(5_000);
+  world.node(2).powerOn();
+  await world.runFor(200_000);
+  t.notOk(await commits(world));
+  t.strictSame(lostIn(world), []);
+  t.ok(isAtHome(world.node(1)));
+});
