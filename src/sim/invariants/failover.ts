@@ -40,6 +40,8 @@ export class FailoverChecker {
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
   readonly #obstacles: Spans<Excuse>;
+  /** The log says that a start or a stop of the resource has failed. */
+  readonly #failed: Spans<string>;
   /** For how long each resource that is down has waited for one of the workers that `max_workers` allows. */
   readonly #queuedMs = new Map<string, number>();
   #checkedMs = 0;
@@ -54,6 +56,7 @@ export class FailoverChecker {
     this.#degraded = new Spans(world);
     this.#cycling = new Spans(world);
     this.#obstacles = new Spans(world);
+    this.#failed = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -74,6 +77,7 @@ export class FailoverChecker {
     const rules = (): RulesInForce => (known ??= rulesInForce(state));
     for (const service of Object.values(state.services)) {
       const { sid } = service;
+      this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
       const isWanted =
         group !== undefined && state.disarm === null && shouldRun(state, service) && !waitsForOperator(state, service);
       // The shutdown policy has said that it waits for its node.
@@ -182,8 +186,7 @@ export class FailoverChecker {
       const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
       return needsSupplies(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
     });
-    const { state, failedStarts, stopFailed } = this.#world.state.services[sid] ?? {};
-    const hasTried = state === 'error' || failedStarts !== 0 || stopFailed === true;
+    const hasTried = this.#failed.heldWithin(sid, promisedMs);
     return {
       'conf-differs': this.#obstacles.heldWithin('conf-differs', promisedMs),
       'log-may-be-stale': this.#obstacles.heldWithin('log-may-be-stale', promisedMs),

@@ -32,7 +32,13 @@ export class ResetChecker {
     // It was taken out of the network, and another machine has its node id now.
     if (this.#world.node(nodeId).bootId !== bootId) return;
     this.#verdict.exercised.add('reset-healthy');
-    const isFenced = this.#world.state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true;
+    // A leader that commits its own fencing is reset before it tells anybody.
+    const isFenced =
+      this.#world.state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true ||
+      this.#world
+        .node(nodeId)
+        .disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) ===
+        true;
     const pleas: Pleas = {
       unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
       'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),

@@ -197,6 +197,9 @@ export class SimCorosync {
     const held = this.#held;
     this.#held = [];
     for (const run of held) run();
+    // It may hand its client back what that has sent meanwhile, before it notices that its ring is gone.
+    if (this.ring?.whole === false && this.#world.random.chance(0.3))
+      for (const item of this.outgoing.splice(0)) this.ring.cutShort(item, [this]);
     this.#world.onChange();
   }
 
