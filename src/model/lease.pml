@@ -117,7 +117,7 @@ inline expire(i, from) {
 #ifdef BUG_NO_VIEW_NO_ECHO
 #define isWaived(i) false
 #else
-#define isWaived(i) (n[1 - (i)].view == NONE && !hasLapsed(i))
+#define isWaived(i) (n[1 - (i)].view == NONE && !(hasLapsed(i) && has(n[i].grantees, 1 - (i))))
 #endif
 #define needsEcho(i) (n[i].ring != bit(i) && !isWaived(i))
 

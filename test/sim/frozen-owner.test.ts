@@ -7,6 +7,7 @@ import t from 'tap';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
+import { clusterAtHome } from '../fixtures/cluster-at-home.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
 
 /** The last node is the one that is frozen. */
@@ -73,3 +74,26 @@ for (const isolated of ['stop', 'keep'] as const)
       t.strictSame(world.violations, []);
     },
   );
+
+t.test('a run before the last stop gives it no right to a restart, with a disk and a quorum device', async (t) => {
+  const world = await clusterAtHome(1, 2, { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200 });
+  const request = (requested: 'started' | 'stopped'): void =>
+    void world.request('node1', { type: 'resource-set', sid: 'vm:2', changes: { requested }, unset: [] });
+  const owner = world.node(2);
+  request('stopped');
+  await world.runFor(35_000);
+  request('started');
+  await world.runUntil(() => world.state.services['vm:2']?.state === 'started', world.nowMs + 20_000);
+  owner.stopAgent();
+  await world.runFor(200);
+  owner.corosync.stop();
+  world.networkOff(2);
+  await world.runFor(100_000);
+  t.ok(world.node(1).running.has('vm:2'));
+  owner.corosync.goOn();
+  owner.continueAgent();
+  await world.runFor(8_000);
+  world.quorumDevice.setReach(1, false);
+  await world.runFor(30_000);
+  t.strictSame(world.violations, []);
+});

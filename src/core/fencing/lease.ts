@@ -223,6 +223,5 @@ export function echoOnlyTo(grants: Grants, viewMembers: ReadonlySet<number>, spa
  * counts only from `quorateSinceMs` on, see takeover.ts.
  */
 export function silenceMs(grants: Grants, nodeId: number, nowMs: number, quorateSinceMs = 0): number {
-  const grantedMs = Math.max(grants.lastGrantMs.get(nodeId) ?? 0, grants.waivedMs.get(nodeId) ?? 0);
-  return Math.max(0, nowMs - Math.max(grants.startedMs, grantedMs, quorateSinceMs));
+  return Math.max(0, nowMs - Math.max(grants.startedMs, grants.lastGrantMs.get(nodeId) ?? 0, quorateSinceMs));
 }

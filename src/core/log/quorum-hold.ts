@@ -128,9 +128,9 @@ export function heldMs(hold: QuorumHold, nowMs: number): number {
 }
 
 /**
- * Returns for how long a peer in the ring has had no proof of quorum, since this node would have received that heartbeat too. It
- * counts only up to this node's own last proof: after a freeze of this node, the peer's heartbeats are still queued.
+ * Returns for how long a peer in the ring has had no proof of quorum, since this node would have received that heartbeat too. Only
+ * time counts in which this node has had its own proofs: its agent or its corosync may have been the frozen one.
  */
-export function unprovedMs(hold: QuorumHold, { heardMs }: Peer): number {
-  return hold.provedMs - heardMs;
+export function unprovedMs({ sinceMs, provedMs }: QuorumHold, { heardMs }: Peer): number {
+  return sinceMs === null ? 0 : provedMs - Math.max(heardMs, sinceMs);
 }

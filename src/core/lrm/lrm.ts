@@ -436,6 +436,8 @@ function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
 
 function newRequest(local: LocalService, uid: number): void {
   local.uid = uid;
+  // It may have been stopped and the watchdog released since it last ran here, so that run gives no right to restart it.
+  if (local.condition !== 'running') local.runningSinceMs = 0;
   local.attempts = 0;
   local.failure = null;
   local.isUnable = false;

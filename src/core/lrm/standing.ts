@@ -6,7 +6,7 @@
 export type Standing = 'isolated' | 'leaving' | 'detached' | 'kept' | 'unprotected' | 'active';
 
 export interface Rights {
-  /** Which of its resources the node may start. `seen-running`: those that this agent has seen running here. */
+  /** Which of its resources the node may start. `seen-running`: those that this agent has seen running since they were assigned. */
   readonly starts: 'all' | 'seen-running' | 'none';
   /** It knows all that was committed, so it carries out the stops and moves in its log. */
   readonly isCurrent: boolean;
@@ -22,8 +22,8 @@ export const rightsOf: Readonly<Record<Standing, Rights>> = {
   /** Its log may be stale, it was declared fenced, or the cluster is disarmed. What runs is left alone. */
   detached: { starts: 'none', isCurrent: false, stopsAll: false },
   /**
-   * It has no view, but a lease through the heartbeat disk. Its log may be stale, but a resource that was running under this
-   * agent cannot have been taken from it: that needs its answer, its release, or the end of its lease.
+   * It has no view, but a lease through the heartbeat disk. Its log may be stale, but a resource that has run since it was
+   * assigned cannot have been taken from it: that needs its answer, its release, or a reset by the watchdog that was armed for it.
    */
   kept: { starts: 'seen-running', isCurrent: false, stopsAll: false },
   /** It has caught up in a view, but nothing would reset it in time, or it has said that it starts nothing more. */

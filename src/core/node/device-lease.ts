@@ -2,7 +2,8 @@
  * A lease by the vote of a quorum device needs the echo of every participant (§3). An agent that is frozen or has no view echoes
  * nothing, and must not cost more than one that is off. So its echo is waived where it cannot be counting this node's silence.
  *
- * Both sides judge by the order in which corosync delivers heartbeats, which is the same for them.
+ * Both sides judge by the order in which corosync delivers heartbeats, which is the same for them while the ring works. A
+ * corosync that wakes may hand back a node's own old heartbeats alone, so nothing from before the present hold is evidence.
  */
 
 import { isHeld } from '../fencing/lease.js';
@@ -33,11 +34,14 @@ export function waiveEchoes(
   { seq }: Heartbeat,
   nowMs: number,
 ): void {
-  // A node whose lease has lapsed may have been declared fenced, and would start what its old view assigns to it.
-  if (!hasDevice(electorate) || (replica.view !== null && !isHeld(lease, nowMs))) return;
+  const { view, hold } = replica;
+  if (!hasDevice(electorate)) return;
+  // After a lapse, the members of its view may have declared this node fenced, and it would start what that view assigns to it.
+  const objectors = view === null || isHeld(lease, nowMs) ? [] : view.members;
   for (const peer of peers.values()) {
-    const isWaived = grantsByListening(peer) || unprovedMs(replica.hold, peer) > frozenMs;
-    if (isWaived && peer.nodeId !== lease.selfId) lease.waived.set(peer.nodeId, seq);
+    if (peer.nodeId === lease.selfId || objectors.some(({ nodeId }) => nodeId === peer.nodeId)) continue;
+    const isListening = grantsByListening(peer) && Math.min(hold.provedMs, peer.heardMs) > (hold.sinceMs ?? nowMs);
+    if (isListening || unprovedMs(hold, peer) > frozenMs) lease.waived.set(peer.nodeId, seq);
   }
 }
 

@@ -96,9 +96,10 @@ function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sin
   });
 }
 
-/** With a quorum device, silence counts only while this node has held quorum, see `neededSilenceMs`. */
+/** With a quorum device, silence counts only while this node has held quorum, see `neededSilenceMs`, and since the last waiver. */
 function silenceTowards({ grants, electorate, replica }: ClusterPart, nodeId: number, nowMs: number): number {
-  return silenceMs(grants, nodeId, nowMs, hasDevice(electorate) ? (replica.hold.sinceMs ?? nowMs) : 0);
+  const sinceMs = hasDevice(electorate) ? Math.max(replica.hold.sinceMs ?? nowMs, grants.waivedMs.get(nodeId) ?? 0) : 0;
+  return silenceMs(grants, nodeId, nowMs, sinceMs);
 }
 
 /**

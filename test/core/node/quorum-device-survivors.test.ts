@@ -178,3 +178,33 @@ t.test('a node keeps its lease while no view can begin, because its partner has 
   t.strictSame(lostIn(world), []);
   t.ok(isAtHome(world.node(1)));
 });
+
+t.test('a corosync that wakes and hands back old heartbeats does not make the partner look frozen', async (t) => {
+  const world = await clusterAtHome(2, 2, short);
+  const { corosync } = world.node(2);
+  corosync.stop();
+  world.networkOff(2);
+  await world.runFor(35_000);
+  corosync.goOn();
+  for (const item of corosync.outgoing.splice(0)) corosync.ring?.cutShort(item, [corosync]);
+  await world.runFor(60_000);
+  t.ok(world.node(1).running.has('vm:2'));
+  t.strictSame(world.violations, []);
+});
+
+t.test('a node whose lease has lapsed gets one in its next view, while its partner stays frozen', async (t) => {
+  const world = await withIdlePartner();
+  const request = (requested: 'started' | 'stopped') =>
+    ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
+  await request('stopped');
+  await world.runFor(20_000);
+  world.node(2).stopAgent();
+  await world.runFor(30_000);
+  world.node(1).stopAgent();
+  await world.runFor(65_000);
+  world.node(1).continueAgent();
+  await world.runFor(20_000);
+  await request('started');
+  await world.runFor(30_000);
+  t.ok(isAtHome(world.node(1)));
+});
