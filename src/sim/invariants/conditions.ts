@@ -46,8 +46,8 @@ export class Conditions {
   readonly #quorate: Spans<number>;
   /** The links whose ends have been in one ring since a view began with both. */
   readonly #viewed = new Set<string>();
-  /** By boot id, the nodes that have been in a view with that boot. */
-  readonly #met = new Map<string, Set<number>>();
+  /** By node, the last view that has begun with it. */
+  readonly #views = new Map<number, { readonly epoch: number; readonly bootIds: readonly string[] }>();
   readonly #world: World;
   /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null: they keep no record. */
   #lastView: Set<number> | null = null;
@@ -113,9 +113,9 @@ export class Conditions {
     if (message.type !== 'start-view') return;
     const memberIds = message.members.map(({ nodeId }) => nodeId);
     for (const a of memberIds) for (const b of memberIds) this.#viewed.add(linkOf(a, b));
+    const view = { epoch: message.epoch, bootIds: memberIds.map((nodeId) => this.#world.node(nodeId).bootId) };
     for (const nodeId of memberIds) {
-      const { bootId } = this.#world.node(nodeId);
-      this.#met.set(bootId, new Set([...(this.#met.get(bootId) ?? []), ...memberIds]));
+      this.#views.set(nodeId, view);
       this.#lastView?.add(nodeId);
     }
     if (this.#world.state.clusterVersion !== undefined)
@@ -197,9 +197,10 @@ export class Conditions {
     return newest < invariants.committedIndex || !group.some(isUnbroken);
   }
 
-  /** True if the node has been in a view with that boot. Nobody grants a lease to a boot that it does not know. */
-  hasMet(nodeId: number, bootId: string): boolean {
-    return this.#met.get(bootId)?.has(nodeId) ?? false;
+  /** True if the last view of the node has that one in it, or has left it behind. It knows nothing of a later view (§2.6). */
+  knows(nodeId: number, { nodeId: otherId, bootId }: SimNode): boolean {
+    const { epoch = 0, bootIds = [] } = this.#views.get(nodeId) ?? {};
+    return bootIds.includes(bootId) || epoch > (this.#views.get(otherId)?.epoch ?? 0);
   }
 
   /** True if something passes between the two nodes in both directions, even if much is lost. */

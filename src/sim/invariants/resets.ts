@@ -106,12 +106,14 @@ export class ResetChecker {
    * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
    * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
    */
-  #checkDisk({ nodeId, bootId, node, why, unstopped, obstructed }: Reset, pleas: Pleas): void {
+  #checkDisk({ nodeId, node, why, unstopped, obstructed }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
     const { longestBoundMs, corosync } = this.#world.node(nodeId);
     const hasDisk = (id: number): boolean =>
-      onDisk.hasHeld(id, longestBoundMs) && healthy.hasHeld(id, longestBoundMs) && conditions.hasMet(id, bootId);
+      onDisk.hasHeld(id, longestBoundMs) &&
+      healthy.hasHeld(id, longestBoundMs) &&
+      conditions.knows(id, this.#world.node(nodeId));
     const [group] = conditions.quorums(
       hasDisk,
       () => true,

@@ -96,15 +96,19 @@ export class SimCluster implements Cluster, CorosyncClient {
     // With two_node on, corosync accepts no device. If it has accepted one before, that one stays, and two_node is off.
     if (deviceVotes === 0) this.#hasDevice = false;
     else if (!this.#hasTwoNode) this.#hasDevice = true;
-    this.#deviceIsVoting = this.#hasDevice && this.#world.corosync.ring?.hasDeviceVotes === true;
+    this.#deviceIsVoting = this.#countsDevice();
     const told = deviceVotes > 0 ? { ...configuration, deviceIsVoting: this.#deviceIsVoting } : configuration;
     return { type: 'configuration', configuration: told };
   }
 
+  #countsDevice(): boolean {
+    const { corosync } = this.#world;
+    return this.#hasDevice && corosync.ring?.countsDevice(corosync) === true;
+  }
+
   #onQuorum(event: ClusterEvent & { type: 'quorum' }): void {
     const { corosync } = this.#world;
-    const isVoting = this.#hasDevice && corosync.ring?.hasDeviceVotes === true;
-    if (isVoting !== this.#deviceIsVoting) this.#tell(this.#counted(corosync.configuration));
+    if (this.#countsDevice() !== this.#deviceIsVoting) this.#tell(this.#counted(corosync.configuration));
     // With two_node, votequorum needs a single vote in a ring of one or two nodes.
     const isAlwaysQuorate = this.#hasTwoNode && !this.#hasDevice && event.members.length <= 2;
     this.#tell(isAlwaysQuorate ? { ...event, quorate: true } : event);

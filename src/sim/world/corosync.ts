@@ -334,7 +334,7 @@ export class SimCorosync {
   announceQuorum(): void {
     const { ring } = this;
     if (ring === null || ring.awaitsDevice) return;
-    const quorate = ring.isQuorate(this.#conf);
+    const quorate = ring.isQuorate(this);
     this.#tell({ type: 'quorum', quorate, ring: ring.id, members: ring.memberIds });
   }
 
@@ -382,6 +382,8 @@ export class Ring {
   freeMs: number;
   /** The quorum device votes for this ring, or the members have not noticed yet that it no longer does. */
   hasDeviceVotes = false;
+  /** The members that do not reach the device. Votequorum counts its vote only on a node to which it was cast. */
+  withoutDevice: readonly SimCorosync[] = [];
   /** Corosync does not tell its clients about quorum in a new ring before the quorum device has decided. */
   awaitsDevice = false;
   readonly #tails: Tail[] = [];
@@ -400,9 +402,12 @@ export class Ring {
     return [...this.#group].map(([nodeId, pid]) => ({ nodeId, pid })).sort((a, b) => a.nodeId - b.nodeId);
   }
 
-  /** `conf` is the corosync.conf of one member. */
-  isQuorate(conf: CorosyncConf): boolean {
-    return areQuorate(conf, this.memberIds, this.hasDeviceVotes);
+  countsDevice(member: SimCorosync): boolean {
+    return this.hasDeviceVotes && !this.withoutDevice.includes(member);
+  }
+
+  isQuorate(member: SimCorosync): boolean {
+    return areQuorate(member.conf, this.memberIds, this.countsDevice(member));
   }
 
   order(item: Item, skewMs: () => number): void {

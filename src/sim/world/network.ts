@@ -390,7 +390,7 @@ export class SimQuorumDevice {
     const rings = [...this.#world.rings()];
     const best = this.#best();
     for (const ring of rings) if (ring !== best && ring.hasDeviceVotes) this.#takeBack(ring);
-    if (!rings.some((ring) => ring.awaitsDevice) && (best === undefined || best.hasDeviceVotes)) return;
+    if (!rings.some((ring) => ring.awaitsDevice) && (best === undefined || this.#isTold(best))) return;
     timeline.after(random.within(decideMs), () => {
       if (this.#generation === generation) this.#decide(best);
     });
@@ -409,14 +409,20 @@ export class SimQuorumDevice {
 
   #decide(best: Ring | undefined): void {
     for (const ring of this.#world.rings()) {
-      const isAsked = ring.awaitsDevice || (ring === best && !ring.hasDeviceVotes);
+      const isAsked = ring.awaitsDevice || (ring === best && !this.#isTold(ring));
       ring.awaitsDevice = false;
       if (isAsked) this.#tell(ring, ring === best);
     }
   }
 
+  /** True if exactly those members count the vote that reach the device. */
+  #isTold({ hasDeviceVotes, members, withoutDevice }: Ring): boolean {
+    return hasDeviceVotes && members.every((member) => withoutDevice.includes(member) !== this.#isReachedBy(member));
+  }
+
   #tell(ring: Ring, hasVotes: boolean): void {
     ring.hasDeviceVotes = hasVotes;
+    ring.withoutDevice = ring.members.filter((member) => !this.#isReachedBy(member));
     for (const member of ring.members) if (member.ring === ring) member.announceQuorum();
     this.#world.onVotes();
   }
