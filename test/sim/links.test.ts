@@ -275,6 +275,15 @@ t.test('the node that has left the ring changes places with one that cannot stor
   }
 });
 
+t.test('a link that fails for a few seconds again and again does not keep the others from committing', async (t) => {
+  for (const seed of seeds) {
+    const { world } = await suffer(seed, 3, () => undefined, 0);
+    const flap = (second: number): void => world.setLinks([[1, 3]], second % 10 >= 4);
+    const count = await committingS(world, 400, flap);
+    t.ok(count > 300, `seed ${seed}: in ${count} of 400 s`);
+  }
+});
+
 t.test('a node that loses packets does not wait for the quorum device before it leaves the ring', async (t) => {
   for (const seed of seeds) {
     const device = { deviceVotes: 2, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };

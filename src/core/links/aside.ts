@@ -1,6 +1,6 @@
 import type { Electorate } from '../state/electorate.js';
 import { nodeToRestart } from './large-packets.js';
-import { badLinks, isLosingPulses, type LinkReport } from './links.js';
+import { badLinks, isLosingPulses, type LinkReport, pulseMs } from './links.js';
 import { areEnough, oddNodes } from './odd-nodes.js';
 
 /**
@@ -213,7 +213,10 @@ function noteUnrest(aside: Aside, situation: RingSituation): void {
   const isOdd = believesOthers(situation) || oddNodes(reports, electorate).includes(selfId);
   const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isOdd;
   const speed = isUnrest ? (isUrgent ? 2 : 1) : -1 / 4;
-  aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs), patienceMs);
+  // A silence shows only after `lateMs`. That time counts too, or short breaks that follow each other would never add up.
+  const unseenMs = isUnrest && !isUrgent && nowMs - passedMs - deliveredMs <= lateMs ? lateMs : 0;
+  // The pulses that a short break has cost are missed only when it ends, so the sum must outlast that moment.
+  aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs + unseenMs), patienceMs + pulseMs);
   const isStuck = nodeToRestart(reports, electorate) === selfId;
   aside.stuckMs = Math.max(0, aside.stuckMs + (isStuck ? passedMs : -passedMs / 4));
 }
