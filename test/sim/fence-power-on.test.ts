@@ -45,6 +45,22 @@ t.test('a node that was cut off during a power cycle stops powering on', async (
   t.notOk(await world.runUntil(() => world.node(5).up, world.nowMs + 600_000));
 });
 
+t.test('a node that catches up does not take a refused validation for a power cycle', async (t) => {
+  const { world } = await withDevices(1);
+  await ask(world, { type: 'node-maintenance', nodeId: 2, enabled: true });
+  await world.runFor(20_000);
+  world.bmcs.behave('node1', { silent: true });
+  world.networkOff(1);
+  await world.runFor(150_000);
+  const { bootId } = world.node(2);
+  const validation = { type: 'node-power', nodeId: 2, bootId, phase: 'off', testedLevel: 2 } as const;
+  t.match(await ask(world, validation, 'node2'), /node1 is out of reach/);
+  world.node(2).powerOff();
+  await world.runFor(10_000);
+  world.networkOn(1);
+  t.notOk(await world.runUntil(() => world.node(2).up, world.nowMs + 60_000));
+});
+
 t.test('a node whose power returns is powered on, unless it is in maintenance', async (t) => {
   for (const isUnderRepair of [false, true]) {
     const { world } = await withDevices(1);

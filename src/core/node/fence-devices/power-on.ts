@@ -27,6 +27,8 @@ import { absentOther, presentBootId } from './presence.js';
 
 /** After this time without progress, nodes no longer wait for the leader. */
 const stalledMs = 30_000;
+/** A new view commits within this time. Until then, an entry that it has brought may be a request that will be refused. */
+const catchUpMs = 2_000;
 /** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
 export const lateMs = 60_000;
 const recheckMs = 15_000;
@@ -72,7 +74,10 @@ function validationWaitMs({ node, cluster: { electorate, budget } }: Turn, { tes
 }
 
 /** Returns the power cycles by node id. A stalled node may have stored entries without learning that they were committed. */
-function knownCycles({ node: { log } }: Turn, isStalled: boolean): Map<number, PowerCycle> {
+function knownCycles({ node: { log }, cluster, nowMs }: Turn, isStalled: boolean): Map<number, PowerCycle> {
+  const { view, leadership, enteredMs } = cluster.replica;
+  const isInNewView = view?.epoch === log.record.enteredEpoch || leadership?.phase === 'starting';
+  const isCatchingUp = isInNewView && nowMs - enteredMs < catchUpMs;
   const cycles = new Map<number, PowerCycle>();
   for (const { nodeId, power } of Object.values(log.committed.nodes))
     if (power !== undefined) cycles.set(nodeId, power);
@@ -80,7 +85,7 @@ function knownCycles({ node: { log } }: Turn, isStalled: boolean): Map<number, P
     if (command.type !== 'node-power') continue;
     const { nodeId, bootId, phase, testedLevel } = command;
     if (phase === 'done') cycles.delete(nodeId);
-    else cycles.set(nodeId, { bootId, phase, testedLevel });
+    else if (!isCatchingUp || cluster.power.powerOns.has(nodeId)) cycles.set(nodeId, { bootId, phase, testedLevel });
   }
   return cycles;
 }
