@@ -75,6 +75,22 @@ for (const isolated of ['stop', 'keep'] as const)
     },
   );
 
+t.test('isolated=keep does not keep it once its resources wait for its fencing', async (t) => {
+  const world = await withFrozenOwner(2, { deviceVotes: 1, hasPulseDisk: true });
+  await world.runFor(30_000);
+  world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
+  await world.runUntil(() => world.state.services['vm:9']?.state === 'fence', world.nowMs + 60_000);
+  world.node(1).killAgent(500);
+  world.networkOff(2);
+  await world.runFor(2_000);
+  // Its next agent has not stored that the assignment was committed.
+  world.node(2).killAgent(500);
+  world.node(2).corosync.goOn();
+  await world.runFor(120_000);
+  t.ok(world.node(1).running.has('vm:9'));
+  t.strictSame(world.violations, []);
+});
+
 t.test('a run before the last stop gives it no right to a restart, with a disk and a quorum device', async (t) => {
   const world = await clusterAtHome(1, 2, { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200 });
   const request = (requested: 'started' | 'stopped'): void =>

@@ -36,14 +36,15 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
 
 /**
  * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them would run
- * nowhere: the node cannot restart it, or it is between two nodes or about to start, of which the node may never have heard.
+ * nowhere: the node cannot restart it, or it is between two nodes, about to start or waits for the node to be fenced, of which
+ * the node may never have heard.
  */
 export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
   if (nodeId === cluster.selfId ? cannotRestart(cluster) : cluster.disk.slots.get(nodeId)?.pulse.cannotRestart)
     return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
-    state === 'relocate' || state === 'request_stop' || (state === 'started' && !running);
+    state === 'relocate' || state === 'request_stop' || state === 'fence' || (state === 'started' && !running);
   return !Object.values(log.committed.services).some(
     (service) => service.nodeId === nodeId && service.requested === 'started' && isPending(service),
   );
