@@ -331,6 +331,7 @@ export class Agent {
         nodeName: nodeName(cluster.electorate, cluster.selfId),
         rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
         peers: cluster.peers,
+        isBehind: !cluster.hasKnownAll,
       }));
       this.#reportChanges(cluster.load);
     }

@@ -52,6 +52,8 @@ export interface Surroundings {
   readonly nodeName: string;
   readonly rules: CompiledRules;
   readonly peers: Peers;
+  /** This agent has not caught up in a view yet, so there may be VMs that it does not know. */
+  readonly isBehind?: boolean;
 }
 
 /** A disk that this node has tried, with the resources that use it. */
@@ -79,6 +81,8 @@ export class SupplyWatch {
   #services: ClusterState['services'] = {};
   #isReading = false;
   #hasReadAll = false;
+  /** The definitions that were read last come from a log that may be stale. */
+  #isBehind = false;
   /** True once the storage and the bridges of all definitions have been handed to the ports. */
   #watchesAll = false;
   /** The first look ends at this time, or has ended then. Null before the first report. */
@@ -105,9 +109,11 @@ export class SupplyWatch {
       for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
     }
     for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
-    if (!this.#isReading) this.#read(services, nowMs);
-    this.#watchesAll = this.#hasReadAll;
     const around = surroundings?.();
+    if (!this.#isReading) this.#read(services, nowMs);
+    if (this.#isBehind) this.#firstLookEndMs = null;
+    this.#watchesAll = this.#hasReadAll && !this.#isBehind;
+    this.#isBehind = around?.isBehind === true;
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
     // Only released agents do not say which protocol they speak.
