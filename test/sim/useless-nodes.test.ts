@@ -444,6 +444,7 @@ t.test('a VM does not follow a mate to a node whose storage hangs', async (t) =>
 t.test('a new node gets no running VM before it has tried the storage of the VMs that it learns of', async (t) => {
   const { world, host } = await cluster('tell');
   world.node(3).powerOff();
+  await world.runFor(10_000);
   world.node(3).disk.record = null;
   world.supplies.setStorage(3, '/srv/a', 'fails');
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node3') });
