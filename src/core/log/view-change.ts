@@ -65,8 +65,13 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
     if (replica.leadership?.phase !== 'active') replica.leadership = null;
     return;
   }
-  if (!isCandidate(replica, context)) return;
-  const leadership = replica.leadership;
+  const { leadership } = replica;
+  if (!isCandidate(replica, context)) {
+    // A candidate that was passed over follows from now on. While it counts as a leader, it sees no progress (node/progress.ts).
+    if (leadership?.phase === 'changing' && context.nowMs - leadership.phaseSinceMs > phaseLimitMs)
+      replica.leadership = null;
+    return;
+  }
   if (leadership === null || needsNewView(replica, leadership, context)) {
     startViewChange(replica, context, effects);
   } else if (leadership.phase === 'changing') {

@@ -14,3 +14,17 @@ t.test('a view that cannot commit refuses changes, and takes them again when it 
   await world.runFor(10_000);
   t.equal(await ask(world, change), 'done');
 });
+
+t.test('a node that was refused as the leader accepts changes in the idle cluster afterwards', async (t) => {
+  const world = await clusterAtHome(1);
+  const follower = world.node(2);
+  // It misjudges the leader as silent, and hears it again before its request to lead is delivered.
+  const peers = follower.agent?.node.cluster?.peers;
+  const leader = peers?.get(1);
+  if (leader !== undefined) peers?.set(1, { ...leader, heardMs: 0 });
+  follower.agent?.dispatch({ type: 'changed', sid: 'vm:2' });
+  t.equal(follower.agent?.node.cluster?.replica.leadership?.phase, 'changing');
+  if (leader !== undefined) peers?.set(1, leader);
+  await world.runFor(30_000);
+  await t.resolves(Promise.all([world.request('node2', { type: 'options-set', changes: {} }), world.runFor(1_000)]));
+});
