@@ -77,10 +77,11 @@ export function nodeToReset(
     lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && !endsByItself(service, loads);
   const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
-  // A member that shuts down, or that was declared fenced and resets itself, will be missing in a moment.
+  // A member that shuts down, is being power cycled, or was declared fenced and resets itself, will be missing in a moment.
   const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => {
     const member = members.get(nodeId);
-    return member === undefined || member.lrm.leaving || isFenced(state, nodeId, member.bootId);
+    if (member === undefined || state.nodes[nodeId]?.power !== undefined) return true;
+    return member.lrm.leaving || isFenced(state, nodeId, member.bootId);
   };
   if (electorate.nodes.some(isMissing)) return null;
   // An older agent that leads moves nothing away before the reset, and does not start the service after it.

@@ -74,6 +74,18 @@ t.test('while a node is absent, one that cannot stop a service is the last resor
   }
 });
 
+t.test('no node is reset while another one is being power cycled', async (t) => {
+  const { world, host, others } = await unstoppable();
+  await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
+  const input = world.leader()?.agent?.managerInput();
+  const other = input?.state.nodes[others[0]?.nodeId ?? 0];
+  if (!input || other === undefined) throw new Error('there is no leader');
+  t.equal(newRound(input).toReset?.nodeId, host.nodeId);
+  const cycling = { ...other, power: { bootId: other.bootId, phase: 'off', testedLevel: 1 } } as const;
+  const state = { ...input.state, nodes: { ...input.state.nodes, [other.nodeId]: cycling } };
+  t.equal(newRound({ ...input, state }).toReset, null);
+});
+
 t.test('a service does not return to the node that could not stop it', async (t) => {
   for (const nodeId of [1, 2, 3]) {
     const { world } = await clusterWithService({ seed: 5, nodes: 3 }, nodeId);
