@@ -158,12 +158,16 @@ export class FailoverChecker {
     });
   }
 
-  /** True if the resource is assigned to a node on which operations on others of its type hold all workers. */
+  /** True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a start. */
   #isQueued({ sid, nodeId, state }: ServiceRecord): boolean {
-    const ahead = [...this.#world.resources.pending].filter(
-      (each) => each.nodeId === nodeId && each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
+    const world = this.#world;
+    const ahead = [...world.resources.pending].filter(
+      (each) => each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
     );
-    return state !== 'fence' && state !== 'recovery' && ahead.length >= this.#world.state.options.maxWorkers;
+    const isFull = (id: number | null): boolean =>
+      ahead.filter((each) => each.nodeId === id).length >= world.state.options.maxWorkers;
+    if (state === 'request_start') return world.nodes.some((node) => isFull(node.nodeId));
+    return state !== 'fence' && state !== 'recovery' && isFull(nodeId);
   }
 
   /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */

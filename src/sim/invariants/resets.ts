@@ -32,13 +32,11 @@ export class ResetChecker {
     // It was taken out of the network, and another machine has its node id now.
     if (this.#world.node(nodeId).bootId !== bootId) return;
     this.#verdict.exercised.add('reset-healthy');
-    // A leader that commits its own fencing is reset before it tells anybody.
-    const isFenced =
-      this.#world.state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true ||
-      this.#world
-        .node(nodeId)
-        .disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) ===
-        true;
+    // A leader that commits its own fencing is reset before it tells anybody, so the entry may be only in a store.
+    const hasDeclaration = ({ disk }: SimNode): boolean =>
+      disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) === true;
+    const { state, nodes } = this.#world;
+    const isFenced = state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true || nodes.some(hasDeclaration);
     const pleas: Pleas = {
       unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
       'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),
