@@ -5,7 +5,7 @@ export interface Bug extends Change {
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
   /** It shows so rarely that every seed of the hunt has to have this feature, or a storm of faults in a plain cluster. */
-  readonly needs?: 'fence-devices' | 'supplies' | 'storms';
+  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms';
 }
 
 export interface Change {
@@ -214,6 +214,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/device-lease.ts',
     code: 'deviceCounts(electorate, context) && !isStale ?',
     replacement: 'deviceCounts(electorate, context) ?',
+    needs: 'two-nodes',
   },
   'new-boot-id-is-proof': {
     flaw: 'Another machine with the same node id proves by its boot id that the old machine is off.',
@@ -225,7 +226,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     flaw: "A node whose links are broken stays in corosync's ring.",
     file: 'src/core/links/aside.ts',
     code: 'if (aside.unrestMs >= situation.patienceMs &&',
-    replacement: 'if (aside.unrestMs > situation.patienceMs &&',
+    replacement: 'if (false &&',
   },
   'no-second-look': {
     flaw: 'The target of a move does not look for the service again when the source is proved dead.',
@@ -317,6 +318,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/services.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
+    also: {
+      file: 'src/core/manager/looks.ts',
+      code: "const isToStart = state === 'request_start';",
+      replacement: 'const isToStart = false;',
+    },
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',

@@ -9,7 +9,11 @@ import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);
 const needs = process.argv[4];
-const mix = { hasFenceDevices: needs === 'fence-devices', hasSupplies: needs === 'supplies' };
+const mix = {
+  hasFenceDevices: needs === 'fence-devices',
+  hasSupplies: needs === 'supplies',
+  ...(needs === 'two-nodes' && { nodes: 2 }),
+};
 
 function cpuS(): number {
   const { user, system } = process.cpuUsage();
