@@ -111,9 +111,10 @@ export class SupplyWatch {
     for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
     const around = surroundings?.();
     if (!this.#isReading) this.#read(services, nowMs);
-    if (this.#isBehind) this.#firstLookEndMs = null;
-    this.#watchesAll = this.#hasReadAll && !this.#isBehind;
+    const wasBehind = this.#isBehind;
     this.#isBehind = around?.isBehind === true;
+    if (wasBehind) this.#firstLookEndMs = null;
+    this.#watchesAll = this.#hasReadAll && !wasBehind && !this.#isBehind;
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
     // Only released agents do not say which protocol they speak.

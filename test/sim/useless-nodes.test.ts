@@ -441,16 +441,20 @@ t.test('a VM does not follow a mate to a node whose storage hangs', async (t) =>
   t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 300_000));
 });
 
-t.test('a new node gets no running VM before it has tried the storage of the VMs that it learns of', async (t) => {
-  const { world, host } = await cluster('tell');
-  world.node(3).powerOff();
-  await world.runFor(10_000);
-  world.node(3).disk.record = null;
-  world.supplies.setStorage(3, '/srv/a', 'fails');
-  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node3') });
-  world.networkOff(3);
-  world.node(3).powerOn();
-  await world.runFor(30_000);
-  world.networkOn(3);
-  t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 100_000));
-});
+for (const apartMs of [0, 30_000])
+  t.test(
+    `a new node gets no running VM before it has tried that VM's storage: it joins after ${apartMs} ms`,
+    async (t) => {
+      const { world, host } = await cluster('tell');
+      world.node(3).powerOff();
+      await world.runFor(10_000);
+      world.node(3).disk.record = null;
+      world.supplies.setStorage(3, '/srv/a', 'fails');
+      await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node3') });
+      world.networkOff(3);
+      world.node(3).powerOn();
+      await world.runFor(apartMs);
+      world.networkOn(3);
+      t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 100_000));
+    },
+  );
