@@ -7,7 +7,7 @@ import t from 'tap';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { clusterAtHome } from '../fixtures/cluster-at-home.js';
+import { clusterAtHome, until } from '../fixtures/cluster-at-home.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
 
 /** The last node is the one that is frozen. */
@@ -79,7 +79,7 @@ t.test('isolated=keep does not keep it once its resources wait for its fencing',
   const world = await withFrozenOwner(2, { deviceVotes: 1, hasPulseDisk: true });
   await world.runFor(30_000);
   world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
-  await world.runUntil(() => world.state.services['vm:9']?.state === 'fence', world.nowMs + 60_000);
+  await until(world, 'vm:9 waits for the fencing', () => world.state.services['vm:9']?.state === 'fence');
   world.node(1).killAgent(500);
   world.networkOff(2);
   await world.runFor(2_000);
@@ -99,7 +99,7 @@ t.test('a run before the last stop gives it no right to a restart, with a disk a
   request('stopped');
   await world.runFor(35_000);
   request('started');
-  await world.runUntil(() => world.state.services['vm:2']?.state === 'started', world.nowMs + 20_000);
+  await until(world, 'vm:2 is assigned', () => world.state.services['vm:2']?.state === 'started');
   owner.stopAgent();
   await world.runFor(200);
   owner.corosync.stop();
