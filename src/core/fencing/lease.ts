@@ -125,7 +125,7 @@ function echoedByNodes(lease: Lease, electorate: Electorate): number | undefined
  * The device echoes nothing, so two other things have to stand in for its echo. All agents in reach must have echoed
  * the heartbeat unless that is waived, because any of them may know that this node was declared fenced. And corosync must
  * have delivered the heartbeat back to us while it said that there is quorum. If no other agent is left, this is the only
- * sign that corosync still works: a corosync that was stopped goes on saying what it said last.
+ * sign that corosync still works: after a SIGSTOP, its last quorum status is stale.
  */
 function echoedWithDevice(lease: Lease, electorate: Electorate): number | undefined {
   if (lease.echoerIds === null) return undefined;

@@ -17,7 +17,7 @@ import { hasDevice } from '../state/electorate.js';
 import { firstRecordedVersion } from '../versions.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 
-/** After `silentAfterMs` without a proof of quorum, an agent counts all silences anew. The rest allows for its clock. */
+/** After `silentAfterMs` without a proof of quorum, an agent restarts its takeover timers. The margin covers clock drift. */
 const frozenMs = silentAfterMs + 500;
 
 /** Returns the agents that have to echo a heartbeat beside the vote of the device; null if that vote gives no lease now. */
