@@ -83,6 +83,11 @@ void Fill(Napi::Object object, const ConfigurationEvent& event) {
   configuration.Set("localNodeId", event.localNodeId);
   configuration.Set("clusterName", event.clusterName);
   configuration.Set("nodes", ToArray(env, event.nodes));
+  std::vector<uint32_t> witnessIds;
+  for (const ClusterNode& node : event.nodes) {
+    if (node.isWitness) witnessIds.push_back(node.nodeId);
+  }
+  if (!witnessIds.empty()) configuration.Set("witnessIds", ToArray(env, witnessIds));
   configuration.Set("expectedVotes", event.expectedVotes);
   configuration.Set("deviceVotes", event.deviceVotes);
   if (event.deviceVotes > 0) {

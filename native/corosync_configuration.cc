@@ -120,7 +120,7 @@ std::optional<ClusterNode> ReadNode(CmapReader& cmap, uint32_t position) {
   }
   while (!addresses.empty() && addresses.back().empty()) addresses.pop_back();
   return ClusterNode{*nodeId, name.value_or(std::to_string(*nodeId)), cmap.Number(prefix + "quorum_votes").value_or(1),
-                     std::move(addresses)};
+                     cmap.Text(prefix + "holdfast_role") == "witness", std::move(addresses)};
 }
 
 // Corosync uses a key if a cipher, a hash or the older option secauth is set. It reads the key from the file

@@ -21,11 +21,13 @@ struct ClusterNode {
   uint32_t nodeId;
   std::string name;
   uint32_t votes;
+  bool isWitness;
   // Its address on each link, an IP address or a name as in corosync.conf. The text is empty for a link that it does
   // not have.
   std::vector<std::string> addresses;
   bool operator==(const ClusterNode& other) const {
-    return nodeId == other.nodeId && name == other.name && votes == other.votes && addresses == other.addresses;
+    return nodeId == other.nodeId && name == other.name && votes == other.votes && isWitness == other.isWitness &&
+           addresses == other.addresses;
   }
 };
 

@@ -247,6 +247,7 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
     serviceLoads: new Map(),
     leaseMs: 40_000,
     inRing: [],
+    witnessIds: [],
     shotSilenceMs: 4_500,
     nowMs: 1_000_000,
     memory,

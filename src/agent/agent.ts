@@ -14,6 +14,7 @@ import {
   newNode,
 } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
+import { isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
@@ -324,7 +325,8 @@ export class Agent {
     this.#reportLoad();
     this.#watchdogCommands?.look();
     const { cluster, log } = this.node;
-    if (this.#connected && cluster !== null) {
+    // A witness has neither the storage nor the networks of the resources.
+    if (this.#connected && cluster !== null && !isWitness(cluster, cluster.selfId)) {
       this.checks.goOn(log.committed, cluster.selfId, this.#ports.clock.bootMs());
       this.#definitions.tick();
       this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({

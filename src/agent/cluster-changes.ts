@@ -115,7 +115,11 @@ function refuseUnmovable(service: ServiceRecord): void {
   if (why !== undefined) throw new HoldfastError('HF_CONFLICT', `${sid} cannot be moved because ${why}`);
 }
 
-function refuseTarget({ lrmOf, obstaclesOf }: ChangeContext, service: ServiceRecord, target: NodeRecord): void {
+function refuseTarget(
+  { lrmOf, obstaclesOf, isWitness }: ChangeContext,
+  service: ServiceRecord,
+  target: NodeRecord,
+): void {
   const { sid, nodeId, targetId } = service;
   const { name } = target;
   const refuse = (why: string) => new HoldfastError('HF_CONFLICT', `${sid} cannot be moved to ${name}: ${why}`);
@@ -123,6 +127,7 @@ function refuseTarget({ lrmOf, obstaclesOf }: ChangeContext, service: ServiceRec
     const where = targetId === null ? 'is already on' : 'is already on its way to';
     throw new HoldfastError('HF_EXISTS', `${sid} ${where} ${name}: nothing was changed`);
   }
+  if (isWitness(target.nodeId)) throw refuse('that node is a witness: choose another one');
   if (target.state !== 'online' || target.fencedBootIds.includes(target.bootId)) {
     throw refuse('that node is not online: choose another one, or wait until it is back');
   }

@@ -119,7 +119,19 @@ export type Mutation =
   /** Switches the node off and on. */
   | { readonly type: 'fence-validate'; readonly node: string; readonly level?: number }
   /** The operator confirms that the machine is off. If that is wrong, its services will run twice. */
-  | { readonly type: 'confirm-off'; readonly node: string };
+  | { readonly type: 'confirm-off'; readonly node: string }
+  /** The operator confirms that these nodes, which must be all unreachable ones, are off. It needs no quorum. */
+  | { readonly type: 'force-quorum'; readonly off: readonly string[] };
+
+/** What it would mean to force quorum now. */
+export interface ForcedQuorumPlan {
+  /** The nodes that would continue. */
+  readonly present: readonly string[];
+  /** The nodes that the operator has to confirm to be off. */
+  readonly off: readonly string[];
+  /** Sentences. */
+  readonly risks: readonly string[];
+}
 
 export interface Committed {
   /** Log index of the command. */
@@ -242,6 +254,8 @@ export interface AgentControl {
   /** @throws HF_NOT_FOUND */
   loss(node: string): LossReport;
   disks(): DiskReport;
+  /** @throws HF_CONFLICT, HF_BUSY or HF_NO_QUORUM if quorum cannot be forced now */
+  forcedQuorumPlan(): ForcedQuorumPlan;
   /** Sorted by name. */
   resources(): readonly ResourceConfig[];
   /** @throws HF_NOT_FOUND with the most similar name; HF_NO_QUORUM while this node knows nothing of the cluster */

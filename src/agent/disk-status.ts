@@ -7,12 +7,14 @@ import type { DiskHearing, DiskLinks } from '../core/links/disk-pulse.js';
 import { isLive } from '../core/log/membership.js';
 import type { LoadReport } from '../core/log/messages.js';
 import { list } from '../core/names.js';
-import type { ClusterPart } from '../core/node/local-node.js';
+import type { ClusterPart, Configuration } from '../core/node/local-node.js';
+import { isWitness } from '../core/node/members.js';
 import { isQuorum, nodeName } from '../core/state/electorate.js';
 import type { NodePulseDisk, PulseDiskStatus } from './status-report.js';
 
 /** The part of the cluster that knows the reports of all nodes. */
 export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 'selfId' | 'load'> {
+  readonly configuration: Pick<Configuration, 'witnessIds'>;
   readonly disk: Pick<DiskLinks, 'slots' | 'hearing'>;
   /** `disk.hearing` is as of the last pulse. */
   readonly links: Pick<ClusterPart['links'], 'sentMs'>;
@@ -26,7 +28,7 @@ interface Claim extends NodePulseDisk {
 
 /** Returns null if no node has a heartbeat disk. */
 export function pulseDiskStatus(cluster: Reporters): PulseDiskStatus | null {
-  const nodeIds = cluster.electorate.nodes.map(({ nodeId }) => nodeId);
+  const nodeIds = diskUsers(cluster);
   const disks = nodeIds.flatMap((nodeId) => loadOf(cluster, nodeId)?.storage?.pulseDisk ?? []);
   if (disks.length === 0) return null;
   const usualId = mostFrequent(disks.flatMap((disk) => (disk.problem === null ? (disk.id ?? []) : [])));
@@ -34,6 +36,13 @@ export function pulseDiskStatus(cluster: Reporters): PulseDiskStatus | null {
   const nodes = claims.map((claim) => verified(claim, claims));
   const okIds = nodeIds.filter((_, i) => nodes[i]?.state === 'ok');
   return { isReachedByMajority: isQuorum(cluster.electorate, okIds), nodes };
+}
+
+/** Returns the nodes that should share the disk. A witness has nothing to keep running, and counts only if it has the disk. */
+export function diskUsers(cluster: Reporters): number[] {
+  const uses = (nodeId: number): boolean =>
+    !isWitness(cluster, nodeId) || loadOf(cluster, nodeId)?.storage?.pulseDisk != null;
+  return cluster.electorate.nodes.map(({ nodeId }) => nodeId).filter(uses);
 }
 
 /** Returns null if the agent is not heard over the network now. */

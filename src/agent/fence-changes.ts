@@ -21,6 +21,8 @@ export async function planFenceAdd(
   { node, level, agent, parameters: typed }: Of<'fence-add'>,
 ): Promise<PlannedChange> {
   const { nodeId, name } = knownNode(context.state, node);
+  if (context.isWitness(nodeId))
+    throw new HoldfastError('HF_CONFLICT', `${name} is a witness, and is never fenced: it needs no fence device`);
   const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: typed });
   const existing = devicesOf(context.state, nodeId).find(
     (each) => each.level === level && each.agent === agent && addressOf(each.parameters) === addressOf(parameters),

@@ -5,8 +5,9 @@ import { list } from '../core/names.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { nodeName } from '../core/state/electorate.js';
+import { hasDevice, nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
+import { deviceWaitMs, newRingMs } from './device-times.js';
 import type { FenceDeviceStatus, TimingLine } from './status-report.js';
 
 /** The values of such parameters are shown to nobody. */
@@ -84,19 +85,25 @@ const proofMs = 2_000;
 /** Returns how soon a node that has a fence device is proved dead; none if this cluster has no validated device. */
 export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
-  const { tokenMs, consensusMs } = cluster.budgetInput;
   const silenceMs = requiredSilenceMs(node, cluster);
-  const shotMs = Math.max(silenceMs, tokenMs + consensusMs);
-  const { leaseMs } = cluster.budget;
+  const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
+  // With a quorum device, silence counts only from its vote on.
+  const isFromVote = hasDevice(cluster.electorate);
+  const shotMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
+  const source = isFromVote
+    ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`
+    : `the larger of fence-silence (${silenceMs}) and token + consensus (${ringMs})`;
+  const { leaseMs, takeoverMs } = cluster.budget;
+  const [end, endMs] = waitMs > 0 ? ['takeover wait', takeoverMs] : ['lease', leaseMs];
   const only =
-    shotMs > leaseMs - leastLimitMs
-      ? `; only for nodes without an armed watchdog, since the lease (${leaseMs}) ends too soon`
+    shotMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs
+      ? `; only for nodes without an armed watchdog, since the ${end} (${endMs}) ends too soon`
       : '';
   return [
     {
       name: 'fence device: switched off',
       valueMs: shotMs,
-      source: `the larger of fence-silence (${silenceMs}) and token + consensus (${tokenMs + consensusMs}), after the last sign of a lost node${only}`,
+      source: `${source}, after the last sign of a lost node${only}`,
     },
     {
       name: 'fence device: takeover',

@@ -7,7 +7,8 @@ import type { ManagerInput } from '../core/manager/round.js';
 import { planSpread, type Spread } from '../core/manager/spreading.js';
 import type { StayingService } from '../core/manager/staying.js';
 import { compareText, typeOf } from '../core/names.js';
-import type { LocalNode } from '../core/node/local-node.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { livesOutside } from '../core/node/pulse-disk.js';
 import { quorumWithout } from '../core/node/risks.js';
@@ -32,6 +33,7 @@ import type {
   Decision,
   DecisionAnswer,
   DecisionFilter,
+  ForcedQuorumPlan,
   History,
   ListPreview,
   Mutation,
@@ -44,6 +46,7 @@ import type {
 import { cutOffOf, cutOffWarning } from './cut-off.js';
 import { findDecisions } from './decision-search.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-changes.js';
+import { forcedQuorumPlan, planForcedQuorum } from './forced-quorum.js';
 import { groupNamed, newSid, ruleNamed, serviceNamed } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { lossReport } from './losses.js';
@@ -130,6 +133,10 @@ export class LocalControl implements AgentControl {
     return diskReport(this.#agent.node.cluster);
   }
 
+  forcedQuorumPlan(): ForcedQuorumPlan {
+    return forcedQuorumPlan(this.#agent.node, this.#cluster, this.#managerInput().nowMs);
+  }
+
   resources(): readonly ResourceConfig[] {
     return Object.values(this.#state.services)
       .sort((a, b) => (a.sid < b.sid ? -1 : 1))
@@ -207,6 +214,8 @@ export class LocalControl implements AgentControl {
     const { sid: given, agent: typed = '', parameters = {}, fix = false } = request;
     const { cluster, log } = this.#agent.node;
     const { nodes } = log.committed;
+    if (this.#isWitness(cluster?.selfId ?? 0))
+      throw new HoldfastError('HF_CONFLICT', 'this node is a witness, and runs no resources: run this on another node');
     const known = this.#managed(given);
     const sid = known?.sid ?? newSid(given, typed);
     const driver = driverOf({ drivers: this.#drivers }, sid);
@@ -226,7 +235,7 @@ export class LocalControl implements AgentControl {
       (error: Error) => ({ ...self, canRun: null, findings: [error.message] }),
     );
     const others = Object.values(known === undefined ? {} : nodes).filter(
-      ({ nodeId, state }) => nodeId !== cluster?.selfId && state !== 'gone',
+      ({ nodeId, state }) => nodeId !== cluster?.selfId && state !== 'gone' && !this.#isWitness(nodeId),
     );
     const reports = others.map(({ nodeId, name: node }) => {
       const load = cluster?.peers.get(nodeId)?.load;
@@ -316,7 +325,7 @@ export class LocalControl implements AgentControl {
   }
 
   async mutate(mutation: Mutation, user?: string): Promise<Committed> {
-    this.#refuseIfClosed();
+    if (mutation.type !== 'force-quorum') this.#refuseIfClosed();
     const { command, then, warnings, ...answer } = await this.#plan(mutation, this.#state, true);
     const staying = command.type === 'node-maintenance' ? warningsAfter(this.#managerInput(), command) : [];
     if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
@@ -327,6 +336,11 @@ export class LocalControl implements AgentControl {
   }
 
   async preview(mutation: Mutation): Promise<Preview> {
+    if (mutation.type === 'force-quorum') {
+      await this.#plan(mutation, this.#state);
+      const { risks: warnings } = this.forcedQuorumPlan();
+      return { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings };
+    }
     this.#refuseIfClosed();
     const { refusals, ...preview } = await this.previewAll([mutation]);
     const [refusal] = refusals;
@@ -429,11 +443,10 @@ export class LocalControl implements AgentControl {
         return planned('', { type: 'disarm', mode: mutation.mode });
       case 'arm':
         return planned('', { type: 'arm' });
-      case 'upgrade-finish': {
-        const { cluster } = this.#agent.node;
-        if (cluster === null) throw clusterUnknown();
-        return planFinishUpgrade(cluster, mutation.force);
-      }
+      case 'upgrade-finish':
+        return planFinishUpgrade(this.#cluster, mutation.force);
+      case 'force-quorum':
+        return planForcedQuorum(this.#agent.node, this.#cluster, mutation.off, this.#managerInput().nowMs);
       case 'confirm-off':
         return planConfirmOff(context, mutation);
       case 'fence-add':
@@ -479,6 +492,17 @@ export class LocalControl implements AgentControl {
     return input;
   }
 
+  get #cluster(): ClusterPart {
+    const { cluster } = this.#agent.node;
+    if (cluster === null) throw clusterUnknown();
+    return cluster;
+  }
+
+  #isWitness(nodeId: number): boolean {
+    const { cluster } = this.#agent.node;
+    return cluster !== null && isWitness(cluster, nodeId);
+  }
+
   get #state(): ClusterState {
     return this.#agent.node.log.committed;
   }
@@ -511,6 +535,7 @@ export class LocalControl implements AgentControl {
       fenceDevices: this.#agent.fenceDevices,
       quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),
       selfId: cluster?.selfId ?? null,
+      isWitness: (nodeId) => this.#isWitness(nodeId),
       checks: this.#agent.checks,
       isReal,
     };

@@ -30,6 +30,7 @@ export interface ChangeContext {
   /** Returns the quorum of the other nodes if one is switched off; null if this node cannot tell. */
   readonly quorumWithout: (nodeId: number) => QuorumLeft | null;
   readonly selfId: number | null;
+  readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;
   /** The change will be made. False for a preview, which must not mend anything. */
   readonly isReal: boolean;

@@ -9,7 +9,7 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { DiskCondition } from '../ports/pulse-disk.js';
 import { storageLimits } from '../wire/codec.js';
-import { loadOf, pulseDiskStatus, type Reporters } from './disk-status.js';
+import { diskUsers, loadOf, pulseDiskStatus, type Reporters } from './disk-status.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from './status-report.js';
 
 // ---- what this node tells ----
@@ -133,7 +133,7 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
 
 export function diskReport(cluster: Reporters | null): DiskReport {
   if (cluster === null) return { pulseDisk: null, candidates: [] };
-  const nodes = cluster.electorate.nodes.flatMap(({ nodeId }) => {
+  const nodes = diskUsers(cluster).flatMap((nodeId) => {
     const shared = loadOf(cluster, nodeId)?.storage?.shared;
     return shared === undefined
       ? []

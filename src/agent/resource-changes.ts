@@ -37,6 +37,11 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
       `${sid} cannot depend on itself: name other resources in 'requires' and 'after'`,
     );
   }
+  const place = mutation.node === undefined ? null : knownNode(context.state, mutation.node);
+  if (context.isWitness(context.selfId ?? 0))
+    throw new HoldfastError('HF_CONFLICT', `this node is a witness, and cannot check ${sid}: add it on another node`);
+  if (place !== null && context.isWitness(place.nodeId))
+    throw new HoldfastError('HF_CONFLICT', `${place.name} is a witness, and runs no resources: choose another node`);
   const driver = driverOf(context, sid);
   const agent = await agentNamed(driver, given);
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
@@ -44,7 +49,7 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   await driver.validate(resource);
   // A definition needs an owner. A resource that is to run gets one when it is placed.
   const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
-  const nodeId = mutation.node === undefined ? owner : knownNode(context.state, mutation.node).nodeId;
+  const nodeId = place?.nodeId ?? owner;
   const settings = { ...settingDefaults, ...found, ...rest, ...dependenciesOf(context, options) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
   const { result } = tryOut(context.state, command);

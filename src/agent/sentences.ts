@@ -45,6 +45,10 @@ export function describe(command: Command, name: Name): string {
       return 'the cluster is armed again';
     case 'cluster-version':
       return `the cluster version is now ${command.version}: agents of earlier versions are left out`;
+    case 'quorum-forced': {
+      const off = list(command.offIds.map(name));
+      return `quorum was forced${off === '' ? '' : ` without ${off}`}: the cluster continues with the newest log that is left`;
+    }
     case 'electorate':
       return `the votes ${command.electorate.former ? 'are changing to' : 'are now'} ${votes(command.electorate)}`;
     case 'service-state':

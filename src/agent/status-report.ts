@@ -21,6 +21,8 @@ export interface NodeStatus {
    * longer in corosync's list of nodes.
    */
   readonly state: 'online' | 'maintenance' | 'unknown' | 'released' | 'fence' | 'fenced' | 'gone';
+  /** It votes and stores the log, but runs no resources. Absent if not. */
+  readonly isWitness?: true;
   /** The operator has put it into maintenance, whether it is online or not. */
   readonly maintenance: boolean;
   /** The mode of its LRM, which says what it does with its services; null if the node was not heard. */

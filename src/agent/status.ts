@@ -13,6 +13,7 @@ import { whyWaiting } from '../core/manager/explanation.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
+import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { quorumWithout, risksOf } from '../core/node/risks.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
@@ -20,6 +21,7 @@ import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electo
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
 import { cutOffOf, isHeardOnDiskOnly } from './cut-off.js';
+import { withDeviceTimes } from './device-times.js';
 import { pulseDiskStatus } from './disk-status.js';
 import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-status.js';
@@ -132,7 +134,7 @@ function disarmStatus({ mode, phase }: Disarm): Pick<Disarm, 'mode' | 'phase'> {
 
 function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: ReportInput): WatchdogStatus {
   const state = node.cluster?.watchdog.state ?? 'idle';
-  const refusal = node.cluster?.refusal ?? node.options.refusal;
+  const refusal = node.cluster === null ? node.options.refusal : node.cluster.refusal;
   const keeperState = keeper?.state ?? 'idle';
   return {
     device: watchdog?.device ?? null,
@@ -167,6 +169,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     nodeId,
     name: nodeName(cluster.electorate, nodeId),
     state: nodeStateShown(record),
+    ...(isWitness(cluster, nodeId) && { isWitness: true }),
     maintenance: record?.maintenance ?? false,
     mode: heartbeat?.lrm.mode ?? null,
     unprotected: record?.unprotected ?? false,
@@ -322,7 +325,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
   const problems = [...cluster.budget.problems, ...risksOf(node, cluster), ...large];
   return {
     lines: [
-      ...budgetLines(cluster.budgetInput, cluster.budget, kappaSource),
+      ...withDeviceTimes(budgetLines(cluster.budgetInput, cluster.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
       ...pulseDiskTimes(node, cluster),
     ],

@@ -3,6 +3,7 @@
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { badLinks, countedPulses } from '../core/links/links.js';
+import { forceQuorum } from '../core/log/forced-quorum.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { memberIds, roleOf } from '../core/node/members.js';
@@ -57,6 +58,7 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
   const { cluster } = node;
   const protection = presentProtection(input);
   const watchdogProblem = cluster?.watchdog.detail ?? input.watchdogProblem;
+  const needsWatchdog = protection !== 'not needed (witness)';
   const lines: readonly Line[] = [
     [
       'agent',
@@ -64,7 +66,11 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
       input.failed !== null && `this agent has failed and has stopped working (${input.failed.message}): restart it`,
     ],
     ['watchdog', protectionLevel(protection), protectionWarning(protection, watchdog?.device ?? null, watchdogProblem)],
-    ['watchdog', 'note', watchdog?.kind === 'kernel' && input.hypervisor !== null && pauseWarning(input.hypervisor)],
+    [
+      'watchdog',
+      'note',
+      needsWatchdog && watchdog?.kind === 'kernel' && input.hypervisor !== null && pauseWarning(input.hypervisor),
+    ],
     ['corosync', 'problem', !input.connected && notConnected(cluster)],
     ...(cluster === null ? [] : clusterWarnings(input, cluster)),
     ...stayingWarnings(node, staying).map((text): Line => ['services', 'warning', text]),
@@ -195,6 +201,7 @@ export function protectionWarning(
 ): string | null {
   switch (protection) {
     case 'protected':
+    case 'not needed (witness)':
       return null;
     case 'protected (not by hardware)':
       return `protected, but ${device} is not hardware, and cannot reset a kernel that hangs: load the driver of this board's watchdog`;
@@ -223,7 +230,7 @@ function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string |
 
 function stallWarning(stall: Stall | null): string | null {
   if (stall?.cause === 'no-quorum')
-    return 'there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes';
+    return `there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes, or ${forceQuorum} if they are off for good`;
   return stall && `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`;
 }
 

@@ -9,6 +9,7 @@ import type {
   CheckReport,
   Committed,
   DecisionAnswer,
+  ForcedQuorumPlan,
   History,
   ListPreview,
   Rehearsal,
@@ -41,6 +42,7 @@ export interface Reads {
   '/v1/status': StatusReport;
   '/v1/timing': TimingReport;
   '/v1/disks': DiskReport;
+  '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };
   '/v1/decisions': DecisionAnswer;
   '/v1/history': History;

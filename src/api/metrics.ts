@@ -42,8 +42,8 @@ const metrics: readonly Metric[] = [
   // The protection of this node.
   [
     'holdfast_protected',
-    'Whether this node has a validated watchdog that works.',
-    ({ protection }) => protection.startsWith('protected'),
+    'Whether this node has a validated watchdog that works. Absent on a witness.',
+    ({ protection }) => (protection === 'not needed (witness)' ? {} : protection.startsWith('protected')),
   ],
   ['holdfast_watchdog_armed', 'Whether the watchdog is armed.', ({ watchdog }) => watchdog.state === 'armed'],
   [

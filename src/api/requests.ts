@@ -290,6 +290,12 @@ export function parseConfirmOff(node: string, body: unknown): Mutation {
   );
 }
 
+const forceSchema = z.strictObject({ off: z.array(z.string().max(256)).max(1_024) });
+
+export function parseForceQuorum(_name: string, body: unknown): Mutation {
+  return { type: 'force-quorum', off: parse(forceSchema, body).off };
+}
+
 const disarmSchema = z.strictObject({ mode: word(['freeze', 'ignore']) });
 
 export function parseDisarm(_name: string, body: unknown): Mutation {

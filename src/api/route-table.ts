@@ -26,6 +26,7 @@ import {
   parseFenceRemove,
   parseFenceSet,
   parseFenceValidate,
+  parseForceQuorum,
   parseGroupAdd,
   parseGroupRemove,
   parseGroupSet,
@@ -262,6 +263,15 @@ export const routes: readonly Route[] = [
   ),
   change('/v1/disarm', 'suspends fencing and recovery: {mode: freeze or ignore}', null, parseDisarm),
   change('/v1/arm', 'resumes fencing and recovery', null, parseArm),
+  local('/v1/force-quorum', 'the nodes that have to be off before quorum is forced, and the risks', (control) =>
+    control.forcedQuorumPlan(),
+  ),
+  change(
+    '/v1/force-quorum',
+    'continues without these nodes, which are confirmed to be off: {off}',
+    null,
+    parseForceQuorum,
+  ),
   change('/v1/upgrade/finish', 'raises the cluster version: {force}', null, parseUpgradeFinish),
   act(
     '/v1/node/shutdown',

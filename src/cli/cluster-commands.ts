@@ -7,6 +7,7 @@ import { type Change, segment } from './agent-client.js';
 import {
   changeOptions,
   changing,
+  collect,
   common,
   type Finish,
   isHaManager,
@@ -137,6 +138,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
     finish(await run(command, armChange)),
   );
   addConfirmOff(program, finish);
+  if (!isHaManager(program)) addForceQuorum(program, finish);
   if (!isHaManager(program)) addFenceCommands(program, finish);
   if (!isHaManager(program)) addUpgradeCommands(program, finish);
   program
@@ -231,6 +233,15 @@ function addConfirmOff(program: Command, finish: Finish): void {
     });
 }
 
+function addForceQuorum(program: Command, finish: Finish): void {
+  changing(program, 'force-quorum', 'continue without the unreachable nodes, after you have checked that they are off')
+    .option('--yes', 'I have checked that they are off')
+    .action(async ({ yes }: { readonly yes?: boolean }, command: Command) => {
+      const { forceQuorum } = await import('./force-quorum.js');
+      finish(await forceQuorum(changeOptions(command), yes === true));
+    });
+}
+
 function addImport(program: Command, finish: Finish): void {
   withTimeout(
     program
@@ -258,16 +269,18 @@ function addSetupCommands(program: Command, finish: Finish): void {
   cluster
     .command('create <name> <node=address...>')
     .description('make a cluster of these nodes, this one among them; a second address after a comma is a second link')
+    .option('--witness <node=address>', 'also add a witness: it votes, but runs no resources', collect)
     .addOption(bySsh)
-    .action(async (name: string, nodes: readonly string[], _options, command: Command) =>
-      finish(await (await setup()).createCluster(name, nodes, optionsOf(command))),
+    .action(async (name: string, nodes: readonly string[], { witness = [] }, command: Command) =>
+      finish(await (await setup()).createCluster(name, nodes, witness, optionsOf(command))),
     );
   cluster
     .command('add <node=address>')
     .description('add a node to the cluster of this machine')
+    .option('--witness', 'it is a witness: it votes, but runs no resources')
     .addOption(bySsh)
-    .action(async (node: string, _options, command: Command) =>
-      finish(await (await setup()).addNode(node, optionsOf(command))),
+    .action(async (node: string, { witness }, command: Command) =>
+      finish(await (await setup()).addNode(node, witness === true, optionsOf(command))),
     );
   cluster
     .command('join')

@@ -5,11 +5,12 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
-import type { StatusReport } from '../agent/status-report.js';
+import type { NodeStatus, StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { tokenForMs } from '../core/fencing/budget.js';
 import { list, loggedNodeNamePattern } from '../core/names.js';
 import { splitList } from '../core/state/settings.js';
+import { firstRecordedVersion } from '../core/versions.js';
 import { loadConfig } from '../host/config.js';
 import {
   type ConfNode,
@@ -55,12 +56,17 @@ export interface SetupOptions extends CommonOptions {
 
 // ---- the commands ----
 
-export async function createCluster(name: string, typed: readonly string[], options: SetupOptions): Promise<ExitCode> {
+export async function createCluster(
+  name: string,
+  typed: readonly string[],
+  witnesses: readonly string[],
+  options: SetupOptions,
+): Promise<ExitCode> {
   refuse('pvecm create');
   if (!/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/.test(name)) {
     throw new HoldfastError('HF_ARGUMENT', `the cluster name "${name}" must be letters, digits, "_", "." and "-"`);
   }
-  const nodes = typed.map(parseNode);
+  const nodes = [...typed.map((each) => parseNode(each, false)), ...witnesses.map((each) => parseNode(each, true))];
   const wanted = newConf(name, nodes, tokenForMs(loadConfig(undefined).fenceBoundMs, nodes.length));
   const self = await findSelf(wanted.nodes);
   if (self === undefined) {
@@ -86,12 +92,19 @@ export async function createCluster(name: string, typed: readonly string[], opti
   return exitCodes.done;
 }
 
-export async function addNode(typed: string, options: SetupOptions): Promise<ExitCode> {
+export async function addNode(typed: string, isWitness: boolean, options: SetupOptions): Promise<ExitCode> {
   refuse('pvecm add');
-  const node = parseNode(typed);
+  const node = parseNode(typed, isWitness);
   const { conf, key, ring, self } = await membership();
   const members = { key, with: [...ring.versions.keys()] };
-  if (conf.nodes.some(({ name, addresses }) => name === node.name && addresses.join() === node.addresses.join())) {
+  const listed = conf.nodes.find(
+    ({ name, addresses }) => name === node.name && addresses.join() === node.addresses.join(),
+  );
+  if (listed !== undefined) {
+    if (isWitness && listed.isWitness !== true) {
+      const message = `${node.name} is in the cluster already, and is no witness: remove it first, then add it again`;
+      throw new HoldfastError('HF_EXISTS', message);
+    }
     // This prints the token again, for a node that has lost it or missed a change.
     const present = { ...members, conf };
     if (options.ssh) await joinAll(present, self);
@@ -109,7 +122,9 @@ export async function addNode(typed: string, options: SetupOptions): Promise<Exi
 export async function removeNode(name: string, options: SetupOptions): Promise<ExitCode> {
   refuse('pvecm delnode');
   const { conf, key, ring, self } = await membership();
-  refuseDisagreement(conf, ring);
+  const status = await askAgent(options);
+  // After a forced quorum, corosync has none until the lost nodes are removed.
+  refuseDisagreement(conf, { ...ring, quorate: ring.quorate || status?.cluster.quorate === true });
   const next = { conf: withoutNode(conf, name), key, with: [...ring.versions.keys()] };
   if (name === self.name) throw new HoldfastError('HF_CONFLICT', `this is ${name}: remove it on another node`);
   const removed = conf.nodes.find((node) => node.name === name);
@@ -117,10 +132,10 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
     const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, and then 'systemctl disable --now holdfast corosync' on it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
-  const status = await askAgent(options);
-  if (removed !== undefined && status !== null && needsDeviceVote(conf, ring)) {
+  const obstacle = status !== null && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
+  if (removed !== undefined && obstacle !== null) {
     const place = `${name}=${removed.addresses.join()}`;
-    const message = `without the quorum device, the other nodes have no quorum, and Holdfast does not count its vote while the votes change: install ${name} again, and run 'holdfast cluster add ${place}' for its token`;
+    const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: install ${name} again, and run 'holdfast cluster add ${place}' for its token`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const services = status?.nodes.find((node) => node.name === name)?.services ?? 0;
@@ -193,10 +208,10 @@ export async function clusterStatus({ json }: CommonOptions): Promise<ExitCode> 
     await printJson({ cluster: clusterName, version, quorate, votes, expectedVotes, quorumVotes, nodes, problems });
   } else {
     const paint = paintFor();
-    const lines = nodes.map(({ nodeId, name, addresses, inRing, links }) => {
+    const lines = nodes.map(({ nodeId, name, addresses, isWitness, inRing, links }) => {
       const state = inRing ? paint('good', 'in the ring') : paint('bad', 'NOT in the ring');
       const bad = links?.flatMap((works, link) => (works ? [] : [`, ${paint('bad', `link ${link} is DOWN`)}`])) ?? [];
-      return `node ${printable(name)} (id ${nodeId}, ${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
+      return `node ${printable(name)} (id ${nodeId}, ${isWitness ? 'witness, ' : ''}${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
     });
     const quorum = `quorum ${ring?.quorate ? paint('good', 'OK') : paint('bad', 'NONE')} (${ring === null ? 'corosync does not run' : votesIn(ring)})`;
     await print([`cluster ${printable(clusterName)} (configuration ${version})`, quorum, ...lines].join('\n'));
@@ -215,7 +230,7 @@ function problemsOf(conf: CorosyncConf, ring: Ring | null): readonly string[] {
 function fragility({ nodes, hasQuorumDevice }: CorosyncConf): readonly string[] {
   if (nodes.length !== 2 || hasQuorumDevice) return [];
   return [
-    'with two nodes, the loss of one stops the services of both: add a third node or a quorum device, see holdfast(8)',
+    "with two nodes, the loss of one stops the services of both: add a witness with 'holdfast cluster add --witness', or a third node",
   ];
 }
 
@@ -248,11 +263,11 @@ function needRoot(): void {
 }
 
 /** Reads `node1=192.0.2.1` or `node1=192.0.2.1,198.51.100.1`. */
-function parseNode(typed: string): NewNode {
+function parseNode(typed: string, isWitness: boolean): NewNode {
   const [name = '', text = ''] = typed.split(/=(.*)/s);
   const addresses = splitList(text);
   const isFine = addresses.length >= 1 && addresses.length <= 2 && addresses.every((address) => isIP(address) !== 0);
-  if (loggedNodeNamePattern.test(name) && isFine) return { name, addresses };
+  if (loggedNodeNamePattern.test(name) && isFine) return { name, addresses, ...(isWitness && { isWitness }) };
   const message = `"${typed}" must be written NODE=ADDRESS, or NODE=ADDRESS,ADDRESS for two links, with IP addresses`;
   throw new HoldfastError('HF_ARGUMENT', message);
 }
@@ -321,6 +336,16 @@ export function needsDeviceVote(
   { versions, expectedVotes, quorumVotes }: Pick<Ring, 'versions' | 'expectedVotes' | 'quorumVotes'>,
 ): boolean {
   return expectedVotes > nodes.length && versions.size < quorumVotes;
+}
+
+/** Returns why the vote of the quorum device would not count with that configuration, as a clause; null if it would. */
+export function whyDeviceIsLost(
+  { nodes, deviceAlgorithm }: Pick<CorosyncConf, 'nodes' | 'deviceAlgorithm'>,
+  status: { readonly nodes: readonly Pick<NodeStatus, 'mode' | 'protocol'>[] },
+): string | null {
+  if (deviceAlgorithm === 'lms' && nodes.length < 2) return 'with the algorithm lms it has no vote for a single node';
+  const hasOlder = status.nodes.some(({ mode, protocol }) => mode !== null && (protocol ?? 0) < firstRecordedVersion);
+  return hasOlder ? 'older agents do not count its vote while the votes change' : null;
 }
 
 /** Returns null if no agent runs here. */

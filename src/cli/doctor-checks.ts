@@ -15,6 +15,8 @@ import { upgradeSentence } from './upgrade.js';
 export interface Facts extends CorosyncFacts {
   /** Null if the agent does not answer. */
   readonly status: StatusReport | null;
+  /** By corosync.conf, this machine is a witness. */
+  readonly isWitness: boolean;
   /** Sentences that say why the agent does not answer, or would not start again. */
   readonly agentProblems: readonly string[];
   /** The state of the agent's unit, such as `enabled`; empty if there is none, null if systemd does not run here. */
@@ -74,6 +76,11 @@ const withoutCorosync = (facts: Facts): string | null =>
 const withoutConf = ({ corosyncConf }: Facts): string | null =>
   corosyncConf === null ? 'corosync.conf cannot be read' : null;
 
+/** A witness needs no watchdog, and may sleep: it runs nothing that could run twice. */
+function runsResources({ status, isWitness }: Facts): boolean {
+  return status === null ? !isWitness : status.protection !== 'not needed (witness)';
+}
+
 export const checks: Readonly<Record<string, readonly Check[]>> = {
   'Programs of this node': [
     {
@@ -96,11 +103,13 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   Fencing: [
     {
       name: 'watchdog',
+      isNeeded: runsResources,
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this machine, and no other program takes it`,
       look: lookAtWatchdog,
     },
     {
       name: 'sleep',
+      isNeeded: runsResources,
       good: () => 'systemd neither suspends nor hibernates this node',
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
       look: lookAtSleep,
@@ -134,7 +143,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'fence-devices',
       isNeeded: ({ status }) => status !== null && status.fenceDevices.length > 0,
-      good: () => 'every node has a fence device that works',
+      good: () => 'every node that runs resources has a fence device that works',
       look: lookAtFenceDevices,
     },
     {
@@ -164,12 +173,13 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'start-guard',
-      isNeeded: ({ startGuardProblems }) => startGuardProblems !== null,
+      isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'this node refuses to start the VMs and containers that it does not own',
       look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((text) => ['warning', text]),
     },
     {
       name: 'moves',
+      isNeeded: runsResources,
       good: () => 'nothing hinders the virtual machines that run here',
       unknown: withoutCorosync,
       look: ({ moveProblems }) => moveProblems,
@@ -272,7 +282,9 @@ function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
 
 function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
   const { fenceDevices = [], nodes = [] } = status ?? {};
-  const without = nodes.filter(({ name }) => !fenceDevices.some(({ node }) => node === name)).map(({ name }) => name);
+  const without = nodes
+    .filter(({ name, isWitness }) => !isWitness && !fenceDevices.some(({ node }) => node === name))
+    .map(({ name }) => name);
   const addresses = (corosyncConf?.nodes ?? []).flatMap((node) => node.addresses);
   // Most networks have such prefixes, and a wrong guess only costs a note.
   const networkOf = (address: string): string => address.slice(0, address.lastIndexOf('.') + 1);

@@ -6,6 +6,7 @@ import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { typeOf } from '../core/names.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../host/config.js';
+import { findSelf } from '../host/corosync/setup.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
 import { findMoveProblems } from '../host/drivers/libvirt/moves.js';
@@ -71,6 +72,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
   const clock = await outputOf('timedatectl', 'show', '--property=NTPSynchronized', '--value');
   return {
     status: agent.status,
+    isWitness: (await findSelf(corosync.corosyncConf?.nodes ?? []).catch(() => undefined))?.isWitness === true,
     agentProblems: [problem, agent.problem].filter((each) => each !== null),
     unitState: await outputOf('systemctl', 'show', '--property=UnitFileState', '--value', 'holdfast.service'),
     watchdogs,
@@ -88,7 +90,9 @@ async function collect(socket: string | null, configFile: string | undefined): P
 
 async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {
   const self = status?.local.name;
-  const nodes = (status?.nodes ?? []).filter(({ name, state }) => name !== self && state === 'online');
+  const nodes = (status?.nodes ?? []).filter(
+    ({ name, state, isWitness }) => name !== self && state === 'online' && !isWitness,
+  );
   const here = (status?.services ?? []).filter(({ sid, node }) => sid.startsWith('vm:') && node === self);
   const settings = { migrateUri, nodes: nodes.map(({ name }) => name), sids: here.map(({ sid }) => sid) };
   const bus = new Bus();

@@ -1,11 +1,11 @@
 /** The thread that runs seeds for `holdfast simulate --fuzz`. */
 
 import { parentPort } from 'node:worker_threads';
-import { scheduleLine } from '../sim/faults.js';
 import { runPlan } from '../sim/fuzz/run.js';
 import { shrink } from '../sim/fuzz/shrink.js';
 import { addSums, emptySum, type FuzzFinding, type FuzzSum, sumOf } from '../sim/fuzz/sum.js';
 import { type FuzzMix, swarmPlan } from '../sim/fuzz/swarm.js';
+import { scheduleLine } from '../sim/schedule.js';
 
 /** The seeds that a thread runs. */
 export interface FuzzOrder {

@@ -88,8 +88,12 @@ class Progress {
   }
 }
 
-function replayCommand({ seed, nodes, mix: { hasPulseDisk, hasFenceDevices, hasSupplies } }: FuzzFinding): string {
-  const equipment = `${hasPulseDisk ? ' --disk' : ''}${hasFenceDevices ? ' --fence-devices' : ''}${hasSupplies ? ' --supplies' : ''}`;
+function replayCommand({
+  seed,
+  nodes,
+  mix: { hasPulseDisk, hasFenceDevices, hasSupplies, hasWitness },
+}: FuzzFinding): string {
+  const equipment = `${hasPulseDisk ? ' --disk' : ''}${hasFenceDevices ? ' --fence-devices' : ''}${hasSupplies ? ' --supplies' : ''}${hasWitness ? ' --witness' : ''}`;
   return `holdfast simulate --fuzz --seeds ${seed} --nodes ${nodes}${equipment}`;
 }
 

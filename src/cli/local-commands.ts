@@ -169,6 +169,7 @@ function addSimulate(program: Command, finish: Finish): void {
     .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some have)')
     .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some have)')
     .option('--supplies', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
+    .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some have)')
     .action(async (directory: string | undefined, options: SimulateFlags, command: Command) => {
       refuseIneffective(command, options);
       finish(await simulate(directory, options, command.optsWithGlobals().json === true));
@@ -193,11 +194,12 @@ interface SimulateFlags {
   readonly disk?: boolean;
   readonly fenceDevices?: boolean;
   readonly supplies?: boolean;
+  readonly witness?: boolean;
 }
 
 /** The options that each kind of simulation uses. */
 const usedOptions = {
-  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'supplies'],
+  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'supplies', 'witness'],
   ui: ['ui', 'port'],
   init: ['init'],
   directory: ['seed'],
@@ -222,7 +224,12 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
   if (options.fuzz === true) {
     if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: leave it out');
     const { fuzz } = await import('./fuzz.js');
-    const features = { hasPulseDisk: disk, hasFenceDevices: fenceDevices, hasSupplies: supplies };
+    const features = {
+      hasPulseDisk: disk,
+      hasFenceDevices: fenceDevices,
+      hasSupplies: supplies,
+      ...(options.witness && { hasWitness: true }),
+    };
     return fuzz({ json, seeds, jobs, mix: { ...features, ...(nodes !== undefined && { nodes }) } });
   }
   if (options.ui === true) {

@@ -194,11 +194,13 @@ const modes: Readonly<Record<NonNullable<NodeStatus['mode']>, string>> = {
 
 function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: boolean): string {
   const up = node.state === 'online' || node.state === 'maintenance';
-  const facts = [up ? node.lrm : paint(nodeTones[node.state], node.state)];
+  const state = paint(nodeTones[node.state], node.state);
+  const facts = node.isWitness ? ['witness', ...(up ? [] : [state])] : [up ? node.lrm : state];
   const mode = up && node.mode !== null ? modes[node.mode] : '';
   if (mode !== '') facts.push(paint('notable', mode));
   else if (node.maintenance) facts.push(paint('notable', 'maintenance requested'));
-  if (node.protection !== null && node.protection !== 'protected') facts.push(paint('notable', node.protection));
+  if (!node.isWitness && node.protection !== null && node.protection !== 'protected')
+    facts.push(paint('notable', node.protection));
   // A node that is known to live hands its services over itself, or keeps them.
   if (node.takeoverInMs !== null && !node.heardOnDiskOnly)
     facts.push(
@@ -225,6 +227,7 @@ function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): rea
     if (node.heardOnDiskOnly) return ['heard over the pulse disk only'];
     return [node.lastHeardAgoMs === null ? 'not heard yet' : `heard ${seconds(node.lastHeardAgoMs)} ago`];
   }
+  if (node.isWitness && watchdog.state === 'idle') return ['this node'];
   const left = lease.held ? [`lease ${seconds(lease.remainingMs)}`] : [];
   return [`watchdog ${watchdog.state === 'idle' ? 'not armed' : watchdog.state}`, ...left, 'this node'];
 }
@@ -276,6 +279,7 @@ function leaseLine({ lease }: StatusReport, paint: Paint): string {
 }
 
 function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): string {
+  if (protection === 'not needed (witness)') return `watchdog ${paint('faint', protection)}`;
   const healthy = watchdog.state === 'armed' || watchdog.state === 'idle' || watchdog.state === 'open';
   const state = watchdog.state === 'idle' ? 'not armed' : watchdog.state;
   const facts = [paint(watchdog.state === 'armed' ? 'good' : healthy ? 'faint' : 'bad', state)];

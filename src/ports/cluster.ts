@@ -17,6 +17,8 @@ export interface ClusterConfiguration {
   readonly localNodeId: number;
   readonly clusterName: string;
   readonly nodes: readonly ClusterNode[];
+  /** The nodes with `holdfast_role: witness`. Absent if there are none. */
+  readonly witnessIds?: readonly number[];
   /** The votes of all nodes and of the quorum device. */
   readonly expectedVotes: number;
   /** The votes of the quorum device; 0 if there is none. */

@@ -90,6 +90,8 @@ export type Protection =
   | 'protected'
   /** The same, but the device is a timer of the kernel (softdog). It does not reset the machine if the kernel hangs. */
   | 'protected (not by hardware)'
+  /** The node is a witness, and runs nothing that a watchdog would have to end. */
+  | 'not needed (witness)'
   /** The watchdog is emulated. It resets a process of a lab, not a machine. */
   | 'UNPROTECTED (emulated)'
   /** The device has never been seen to reset this machine, but the configuration allows that. */

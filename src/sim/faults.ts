@@ -6,6 +6,7 @@
 import type { Command } from '../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { protocolVersion } from '../core/versions.js';
+import { forceQuorumCommand } from './operator.js';
 import { areQuorate } from './world/corosync.js';
 import type { BmcBehaviour } from './world/fence-devices.js';
 import type { SimNode } from './world/node.js';
@@ -110,6 +111,8 @@ export type Fault =
   | { readonly kind: 'ask'; readonly node: number; readonly command: Command }
   /** A user confirms that a node is off. Happens only if that is true. */
   | { readonly kind: 'confirm-off'; readonly node: number; readonly by: number }
+  /** An operator forces quorum on this node, if the unreachable ones are really off. */
+  | { readonly kind: 'force-quorum'; readonly node: number }
   /**
    * Machines shut down cleanly, all at once, and are off for `offMs`. Null: the shutdown is called off, and only the
    * agents restart.
@@ -165,77 +168,6 @@ export interface TimedFault {
   readonly fault: Fault;
   /** From `atMs` on, the fault waits for this step. */
   readonly trigger?: { readonly step: ProtocolStep; readonly delayMs: number };
-}
-
-/** One line of a schedule, `   12.345 s  power off node1 node2` for example. */
-export function scheduleLine({ atMs, fault, trigger }: TimedFault): string {
-  const when = trigger === undefined ? '' : `${trigger.delayMs} ms after the next ${trigger.step}: `;
-  return `${(atMs / 1_000).toFixed(3).padStart(9)} s  ${when}${describeFault(fault)}`;
-}
-
-function describeFault(fault: Fault): string {
-  switch (fault.kind) {
-    case 'partition':
-      return `partition ${fault.groups.map((group) => names(group) || 'no node').join(' | ')}`;
-    case 'cut':
-      return `cut node${fault.from} ${fault.oneWay ? '->' : '<->'} node${fault.to}`;
-    case 'link':
-      return `the link node${fault.from} -> node${fault.to} ${fault.works ? 'works' : 'is cut'}`;
-    case 'narrow':
-      return `${fault.on === null ? 'all paths' : `the path of node${fault.on}`} ${fault.narrow ? 'lose' : 'carry'} large packets`;
-    case 'switch':
-      return `the switch between all nodes ${fault.works ? 'works' : 'fails'}`;
-    case 'share-disk':
-      return `the nodes ${fault.shared ? 'share a' : 'have no'} pulse disk`;
-    case 'give-bmcs':
-      return `the machines have ${fault.given ? '' : 'no '}BMCs`;
-    case 'heal':
-      return 'heal all links';
-    case 'network':
-      return `network ${JSON.stringify(fault.options)}`;
-    case 'power-off':
-      return `power off ${names(fault.nodes)}`;
-    case 'power-on':
-      return `power on ${names(fault.nodes)}`;
-    case 'corosync-conf':
-      return describeConf(fault);
-    case 'resource-dies':
-      return `${fault.sid} dies`;
-    case 'by-hand':
-      return `${fault.sid} is started on node${fault.node} by hand`;
-    case 'resource-behaves':
-      return `${fault.sid} ${fault.how} in ${Math.round(fault.rate * 100)} % of its operations (seed ${fault.seed})`;
-    case 'device':
-      return `quorum device ${fault.up ? 'up' : 'down'}`;
-    case 'device-reach':
-      return `node${fault.node} ${fault.works ? 'reaches' : 'does not reach'} the quorum device`;
-    case 'ask':
-      return `ask node${fault.node}: ${JSON.stringify(fault.command)}`;
-    case 'confirm-off':
-      return `confirm to node${fault.by} that node${fault.node} is off, if it is`;
-    case 'shutdown':
-      return `shut down (${fault.how}) ${names(fault.nodes)}, ${fault.offMs === null ? 'called off' : `off for ${fault.offMs} ms`}`;
-    default:
-      return describeOfNode(fault);
-  }
-}
-
-function describeConf({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): string {
-  const voters = Object.entries(votes).map(([nodeId, each]) =>
-    each === 1 ? `node${nodeId}` : `node${nodeId}:${each}`,
-  );
-  const device = deviceVotes === 0 ? '' : ` device:${deviceVotes}`;
-  return `corosync.conf lists ${voters.join(' ')}${device}${except.length === 0 ? '' : `, but not on ${names(except)}`}`;
-}
-
-/** `stall-agent node2 whileMs 300` for example. */
-function describeOfNode({ kind, node, ...rest }: Extract<Fault, { node: number }>): string {
-  const details = Object.entries(rest).map(([name, value]) => ` ${name} ${JSON.stringify(value)}`);
-  return `${kind} node${node}${details.join('')}`;
-}
-
-function names(nodes: readonly number[]): string {
-  return nodes.map((node) => `node${node}`).join(' ');
 }
 
 /** A machine that shuts down is switched off after this time, milliseconds, whatever its agent says. */
@@ -363,6 +295,11 @@ export class FaultInjection {
       case 'replace':
         if (node.boots > 0 && this.#mayLoseStore(node)) world.replace(node.nodeId);
         break;
+      case 'force-quorum': {
+        const command = forceQuorumCommand(world, node);
+        if (command !== null) this.#ask(node, command);
+        break;
+      }
       case 'bmc':
         world.bmcs.behave(node.name, bmcBehaviours[fault.how]);
         break;
@@ -554,6 +491,7 @@ export class FaultInjection {
     );
     // Nobody can stop it on a machine that was taken out of the network.
     const isOutOfReach = replaced.some((machine) => machine.running.has(sid));
+    if (node.options.isWitness) return;
     if (!node.up || !isLeftAlone || !allKnow || isOutOfReach || nodes.some((each) => each.isBusyWith(sid))) return;
     for (const other of nodes) if (other !== node) other.setRunning(sid, false);
     node.setRunning(sid, true);

@@ -129,6 +129,8 @@ const memo = z.strictObject({
 
 /** The most nodes that corosync's node list can have (PROCESSOR_COUNT_MAX). */
 const maxVoters = 384;
+/** Includes nodes that are no longer in corosync's node list and not forgotten yet. */
+const maxNodes = 1_024;
 const votes = {
   nodes: z.array(z.strictObject({ nodeId: count, name: shortText, votes: count })).max(maxVoters),
   expectedVotes: count,
@@ -144,8 +146,12 @@ export const electorateSchema: z.ZodType<Electorate> = z
     ...votes,
     version: z.exactOptional(shortText),
     former: z.exactOptional(z.strictObject(votes).refine(expectsAll, tooFew).nullable()),
+    isForced: z.exactOptional(z.literal(true)),
   })
   .refine(expectsAll, tooFew);
+
+/** It leaves room for all entries that can follow it. */
+export const forcedIndex = z.exactOptional(count.max(2 ** 48));
 
 /** The bounds of the command line and of the configuration, see holdfast.conf(5). */
 export const fenceBound = z.int().min(limits.shortestFenceBoundMs).max(limits.longestFenceBoundMs);
@@ -197,6 +203,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('disarm'), mode: z.enum(['freeze', 'ignore']) }),
   z.strictObject({ type: z.literal('arm') }),
   z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion }),
+  z.strictObject({ type: z.literal('quorum-forced'), offIds: z.array(count).max(maxNodes) }),
   z.strictObject({ type: z.literal('electorate'), electorate: electorateSchema }),
   z.strictObject({ type: z.literal('disarmed'), expectIndex: count }),
   z.strictObject({
@@ -304,9 +311,6 @@ const disarm = z.strictObject({
   index: count,
 });
 
-/** Includes nodes that are no longer in corosync's node list and not forgotten yet. */
-const maxNodes = 1_024;
-
 /** Returns the schema of a record with at most `max` entries, in which the key of each entry is its name. */
 function recordOf<Schema extends z.ZodType>(
   name: z.ZodString,
@@ -330,6 +334,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
     services: recordOf(sid, serviceRecord, limits.services, (service) => service.sid),
     electorate: z.exactOptional(electorateSchema),
     clusterVersion: z.exactOptional(clusterVersion),
+    forcedIndex,
     groups: recordOf(identifier, group, limits.groups, ({ name }) => name),
     rules: recordOf(identifier, rule, limits.rules, ({ id }) => id),
     fenceDevices: z.exactOptional(

@@ -97,6 +97,7 @@ class Cluster {
       lrmOf: (nodeId) => this.lrms.get(nodeId) ?? null,
       obstaclesOf: (nodeId, sid) => this.obstacles.get(nodeId)?.filter((each) => each.sid === sid) ?? [],
       livesOutside: (nodeId) => this.living.has(nodeId),
+      isWitness: () => false,
       fenceDevices: noFenceDevices,
       quorumWithout: () => 'spare',
       selfId: 1,

@@ -37,6 +37,7 @@ function clusterOf(...reports: Reports) {
   const peers = new Map(loads.map((load, i) => [i + 1, { ...peer, nodeId: i + 1, load }]));
   const hearing = { ...hearsAll, heardIds: hearsAll.heardIds.filter((nodeId) => reports[nodeId - 1]?.pulseDisk) };
   return {
+    configuration: {},
     electorate: voters(reports.length),
     peers,
     selfId: 1,

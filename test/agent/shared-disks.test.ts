@@ -55,6 +55,7 @@ class Cluster {
       lrmOf: () => null,
       obstaclesOf: () => [],
       livesOutside: () => false,
+      isWitness: () => false,
       fenceDevices: noFenceDevices,
       quorumWithout: () => null,
       selfId: 1,

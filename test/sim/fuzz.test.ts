@@ -8,13 +8,14 @@ import {
   type Rule,
   type ServiceRecord,
 } from '../../src/core/state/cluster-state.js';
-import { type Fault, scheduleLine, type TimedFault } from '../../src/sim/faults.js';
+import type { Fault, TimedFault } from '../../src/sim/faults.js';
 import { type FuzzPlan, newPlan } from '../../src/sim/fuzz/plan.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { shrink } from '../../src/sim/fuzz/shrink.js';
 import { emptySum } from '../../src/sim/fuzz/sum.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 import { breachAt, PlacementJudge, rulesInForce } from '../../src/sim/invariants/placement.js';
+import { scheduleLine } from '../../src/sim/schedule.js';
 import { add, defaultSettings } from '../fixtures/add-resource.js';
 
 t.test('the same seed gives the same plan and the same run', async (t) => {

@@ -22,6 +22,8 @@ export interface Pulse extends PacketNews {
   readonly echo: { readonly incarnation: string; readonly seq: number } | null;
   /** By the log of the sender, the receiver is one of the nodes that should leave the ring. */
   readonly isOdd?: boolean;
+  /** The index at which quorum was last forced in the sender's log. Absent if it never was. */
+  readonly forcedIndex?: number;
   /** The sender's own report first. The others concern nodes with bad links, and are passed on. */
   readonly reports: readonly LinkReport[];
 }

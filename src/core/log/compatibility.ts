@@ -87,7 +87,7 @@ export function whyTooNew(replica: Replica, peers: Peers, command: Command): str
   const { version, feature } = needOf(command);
   if (version <= replica.log.version && version < firstRecordedVersion) return null;
   if (version <= usableVersion(replica, peers)) return null;
-  const isRaise = command.type === 'cluster-version';
+  const isRaise = command.type === 'cluster-version' || command.type === 'quorum-forced';
   if (isRaise && version > replica.protocol) return `this agent does not know ${feature}: upgrade it first`;
   // Whoever raises the version has decided about unreachable nodes already.
   const older = olderNodes(replica, peers, version).filter((nodeId) => !isRaise || peers.has(nodeId));

@@ -3,12 +3,22 @@
  * share a node, and stricter conditions apply.
  */
 
-import { deviceTimeoutMs, type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
+import {
+  deviceTimeoutMs,
+  type Electorate,
+  hasDevice,
+  isDeviceQuorum,
+  isDeviceQuorumWithout,
+  isQuorum,
+  namesOf,
+  votersOf,
+} from '../state/electorate.js';
 import { firstRecordedVersion } from '../versions.js';
+import { forceQuorum, waitingFor } from './forced-quorum.js';
 import type { Peer } from './membership.js';
 import type { DoViewChange, StartView } from './messages.js';
 import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
-import type { Answers, Leadership, Replica, ViewContext } from './replica.js';
+import { type Answers, deviceCounts, type Leadership, type Replica, type ViewContext } from './replica.js';
 
 /** Agents give up their hold when they cannot store, and hold quorum only for established views, from this protocol version on. */
 const sinceVersion = firstRecordedVersion;
@@ -48,16 +58,42 @@ export function hasChangedRole(leadership: Leadership, electorate: Electorate, {
 }
 
 /** Returns what the members store with the view that begins. Older agents could neither read it, nor keep the rule it rests on. */
-export function viewRecordOf({ log }: Replica, leadership: Leadership): Pick<StartView, 'storingIds'> {
-  const isReadable = (log.committed.clusterVersion ?? 0) >= sinceVersion;
-  return isReadable && log.electorate !== null && hasDevice(log.electorate)
-    ? { storingIds: storingIds(leadership) }
-    : {};
+export function viewRecordOf(
+  { log, force }: Replica,
+  leadership: Leadership,
+  { configured }: ViewContext,
+): Pick<StartView, 'storingIds'> {
+  const isReadable = force !== null || (log.committed.clusterVersion ?? 0) >= sinceVersion;
+  // The votes of corosync.conf may become those of the log within this view.
+  const isNeeded = hasDevice(configured) || (log.electorate !== null && hasDevice(log.electorate));
+  return isReadable && isNeeded ? { storingIds: storingIds(leadership) } : {};
+}
+
+/**
+ * True unless this node could keep the device's vote for longer than the others wait, because its corosync.conf has longer
+ * timeouts than their log. That does no harm while all nodes that stored its last view are here: no other view can begin.
+ */
+export function isWithinTimeouts({ log }: Replica, { configured, participants }: ViewContext): boolean {
+  const ownMs = deviceTimeoutMs(configured);
+  const logged = [log.electorate ?? configured, log.committed.electorate ?? configured];
+  if (logged.every((electorate) => ownMs <= deviceTimeoutMs(electorate))) return true;
+  return log.record.storingIds?.every((nodeId) => participants.has(nodeId)) ?? false;
+}
+
+/** True if these nodes, the members of this node's ring, leave no quorum for any other ring. */
+export function holdsQuorum(
+  replica: Replica,
+  electorate: Electorate,
+  ringIds: readonly number[],
+  context: ViewContext,
+): boolean {
+  if (context.vote === 'none' || !isWithinTimeouts(replica, context)) return false;
+  return isQuorum(electorate, ringIds) || (deviceCounts(electorate, context) && isDeviceQuorum(electorate, ringIds));
 }
 
 /**
  * True if these agents, whose stores are intact, include all that had to store the newest view that any of them knows. A later
- * view needs one of those nodes, and neither commits nor makes anybody a witness before that node has stored it.
+ * view needs one of those nodes, and neither commits nor gives anybody a hold before that node has stored it.
  */
 function knowLastView(counting: Answers): boolean {
   const newest = Math.max(...counting.map(([, { viewEpoch }]) => viewEpoch));
@@ -85,16 +121,15 @@ export function whyNotWithDevice(
   const hasEntered = (nodeId: number): boolean => answers.get(nodeId)?.entered === true;
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
   const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
-  const witnessIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
-  const otherIds = electorate.nodes.flatMap(({ nodeId }) => (counting.some(([id]) => id === nodeId) ? [] : nodeId));
-  const couldOthersCommit = otherIds.length > 0 && isDeviceQuorum(electorate, otherIds);
+  const unbrokenIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
+  const countingIds = counting.map(([nodeId]) => nodeId);
   // The others noticed their gap before that view began, so there is nothing to wait for.
   if (knowLastView(counting)) return null;
-  if (!couldOthersCommit || witnessIds.length > 0)
-    return deviceWait(hold, electorate, answeredIds, witnessIds, context);
+  if (!isDeviceQuorumWithout(electorate, countingIds) || unbrokenIds.length > 0)
+    return deviceWait(hold, electorate, answeredIds, unbrokenIds, context);
   return absent === ''
-    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy, see holdfastd(8)`
-    : `the quorum needs the vote of the quorum device, and another node may have a newer log: waiting for ${absent}`;
+    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy (holdfastd(8)), or ${forceQuorum}`
+    : `the quorum needs the vote of the quorum device, and another node may have a newer log: ${waitingFor(absent)}`;
 }
 
 /**
@@ -102,7 +137,7 @@ export function whyNotWithDevice(
  * quorum, or that its proofs of quorum are missing (quorum-hold.ts). Without the wait, the device's vote could move back to a
  * node that has not noticed anything. That node would start a view without what this view has committed.
  *
- * A node has noticed it if it has been apart for long enough from one of these witnesses, which have had quorum all the time.
+ * A node has noticed it if it has been apart for long enough from one of `unbrokenIds`, which have had quorum all the time.
  * Otherwise this partition has to hold quorum for so long. That may take longer than the leases last: a node that comes back
  * has no view yet, and grants none.
  * @param inReach the nodes that are in the view
@@ -111,21 +146,25 @@ export function deviceWait(
   hold: QuorumHold,
   electorate: Electorate,
   inReach: readonly number[],
-  witnessIds: readonly number[],
+  unbrokenIds: readonly number[],
   context: ViewContext,
 ): string | null {
   const neededMs = noticeMs(electorate, context);
-  const reports = witnessIds.flatMap((nodeId) => context.participants.get(nodeId)?.heartbeat?.apart ?? []);
+  const reports = unbrokenIds.flatMap((nodeId) => context.participants.get(nodeId)?.heartbeat?.apart ?? []);
   const hasNoticed = (nodeId: number): boolean =>
     inReach.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
-  if (hold.sinceMs !== null && electorate.nodes.every(({ nodeId }) => hasNoticed(nodeId))) return null;
+  if (hold.sinceMs !== null && votersOf(electorate).every(({ nodeId }) => hasNoticed(nodeId))) return null;
   const remainingMs = neededMs - heldMs(hold, context.nowMs);
   return remainingMs > 0
     ? `the quorum needs the vote of the quorum device, so it has to last for ${neededMs} ms first`
     : null;
 }
 
-/** Returns how long another node may need to notice that it has lost its quorum. */
-function noticeMs(electorate: Electorate, { rideThroughMs }: ViewContext): number {
-  return rideThroughMs + deviceTimeoutMs(electorate);
+/** Returns how long another node may need to notice that it has lost its quorum. It may still have the timeouts of the log. */
+export function noticeMs(
+  electorate: Electorate,
+  { rideThroughMs, configured }: Pick<ViewContext, 'rideThroughMs' | 'configured'>,
+): number {
+  const timeoutMs = deviceTimeoutMs(electorate);
+  return rideThroughMs + Math.max(0, timeoutMs - deviceTimeoutMs(configured)) + timeoutMs;
 }

@@ -110,6 +110,16 @@ function noteElectorate(log: Log): void {
   log.electorate = command?.type === 'electorate' ? command.electorate : (log.committed.electorate ?? null);
 }
 
+/** Returns the index at which quorum was last forced in this log; 0 if it never was. */
+export function forcedIndexOf({ committed }: Log): number {
+  return committed.forcedIndex ?? 0;
+}
+
+/** Returns the field in which messages say so. */
+export function forcedIndexField({ committed: { forcedIndex } }: Log): { readonly forcedIndex?: number } {
+  return forcedIndex === undefined ? {} : { forcedIndex };
+}
+
 export function lastIndex(record: DurableRecord): number {
   return record.snapshot.index + record.entries.length;
 }
@@ -188,7 +198,8 @@ export function flawOf(record: DurableRecord, { snapshot, afterIndex, entries }:
   if (entries.some((entry, i) => entry.index !== afterIndex + 1 + i)) return `has a gap after entry ${afterIndex}`;
   const end = afterIndex + entries.length;
   if (end < record.commitIndex) return `ends at entry ${end}, but ${record.commitIndex} is committed`;
-  if (end > record.commitIndex + furthestAhead) return `ends at entry ${end}, which no log can have reached`;
+  const grownFrom = Math.max(record.commitIndex, snapshot?.state.forcedIndex ?? 0);
+  if (end > grownFrom + furthestAhead) return `ends at entry ${end}, which no log can have reached`;
   const replaced = entries.find(({ index, epoch }) => {
     if (index <= record.snapshot.index || index > record.commitIndex) return false;
     return record.entries[index - record.snapshot.index - 1]?.epoch !== epoch;

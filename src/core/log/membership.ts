@@ -27,10 +27,12 @@ export interface Membership {
   group: readonly number[];
   /** The agents that a message sent now will reach. `settleReach` derives it from the other fields. */
   reach: readonly number[];
+  /** This ring is a quorum by an operator's decision, whatever corosync says (forced-quorum.ts). */
+  isForced: boolean;
 }
 
 export function newMembership(): Membership {
-  return { quorum: null, counted: null, ring: null, group: [], reach: [] };
+  return { quorum: null, counted: null, ring: null, group: [], reach: [], isForced: false };
 }
 
 export function sameRing(a: RingId | null, b: RingId | null): boolean {
@@ -51,7 +53,19 @@ export function isQuorate(membership: Membership): boolean {
  * True if this node certainly has no quorum. While corosync changes from one ring to the next, neither this nor
  * `isQuorate` is true: a view survives that moment, but its leader orders nothing new.
  */
-export function isInquorate({ quorum, counted }: Membership): boolean {
+export function isInquorate(membership: Membership): boolean {
+  return !membership.isForced && lacksVotes(membership);
+}
+
+/** What corosync itself says of the ring: it has no quorum, it has one, or it has one and the quorum device votes for it. */
+export type RingVote = 'none' | 'quorum' | 'device';
+
+export function ringVoteOf(membership: Membership): RingVote {
+  if (!isSettled(membership) || lacksVotes(membership)) return 'none';
+  return (membership.counted?.deviceVotes ?? 0) > 0 ? 'device' : 'quorum';
+}
+
+function lacksVotes({ quorum, counted }: Membership): boolean {
   return quorum === null || !quorum.quorate || !hasVotes(quorum.members, counted);
 }
 

@@ -129,7 +129,7 @@ export interface LrmReport {
 }
 
 /** Sent every second, and at once when the others should hear of a change. */
-export interface Heartbeat extends Versioned {
+export interface Heartbeat extends Versioned, Forced {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the version of the agent. */
   readonly incarnation: string;
@@ -148,6 +148,8 @@ export interface Heartbeat extends Versioned {
   readonly commitIndex: number;
   /** The sender can store the log. */
   readonly storing: boolean;
+  /** The sender is a witness, and leads only if no other node can. Absent if not, and while older agents may take part. */
+  readonly leadsLast?: true;
   /** Version of the electorate in the sender's log; empty if its log has none. */
   readonly electorate: string;
   /** Fingerprint of the votes in the sender's configuration of corosync. */
@@ -297,6 +299,11 @@ export interface Versioned {
   readonly protocol?: number;
 }
 
+export interface Forced {
+  /** The index at which quorum was last forced in the sender's log (forced-quorum.ts). Absent if it never was. */
+  readonly forcedIndex?: number;
+}
+
 /** A candidate asks all agents to enter a new epoch with it as the leader. */
 export interface StartViewChange extends Versioned {
   readonly type: 'start-view-change';
@@ -304,7 +311,7 @@ export interface StartViewChange extends Versioned {
 }
 
 /** The answer to `start-view-change`. If it says `entered`, the sender has stored that before it answers. */
-export interface DoViewChange extends Versioned {
+export interface DoViewChange extends Versioned, Forced {
   readonly type: 'do-view-change';
   readonly epoch: number;
   /** The candidate that is answered. Two candidates may ask for the same epoch. */
@@ -364,7 +371,7 @@ export interface StartView {
   readonly members: readonly ViewMember[];
   /** See `DurableRecord`. */
   readonly storingIds?: readonly number[];
-  /** The first view of a new cluster: every node is a member, and none has ever stored anything. */
+  /** The stores of all members count from now on: this is the first view of a new cluster, or quorum was forced. */
   readonly bootstrap: boolean;
   /** Present if some member needs more than `entries`. */
   readonly snapshot: Snapshot | null;

@@ -1,10 +1,10 @@
 import { assert } from '../errors.js';
-import { type Electorate, hasDevice, sameVotes } from '../state/electorate.js';
+import { type Electorate, hasDevice, sameVoters } from '../state/electorate.js';
 import { protocolVersion } from '../versions.js';
 import { believed } from './epochs.js';
 import type { DurableRecord, Log } from './log.js';
-import type { Peers } from './membership.js';
-import type { Ack, DoViewChange, ViewMember } from './messages.js';
+import type { Peers, RingVote } from './membership.js';
+import type { Ack, DoViewChange, Entry, ViewMember } from './messages.js';
 import { newQuorumHold, type QuorumHold, suspendHold } from './quorum-hold.js';
 
 /**
@@ -71,6 +71,19 @@ export interface Replica {
   lateAnswerMs: number;
   /** The reason why there is no view, as a sentence for people; null if there is a view or nothing is known. */
   waitingFor: string | null;
+  /** The last time at which this node had no quorum. */
+  quorateSinceMs: number;
+  /** Not null while an operator's request to force quorum is open. */
+  force: Force | null;
+  /** The latest forced quorum that any node has told of, and that node. */
+  lastForced: { readonly index: number; readonly nodeId: number };
+}
+
+export interface Force {
+  /** The nodes that the operator has confirmed to be off. */
+  readonly offIds: readonly number[];
+  readonly origin: Entry['origin'];
+  readonly untilMs: number;
 }
 
 /** The last view that this node was in. A restarted agent goes on granting leases to its members while there is no view. */
@@ -152,8 +165,9 @@ export interface ViewContext {
   readonly rideThroughMs: number;
   /** The reachable agents that can read the log, this one included. Nobody else counts for views, commits or leases. */
   readonly participants: Peers;
-  /** Corosync says that the ring in which messages are delivered has quorum. */
+  /** The ring in which messages are delivered has quorum, by corosync's word or an operator's. */
   readonly quorate: boolean;
+  readonly vote: RingVote;
   readonly nowMs: number;
   readonly wallMs: number;
 }
@@ -194,6 +208,9 @@ export function newReplica(
     refusals: 0,
     lateAnswerMs: 0,
     waitingFor: null,
+    quorateSinceMs: 0,
+    force: null,
+    lastForced: { index: 0, nodeId: selfId },
   };
 }
 
@@ -230,12 +247,12 @@ export function electorateOf(replica: Replica, context: ViewContext): Electorate
 }
 
 /**
- * May the votes of the quorum device be counted now? Only corosync knows whether the device votes for this partition,
- * and it means the votes in its own configuration. So they count only if the electorate is the same as that
- * configuration. While the electorate changes, they never count.
+ * May the votes of the quorum device be counted now? They may if it votes for this ring, because it votes for one ring only,
+ * whatever nodes corosync.conf lists. If corosync counts the same votes as the log, its quorum is enough: no other ring has one.
  */
-export function deviceCounts(electorate: Electorate, context: ViewContext): boolean {
-  return context.quorate && hasDevice(electorate) && !electorate.former && sameVotes(electorate, context.configured);
+export function deviceCounts(electorate: Electorate, { vote, configured }: ViewContext): boolean {
+  if (vote === 'none' || !hasDevice(electorate)) return false;
+  return vote === 'device' || (!electorate.former && sameVoters(electorate, configured));
 }
 
 /** Must be called when this node has certainly lost quorum. A partition without quorum has no view. */

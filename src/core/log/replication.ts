@@ -7,11 +7,12 @@
 
 import { assert, type ErrorCode } from '../errors.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
-import { deviceValue, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
+import { deviceValue, type Electorate, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
 import { type Effect, notice } from './effects.js';
+import { noteForcedIndex } from './forced-quorum.js';
 import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
 import type { Ack, Append, Commit, Entry, Heartbeat, Message, Refusal, Request, StartView } from './messages.js';
 import { refuseMessage } from './refusing.js';
@@ -59,13 +60,14 @@ export function onStartView(
     replica.view = null;
     return;
   }
-  // In a new cluster nobody can have forgotten anything.
+  // In a new cluster nobody can have forgotten anything, and with a forced quorum it no longer matters.
   if (message.bootstrap) log.record = { ...log.record, valid: true, lost: false };
   const baseIndex = lastIndex(log.record);
   const { epoch, members } = message;
   replica.view = { epoch, leaderId: fromId, members, baseIndex, isEstablished: false, storedBy: new Map() };
   replica.grantees = message.members;
   replica.waitingFor = null;
+  replica.force = null;
   replica.refusals = 0;
   advance(replica, message.commitIndex, effects);
   save(replica, effects);
@@ -188,7 +190,7 @@ export function onAck(replica: Replica, fromId: number, message: Ack, context: V
   }
   const acks = message.valid ? leadership.acks : leadership.uncounted;
   acks.set(fromId, Math.max(message.index, acks.get(fromId) ?? 0));
-  const stored = storedIndex(replica, leadership, context);
+  const stored = storedIndex(electorateOf(replica, context), leadership, context);
   if (stored === undefined || stored < leadership.baseIndex) return;
   if (leadership.phase === 'starting') enterPhase(leadership, 'active', context.nowMs);
   else if (stored <= replica.log.record.commitIndex) return;
@@ -222,9 +224,8 @@ function noteRefusedView({ refusedView, log }: Replica, fromId: number, epoch: n
  * member that can must have stored it. The device stores nothing, so any one of the members may have to start the next view
  * alone, also one whose store was lost and who counts again by then.
  */
-function storedIndex(replica: Replica, leadership: Leadership, context: ViewContext): number | undefined {
+export function storedIndex(electorate: Electorate, leadership: Leadership, context: ViewContext): number | undefined {
   const { acks, uncounted } = leadership;
-  const electorate = electorateOf(replica, context);
   const byNodes = quorumValue(electorate, acks);
   if (!deviceCounts(electorate, context) || !isDeviceQuorum(electorate, acks.keys())) return byNodes;
   const withDevice = deviceValue(electorate, storingIds(leadership), new Map([...uncounted, ...acks]));
@@ -246,6 +247,7 @@ export function onRepeated(
   effects: Effect[],
 ): void {
   noteEpoch(replica, heartbeat.enteredEpoch);
+  noteForcedIndex(replica, fromId, heartbeat.forcedIndex);
   if (heartbeat.stored !== null) onAck(replica, fromId, heartbeat.stored, context, effects);
   const { view, log } = replica;
   if (view === null || fromId !== view.leaderId || heartbeat.epoch !== view.epoch) return;

@@ -5,7 +5,7 @@
  */
 
 import { type Effect, notice } from './effects.js';
-import { type DurableRecord, isBlank, lastIndex } from './log.js';
+import { type DurableRecord, forcedIndexField, isBlank, lastIndex } from './log.js';
 import type { DoViewChange } from './messages.js';
 import { giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
@@ -109,6 +109,7 @@ export function doViewChange(
     enteredEpoch: record.enteredEpoch,
     viewEpoch: record.viewEpoch,
     ...(record.storingIds && { storingIds: record.storingIds }),
+    ...forcedIndexField(replica.log),
     lastIndex: lastIndex(record),
     commitIndex: record.commitIndex,
     valid: record.valid,

@@ -1,7 +1,7 @@
 /**
  * View changes: one node becomes the leader, and the view of the others begins (§3).
  *
- * 1. `considerView`: the live agent with the lowest node id leads. It begins a view change when it does not lead yet,
+ * 1. `considerView`: the candidate (candidates.ts) begins a view change when it does not lead yet,
  *    or when the members of its view have changed.
  * 2. `startViewChange`: it asks all live agents to enter a new epoch.
  * 3. `onStartViewChange`: an agent enters the epoch and answers once that is on disk (saving.ts).
@@ -16,12 +16,23 @@
 
 import { assert } from '../errors.js';
 import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
+import { isCandidate, whyNotFollow } from './candidates.js';
 import { takesPart } from './compatibility.js';
 import { deviceWait, hasChangedRole, viewRecordOf, whyNotWithDevice } from './device-views.js';
 import type { Effect } from './effects.js';
-import { isPossible, reachOf } from './epochs.js';
+import { reachOf } from './epochs.js';
+import {
+  forcedLog,
+  forceQuorum,
+  isListening,
+  sinceLastForce,
+  type ViewLog,
+  waitingFor,
+  whyNotForce,
+  whySuperseded,
+} from './forced-quorum.js';
 import { enterEpoch, entriesAfter, flawOf, install, type LogTransfer, lastIndex } from './log.js';
-import { isLive, livePeers, type Peer, silentAfterMs } from './membership.js';
+import { livePeers, type Peer } from './membership.js';
 import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from './messages.js';
 import { refuseMessage } from './refusing.js';
 import {
@@ -48,11 +59,6 @@ const refusedGapMs = 100;
 const adoptWaitMs = 2_000;
 /** A live agent that has not answered is asked again after this time. */
 const askAgainMs = 10_000;
-/**
- * An agent that was heard this recently is alive, whoever judges. Between this time and `silentAfterMs`, two nodes may
- * judge differently.
- */
-const surelyLiveMs = silentAfterMs / 2;
 
 /** Begins or continues a view change if one is due. It is called after every event. */
 export function considerView(replica: Replica, context: ViewContext, effects: Effect[]): void {
@@ -62,6 +68,7 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
   for (const doubted of [replica.distrusted, replica.undelivered])
     for (const nodeId of doubted) if (!context.participants.has(nodeId)) doubted.delete(nodeId);
   if (!context.quorate) {
+    replica.quorateSinceMs = context.nowMs;
     if (replica.leadership?.phase !== 'active') replica.leadership = null;
     return;
   }
@@ -90,37 +97,6 @@ function repeatAnswer(replica: Replica, nowMs: number, effects: Effect[]): void 
   const isOpen = message.epoch === log.record.enteredEpoch && view?.epoch !== message.epoch;
   replica.answer = isOpen ? { message, atMs: nowMs } : null;
   if (isOpen) effects.push({ type: 'send', message });
-}
-
-/**
- * Should this node lead? Agents that cannot store the log are passed over: a leader that forgets which epoch it has
- * entered could lead the same epoch twice.
- */
-function isCandidate(replica: Replica, context: ViewContext): boolean {
-  if (!replica.storing || !context.participants.has(replica.selfId)) return false;
-  for (const peer of context.participants.values()) {
-    const isAble = isLive(peer, replica.selfId, context.nowMs) && peer.heartbeat?.storing !== false;
-    if (peer.nodeId < replica.selfId && isAble && !replica.distrusted.has(peer.nodeId)) return false;
-  }
-  return true;
-}
-
-/**
- * Returns why this node does not follow a candidate, as a clause that could follow "but", or null if it does. If every
- * member could make itself the leader, every member could decide where services run.
- */
-function whyNotFollow(
-  { distrusted }: Replica,
-  candidateId: number,
-  { epoch }: StartViewChange,
-  { participants, nowMs }: ViewContext,
-): string | null {
-  if (!isPossible(epoch)) return `there is no epoch ${epoch}`;
-  if (distrusted.has(candidateId)) return 'the log of its last view was impossible';
-  const isBetter = ({ nodeId, heartbeat, heardMs }: Peer): boolean =>
-    nodeId < candidateId && heartbeat?.storing === true && nowMs - heardMs <= surelyLiveMs && !distrusted.has(nodeId);
-  const better = [...participants.values()].find(isBetter);
-  return better === undefined ? null : `the node with id ${better.nodeId} has to`;
 }
 
 function needsNewView(replica: Replica, leadership: Leadership, context: ViewContext): boolean {
@@ -155,8 +131,10 @@ function belongsInNewView(peer: Peer, leadership: Leadership, inPhaseMs: number)
 }
 
 function startViewChange(replica: Replica, context: ViewContext, effects: Effect[]): void {
-  const live = livePeers(context.participants, replica.selfId, context.nowMs).map((peer) => peer.nodeId);
-  const obstacle = whyNotAsk(replica, live, context);
+  const peers = livePeers(context.participants, replica.selfId, context.nowMs);
+  const live = peers.map((peer) => peer.nodeId);
+  if (replica.force === null && isListening(replica, peers, context)) return;
+  const obstacle = replica.force === null ? whyNotAsk(replica, live, context) : null;
   if (obstacle !== null) {
     replica.leadership = null;
     replica.waitingFor = obstacle;
@@ -192,7 +170,8 @@ function whyNotAsk(replica: Replica, live: readonly number[], context: ViewConte
   const electorate = electorateOf(replica, context);
   if (isQuorum(electorate, live) || isQuorum(context.configured, live)) return null;
   if (!deviceCounts(electorate, context) || !isDeviceQuorum(electorate, live)) {
-    return 'the agents that are running have too few votes for a quorum';
+    const absent = namesOf(electorate, (nodeId) => !live.includes(nodeId));
+    return `the agents that are running have too few votes for a quorum: ${waitingFor(absent)}`;
   }
   const hasLastView = replica.log.record.storingIds?.every((nodeId) => live.includes(nodeId)) ?? false;
   return hasLastView ? null : deviceWait(replica.hold, electorate, live, live, context);
@@ -283,14 +262,16 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
   const someoneIsSlow = replica.lateAnswerMs !== 0 && context.nowMs - replica.lateAnswerMs <= askAgainMs;
   const waitMs = someoneIsSlow ? slowAnswerWaitMs : answerWaitMs;
   if (!answered && context.nowMs - leadership.phaseSinceMs < waitMs) return;
-  const entered = [...leadership.answers].filter(([, reply]) => reply.entered);
   if (!leadership.answers.get(replica.selfId)?.entered) return;
-  const valid = countingAnswers(replica, entered, context);
+  const entered = sinceLastForce([...leadership.answers].filter(([, reply]) => reply.entered));
+  const { force } = replica;
+  const whyNot = (answers: Answers): string | null =>
+    force === null ? whyNotStart(replica, leadership, answers, context) : whyNotForce(force, leadership, context);
+  const valid = force === null ? countingAnswers(replica, entered, context) : entered;
   // Any quorum has everything that is committed, so a node that does not deliver its log is not needed if there are others.
   const delivering = valid.filter(([nodeId]) => !replica.undelivered.has(nodeId));
-  const isEnough = whyNotStart(replica, leadership, delivering, context) === null;
-  const counting = isEnough ? delivering : valid;
-  const obstacle = whyNotStart(replica, leadership, counting, context);
+  const counting = whyNot(delivering) === null ? delivering : valid;
+  const obstacle = whyNot(counting);
   if (obstacle !== null) {
     replica.waitingFor = obstacle;
     return;
@@ -332,6 +313,8 @@ function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): 
  */
 function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers, context: ViewContext): string | null {
   if (counting.length === 0) return explainNoQuorum(electorateOf(replica, context), leadership.answers);
+  const superseded = whySuperseded(replica, counting, context);
+  if (superseded !== null) return superseded;
   const electorate = newest(replica.selfId, counting)[1].electorate ?? context.configured;
   const nodeIds = counting.map(([nodeId]) => nodeId);
   if (isQuorum(electorate, nodeIds)) return null;
@@ -347,13 +330,13 @@ function explainNoQuorum(electorate: Electorate, answers: ReadonlyMap<number, Do
   if (broken !== '') return `${broken} cannot store the log, and the others have too few votes`;
   const unknowing = [...answers.values()].every((reply) => !reply.valid);
   const absent = names((reply) => reply === undefined);
-  if (unknowing && absent !== '') return `a new cluster starts when all of its nodes are there: waiting for ${absent}`;
+  if (unknowing && absent !== '') return `a new cluster starts when all of its nodes are there: ${waitingFor(absent)}`;
   const lost = names((reply) => reply !== undefined && !reply.valid);
-  const waiting = absent === '' ? '' : `: waiting for ${absent}`;
-  if (lost !== '') return `the store of ${lost} was lost, and the others have too few votes${waiting}`;
+  const remedy = absent === '' ? forceQuorum : waitingFor(absent);
+  if (lost !== '') return `the store of ${lost} was lost, and the others have too few votes: ${remedy}`;
   return absent === ''
-    ? 'the votes are changing, and only those of nodes count meanwhile: give the quorum device fewer votes than all nodes have together'
-    : `waiting for ${absent}`;
+    ? `the votes in the log need a quorum device that does not vote: bring it back, or ${remedy}`
+    : remedy;
 }
 
 /** Returns the answer with the newest log: of the latest view, and among those the longest. */
@@ -418,31 +401,39 @@ export function onLogPart(
 
 /** Begins the view. Its members are all agents that have answered, also those that do not count towards the quorum. */
 function startView(replica: Replica, leadership: Leadership, context: ViewContext, effects: Effect[]): void {
-  const { record } = replica.log;
-  const first = firstElectorate(replica, leadership.epoch, context);
-  const entered = [...leadership.answers].filter(([, reply]) => reply.entered);
+  const { force } = replica;
   const replies = [...leadership.answers];
-  const oldest = Math.min(...replies.map(([, reply]) => reply.commitIndex));
-  const needsSnapshot = oldest < record.snapshot.index;
-  const afterIndex = needsSnapshot ? record.snapshot.index : oldest;
+  const entered = replies.filter(([, reply]) => reply.entered);
+  const log = force === null ? viewLog(replica, leadership, context) : forcedLog(replica, force, leadership, context);
   enterPhase(leadership, 'starting', context.nowMs);
   leadership.members = replies
     .map(([nodeId, { incarnation }]) => ({ nodeId, incarnation }))
     .sort((a, b) => a.nodeId - b.nodeId);
-  leadership.baseIndex = lastIndex(record) + first.length;
+  leadership.baseIndex = log.afterIndex + log.entries.length;
   leadership.nextIndex = leadership.baseIndex + 1;
   const view: StartView = {
     type: 'start-view',
     epoch: leadership.epoch,
     members: leadership.members,
-    ...viewRecordOf(replica, leadership),
-    bootstrap: isBootstrap(replica, entered, context),
-    snapshot: needsSnapshot ? record.snapshot : null,
-    afterIndex,
-    entries: [...entriesAfter(record, afterIndex), ...first],
-    commitIndex: record.commitIndex,
+    ...viewRecordOf(replica, leadership, context),
+    bootstrap: force !== null || isBootstrap(replica, entered, context),
+    ...log,
   };
   effects.push({ type: 'send', message: view });
+}
+
+/** Returns what the member with the oldest log lacks. */
+function viewLog(replica: Replica, { answers, epoch }: Leadership, context: ViewContext): ViewLog {
+  const { record } = replica.log;
+  const oldest = Math.min(...[...answers.values()].map((reply) => reply.commitIndex));
+  const needsSnapshot = oldest < record.snapshot.index;
+  const afterIndex = needsSnapshot ? record.snapshot.index : oldest;
+  return {
+    snapshot: needsSnapshot ? record.snapshot : null,
+    afterIndex,
+    entries: [...entriesAfter(record, afterIndex), ...firstElectorate(replica, epoch, context)],
+    commitIndex: record.commitIndex,
+  };
 }
 
 /** A log without an electorate is new. Its first entry is the electorate of corosync's configuration. */

@@ -25,6 +25,8 @@ import { rightsOf, type Standing } from './standing.js';
 export interface Lrm {
   readonly selfId: number;
   readonly bootId: string;
+  /** A witness probes nothing. It follows only what was assigned to it before it became one. */
+  isWitness: boolean;
   /** Every managed resource of the cluster, by id: it may run on this node wherever it is assigned. */
   readonly services: Map<string, LocalService>;
   nextOperationId: number;
@@ -156,6 +158,7 @@ export function newLrm(selfId: number, bootId: string): Lrm {
   return {
     selfId,
     bootId,
+    isWitness: false,
     services: new Map(),
     nextOperationId: 1,
     operations: new Map(),
@@ -175,6 +178,13 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     reported: { answers: '', probedThrough: 0, lookedThrough: 0 },
     idle: null,
   };
+}
+
+export function setWitness(lrm: Lrm, isWitness: boolean): void {
+  if (lrm.isWitness === isWitness) return;
+  lrm.isWitness = isWitness;
+  // The next `follow` then visits all services.
+  lrm.state = null;
 }
 
 /**
@@ -288,7 +298,7 @@ function followAll(lrm: Lrm, state: ClusterState, since: readonly Entry[] | null
     if (isMine(lrm, service)) lrm.mine.push(service);
     if (isIncoming(lrm, service)) lrm.incoming.push(service);
   }
-  if (lrm.services.size > managed) forgetUnmanaged(lrm, state);
+  if (lrm.services.size > managed || lrm.isWitness) forgetUnmanaged(lrm, state);
 }
 
 function forgetUnmanaged(lrm: Lrm, { services }: ClusterState): void {
@@ -305,6 +315,7 @@ function forgetUnmanaged(lrm: Lrm, { services }: ClusterState): void {
 function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[] | null): void {
   lrm.newestIndex = Math.max(lrm.newestIndex, service.addedIndex);
   if (service.state === 'request_start') lrm.newestStartIndex = Math.max(lrm.newestStartIndex, service.uid);
+  if (lrm.isWitness && !lrm.services.has(service.sid) && !mayBeHere(lrm, service)) return;
   const isOff = service.state === 'stopped';
   if (isOff !== lrm.off.has(service.sid)) {
     if (isOff) lrm.off.add(service.sid);

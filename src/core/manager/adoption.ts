@@ -44,9 +44,10 @@ export function vanishedFrom({ nodeId }: ServiceRecord, round: Round): string {
 export function whyNotFound(service: ServiceRecord, round: Round): string | null {
   const hasVanished = service.hasVanished ?? answerOfHost(round, service)?.hasVanished;
   if (!hasVanished || !isWanted(service) || round.strays.has(service.sid)) return null;
-  const { state, members, newcomers, inRing } = round.input;
+  const { state, members, newcomers, inRing, witnessIds } = round.input;
   const unasked = Object.values(state.nodes).filter(({ nodeId, bootId, state: nodeState }) => {
-    if (nodeState === 'gone' || members.has(nodeId) || newcomers.has(nodeId)) return false;
+    if (nodeState === 'gone' || members.has(nodeId) || newcomers.has(nodeId) || witnessIds.includes(nodeId))
+      return false;
     return inRing.includes(nodeId) || !provedDead(state, nodeId, bootId);
   });
   if (unasked.length === 0) return null;

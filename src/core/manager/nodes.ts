@@ -49,7 +49,8 @@ function presentNodes(input: ManagerInput): Command[] {
     if (known.bootId !== bootId) {
       const proof: Command = { type: 'node-fenced', nodeId, bootId: known.bootId, proof: 'reboot' };
       const isProof = isSameMachine(known.bootId, bootId) && !isFenced(state, nodeId, known.bootId);
-      return isProof ? [proof, up] : [up];
+      const isIdleWitness = input.witnessIds.includes(nodeId) && !isMentioned(state, nodeId);
+      return isProof && !isIdleWitness ? [proof, up] : [up];
     }
     if (heartbeat.lrm.released) {
       const isNews = known.releasedBootId !== bootId && knowsAllManaged(heartbeat, state);

@@ -24,6 +24,7 @@ export function whyNoOtherNode(service: ServiceRecord, round: Round): Cause | nu
   let forbidden = 0;
   for (const node of round.placement.nodes) {
     if (node.nodeId === service.nodeId || nodeOf(round, node.nodeId)?.state === 'gone') continue;
+    if (round.input.witnessIds.includes(node.nodeId)) continue;
     if (bundle.choice?.classes.some((names) => names.includes(node.name)) === false) {
       forbidden += 1;
       continue;

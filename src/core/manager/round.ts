@@ -53,6 +53,7 @@ export interface ManagerInput {
   readonly leaseMs: number;
   /** The nodes in corosync's ring. A machine whose corosync is there lives, whatever its agent does. */
   readonly inRing: readonly number[];
+  readonly witnessIds: readonly number[];
   /** A node that nobody has heard for this long may be switched off. */
   readonly shotSilenceMs: number;
   readonly nowMs: number;
@@ -354,11 +355,12 @@ export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord
  */
 function unavailability(
   record: NodeRecord,
-  { members, state }: ManagerInput,
+  { members, state, witnessIds }: ManagerInput,
   stuckSid: string | undefined,
 ): string | null {
   const heartbeat = members.get(record.nodeId);
   if (record.state === 'gone') return 'is no longer part of the cluster';
+  if (witnessIds.includes(record.nodeId)) return 'is a witness';
   if (heartbeat === undefined) return 'is out of reach';
   if (record.state !== 'online' || record.bootId !== heartbeat.bootId) return 'is still joining the cluster';
   if (record.maintenance) return 'is in maintenance';

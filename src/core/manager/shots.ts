@@ -3,7 +3,9 @@
  * anything of it. A healthy node is heard by its pulses, even while corosync forms its ring anew or is stopped there.
  */
 
+import { neededSilenceMs } from '../fencing/takeover.js';
 import { type NodeRecord, provedDead } from '../state/cluster-state.js';
+import { hasDevice, isQuorum } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './round.js';
 
@@ -41,15 +43,18 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
 
 /**
  * Returns how long a device may take to switch the node off now, milliseconds; null if the node must not be shot. Soon it resets
- * itself, and the shot would hit its next boot.
+ * itself, and the shot would hit its next boot. A view that needs a quorum device begins only after that, so there a shot is
+ * allowed for as long as it can shorten the wait.
  */
 export function shotLimitMs(node: NodeRecord, input: ManagerInput): number | null {
-  const { state, silences, leaseMs } = input;
+  const { state, electorate, members, silences, leaseMs } = input;
   const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;
   // Nothing resets an unprotected node.
   if (node.unprotected) return switchLimitMs;
   const silenceMs = Math.max(0, ...(silences.get(node.nodeId) ?? []).map((report) => report.silenceMs));
-  const leftMs = Math.min(switchLimitMs, leaseMs - silenceMs);
+  const needsDevice = hasDevice(electorate) && !isQuorum(electorate, members.keys());
+  const endMs = needsDevice ? neededSilenceMs(electorate, node.fenceBoundMs) : leaseMs;
+  const leftMs = Math.min(switchLimitMs, endMs - silenceMs);
   return leftMs < leastLimitMs ? null : leftMs;
 }

@@ -11,13 +11,15 @@ import { newAside } from '../links/aside.js';
 import { newDiskLinks, newIsolation } from '../links/disk-pulse.js';
 import { newLinks } from '../links/links.js';
 import { type Effect, notice } from '../log/effects.js';
-import { isSettledLeader, newReplica, type ViewContext } from '../log/replica.js';
-import { propose } from '../log/replication.js';
-import { newLrm } from '../lrm/lrm.js';
+import { isSettledLeader, type Leadership, newReplica, type ViewContext } from '../log/replica.js';
+import { propose, storedIndex } from '../log/replication.js';
+import { newLrm, setWitness } from '../lrm/lrm.js';
 import { newManagerMemory } from '../manager/round.js';
-import { deviceTimeoutMs, type Electorate, fingerprint, quorumValue, sameVotes } from '../state/electorate.js';
+import { holdersOf, provedDead } from '../state/cluster-state.js';
+import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes } from '../state/electorate.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
+import { isWitness } from './members.js';
 import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
 
 export function onConfiguration(node: LocalNode, configuration: Configuration, effects: Effect[]): void {
@@ -25,7 +27,8 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   const configured = configuredVotes(configuration);
   const otherIds = configured.nodes.map(({ nodeId }) => nodeId).filter((id) => id !== configuration.localNodeId);
   const electorate = node.log.electorate ?? configured;
-  const refusal = options.refusal ?? refusalOf(configuration);
+  const isSelfWitness = isWitness({ configuration }, configuration.localNodeId);
+  const refusal = (isSelfWitness ? null : options.refusal) ?? refusalOf(configuration);
   const before = node.cluster?.refusal ?? null;
   if (node.cluster !== null) {
     const { selfId } = node.cluster;
@@ -43,6 +46,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
       notice(effects, 'watchdog', 'warn', text);
     }
   }
+  setWitness(node.cluster.lrm, isSelfWitness);
   const { deviceVotes, deviceIsVoting = false } = configuration;
   node.membership.counted = deviceVotes > 0 ? { ...configured, deviceVotes: deviceIsVoting ? deviceVotes : 0 } : null;
   const { lacksPulses = false } = node.cluster.budgetInput;
@@ -135,7 +139,7 @@ function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null
     const remedy =
       deviceVotes > 0
         ? "remove two_node from corosync.conf on both, run 'corosync-cfgtool -R', and restart corosync-qdevice on both"
-        : 'add a quorum device or a third node, and remove two_node from corosync.conf';
+        : 'add a witness, a quorum device or a third node, and remove two_node from corosync.conf';
     return `corosync's quorum.two_node is on, ${danger}: ${remedy}`;
   }
   const unsafe = unsafeOptions.find((option) => quorumOptions.includes(option));
@@ -156,11 +160,13 @@ export function reconfigure(node: LocalNode, cluster: ClusterPart, context: View
   watchChange(node, cluster, context.nowMs);
   if (!isSettledLeader(cluster.replica)) return;
   const present = node.log.committed.electorate;
-  if (present === undefined) return;
-  const next = present.former ? completion(node, cluster, present, context.nowMs) : change(node, cluster, present);
-  if (next === null) return;
   const { leadership } = cluster.replica;
-  const version = `${leadership?.epoch ?? 0}.${leadership?.nextIndex ?? 0}`;
+  if (present === undefined || leadership === null) return;
+  const next = present.former
+    ? completion(node, cluster, present, leadership, context.nowMs)
+    : change(node, cluster, present, leadership, context);
+  if (next === null) return;
+  const version = `${leadership.epoch}.${leadership.nextIndex}`;
   const command = { type: 'electorate', electorate: { ...next, version } } as const;
   if (!propose(cluster.replica, [{ command, origin: null }], context, effects)) return;
   const text = next.former
@@ -184,16 +190,22 @@ function watchChange({ log }: LocalNode, cluster: ClusterPart, nowMs: number): v
  * different configurations, or if no quorum of the new votes has stored the log yet: the change could then not be
  * committed.
  */
-function change(node: LocalNode, cluster: ClusterPart, present: Electorate): Electorate | null {
+function change(
+  node: LocalNode,
+  cluster: ClusterPart,
+  present: Electorate,
+  leadership: Leadership,
+  context: ViewContext,
+): Electorate | null {
   const { configured, replica } = cluster;
-  if (sameVotes(configured, present)) return null;
+  if (sameVotes(configured, present) && !present.isForced) return null;
   const wanted = fingerprint(configured);
   const agreed = replica.view?.members.every(
     ({ nodeId }) => cluster.peers.get(nodeId)?.heartbeat?.configured === wanted,
   );
-  const { former: _, version: __, ...former } = present;
+  const { former: _, version: __, isForced: ___, ...former } = present;
   const next: Electorate = { ...configured, former };
-  const stored = quorumValue(next, replica.leadership?.acks ?? new Map());
+  const stored = storedIndex(next, leadership, context);
   return agreed && stored !== undefined && stored >= node.log.record.commitIndex ? next : null;
 }
 
@@ -204,10 +216,18 @@ function completion(
   { log }: LocalNode,
   { change: watched }: ClusterPart,
   present: Electorate,
+  { acks }: Leadership,
   nowMs: number,
 ): Electorate | null {
   const boundsMs = Object.values(log.committed.nodes).map(({ fenceBoundMs }) => fenceBoundMs);
   const waitMs = takeoverMs(Math.max(0, ...boundsMs) + deviceTimeoutMs(present));
   if (watched === null || nowMs - watched.sinceMs < waitMs) return null;
+  // The quorum device can renew the lease of a node that has missed the change, for as long as it votes for that node.
+  const mayHoldOldLease = (nodeId: number): boolean => {
+    const record = log.committed.nodes[nodeId];
+    const isProtected = record !== undefined && !record.unprotected;
+    return isProtected && !acks.has(nodeId) && !provedDead(log.committed, nodeId, record.bootId);
+  };
+  if (hasDevice(present) && [...holdersOf(log.committed)].some(mayHoldOldLease)) return null;
   return { ...present, former: null };
 }

@@ -6,8 +6,9 @@ import { grant, isHeld, noteDelivery, noteEcho, silenceMs, stamp } from '../fenc
 import { neededSilenceMs } from '../fencing/takeover.js';
 import { isExposed, isUsable } from '../fencing/watchdog-control.js';
 import { protocolOf } from '../log/compatibility.js';
-import { wantsNewView } from '../log/device-views.js';
+import { holdsQuorum, wantsNewView } from '../log/device-views.js';
 import type { Effect } from '../log/effects.js';
+import { forcedIndexField } from '../log/log.js';
 import { heard } from '../log/membership.js';
 import type { Heartbeat, LoadReport, LrmReport } from '../log/messages.js';
 import { proveHold } from '../log/quorum-hold.js';
@@ -26,13 +27,13 @@ import {
   unseen,
 } from '../lrm/report.js';
 import { holdersOf, isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
-import { fingerprint, hasDevice, isAbout } from '../state/electorate.js';
+import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { noteWaiver, waiveEchoes } from './device-lease.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
-import { isInView, isMissing } from './members.js';
+import { isInView, isMissing, isWitness } from './members.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
 
@@ -70,6 +71,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     epoch,
     replica.storing,
     electorate.version,
+    leadsLast(node, cluster),
     canRun(node, cluster),
     watchdog.state === 'armed',
     isExposed(watchdog, cluster.budget.effectiveMs, nowMs),
@@ -124,14 +126,22 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
 }
 
 /** May the manager assign services to this node? */
-function canRun(node: LocalNode, { refusal, watchdog }: ClusterPart): boolean {
+function canRun(node: LocalNode, cluster: ClusterPart): boolean {
+  const { refusal, watchdog, selfId } = cluster;
+  if (isWitness(cluster, selfId)) return false;
   const disarmed = node.log.committed.disarm?.phase === 'disarmed';
   return refusal === null && node.shutdown === null && !disarmed && !watchdog.declaredFenced && isUsable(watchdog);
 }
 
+/** Older agents follow the lowest id, whatever its role. */
+function leadsLast({ log }: LocalNode, cluster: ClusterPart): boolean {
+  return isWitness(cluster, cluster.selfId) && log.committed.clusterVersion !== undefined;
+}
+
 /** Returns a description for people of how well the watchdog protects this node now. */
-export function protectionOf({ options }: LocalNode, { watchdog }: ClusterPart): string {
-  return isUsable(watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
+export function protectionOf({ options }: LocalNode, cluster: ClusterPart): string {
+  if (isWitness(cluster, cluster.selfId) && cluster.lrm.mine.length === 0) return 'not needed (witness)';
+  return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
 }
 
 function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | null, nowMs: number): Heartbeat {
@@ -151,6 +161,8 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | nul
     enteredEpoch: node.log.record.enteredEpoch,
     commitIndex: node.log.record.commitIndex,
     storing: replica.storing,
+    ...(leadsLast(node, cluster) && { leadsLast: true }),
+    ...forcedIndexField(node.log),
     electorate: cluster.electorate.version ?? '',
     configured: fingerprint(cluster.configured),
     ...(cluster.configuration.deviceIsVoting ? { deviceIsVoting: true } : {}),
@@ -252,6 +264,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.epoch === b.epoch &&
     a.enteredEpoch === b.enteredEpoch &&
     a.storing === b.storing &&
+    a.leadsLast === b.leadsLast &&
     a.electorate === b.electorate &&
     a.configured === b.configured &&
     a.deviceIsVoting === b.deviceIsVoting &&
@@ -308,22 +321,20 @@ export function onHeartbeat(
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, heartbeat.electorate);
 }
 
-/**
- * Corosync has delivered a heartbeat of this node, which proves that this node has quorum (quorum-hold.ts). But that is
- * true only if corosync and the log mean the same votes.
- */
+/** Corosync has delivered a heartbeat of this node, which proves that this node has quorum if its ring has (quorum-hold.ts). */
 function onOwnHeartbeat(
   { membership }: LocalNode,
   cluster: ClusterPart,
   heartbeat: Heartbeat,
-  { quorate, nowMs }: ViewContext,
+  context: ViewContext,
 ): void {
-  const { lease, replica, configured, electorate } = cluster;
+  const { lease, replica, electorate } = cluster;
+  const { nowMs } = context;
   const sentMs = noteDelivery(lease, heartbeat.incarnation, heartbeat.seq);
-  if (!quorate || sentMs === null || !isAbout(configured, electorate)) return;
-  const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
   const present = membership.quorum?.members ?? [];
-  const absentIds = electorate.nodes.flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
+  if (sentMs === null || !holdsQuorum(replica, electorate, present, context)) return;
+  const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
+  const absentIds = votersOf(electorate).flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);
   waiveEchoes(cluster, heartbeat, nowMs);
 }

@@ -91,6 +91,8 @@ export interface Configuration {
   readonly localNodeId: number;
   readonly clusterName: string;
   readonly nodes: Electorate['nodes'];
+  /** Absent if there are none. */
+  readonly witnessIds?: readonly number[];
   readonly expectedVotes: number;
   /** Votes of the quorum device; 0 if there is none. */
   readonly deviceVotes: number;
@@ -101,7 +103,7 @@ export interface Configuration {
   /** Corosync's quorum.device.timeout and quorum.device.sync_timeout. If absent, corosync uses its defaults. */
   readonly deviceTimeoutMs?: number;
   readonly deviceSyncTimeoutMs?: number;
-  /** The quorum device votes for the ring of this node now. Only for people: the core goes by `quorate`. */
+  /** The quorum device votes for the ring of this node now.  */
   readonly deviceIsVoting?: boolean;
 }
 

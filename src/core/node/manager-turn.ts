@@ -118,6 +118,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     serviceLoads: cluster.serviceLoads,
     leaseMs: cluster.budget.leaseMs,
     inRing: node.membership.quorum?.members ?? [],
+    witnessIds: cluster.configuration.witnessIds ?? [],
     shotSilenceMs: requiredSilenceMs(node, cluster),
     nowMs,
     memory,

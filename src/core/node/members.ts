@@ -5,7 +5,7 @@
 
 import type { Heartbeat } from '../log/messages.js';
 import { isHeldByOther } from '../state/cluster-state.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
 
 export type Role =
   /** It is not in the view. */
@@ -17,6 +17,14 @@ export type Role =
   | 'member';
 
 type Known = Pick<ClusterPart, 'replica' | 'peers'>;
+
+/** A witness votes and stores the log, but runs no resources. corosync.conf says which nodes are witnesses. */
+export function isWitness(
+  { configuration }: { readonly configuration: Pick<Configuration, 'witnessIds'> },
+  nodeId: number,
+): boolean {
+  return configuration.witnessIds?.includes(nodeId) ?? false;
+}
 
 export function memberIds({ replica }: Pick<Known, 'replica'>): number[] {
   return replica.view?.members.map(({ nodeId }) => nodeId) ?? [];

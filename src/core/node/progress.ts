@@ -11,7 +11,7 @@ import type { ClusterPart, LocalNode } from './local-node.js';
 import { reportOf } from './members.js';
 
 /** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
-const stalledAfterMs = 10_000;
+export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
 export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {

@@ -29,7 +29,8 @@ import { oddNodes } from '../links/odd-nodes.js';
 import { lostHere } from '../links/paths.js';
 import { isTooOld } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
-import { declaresFenced } from '../log/log.js';
+import { noteForcedIndex } from '../log/forced-quorum.js';
+import { declaresFenced, forcedIndexField } from '../log/log.js';
 import { list } from '../names.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
@@ -144,7 +145,17 @@ function sendPulses(
     effects.push({
       type: 'pulse',
       toId,
-      pulse: { incarnation, bootId, number, seq, electorate: version, echo, ...(isOdd && { isOdd }), reports: told },
+      pulse: {
+        incarnation,
+        bootId,
+        number,
+        seq,
+        electorate: version,
+        echo,
+        ...(isOdd && { isOdd }),
+        ...forcedIndexField(node.log),
+        reports: told,
+      },
     });
   }
   return seq;
@@ -164,6 +175,7 @@ export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, p
   const isKnown = (id: number): boolean =>
     otherIds.includes(id) || (id !== selfId && electorate.nodes.some(({ nodeId }) => nodeId === id));
   hear(links, fromId, pulse, isKnown, nowMs);
+  noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
   if (mayGrant(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);
   if (pulse.echo !== null) noteEcho(lease, fromId, pulse.echo.incarnation, pulse.echo.seq, pulse.electorate);
 }

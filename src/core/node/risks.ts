@@ -5,6 +5,7 @@
 
 import { isTooOld } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
+import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
 import { list } from '../names.js';
 import type { ClusterState } from '../state/cluster-state.js';
@@ -35,7 +36,8 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
   const stays = whyItStays(node, cluster);
   if (stays !== null) return [stays];
   const inReach = votingNodes(node, cluster);
-  if (electorate.former) return changeRisks(electorate.former, inReach);
+  if (electorate.isForced) return [forcedRisk(electorate)];
+  if (electorate.former) return changeRisks(electorate.former, inReach, configuration.deviceIsVoting === true);
   const voters = electorate.nodes.filter(({ votes }) => votes > 0);
   const present = voters.filter(({ nodeId }) => inReach.includes(nodeId));
   const isDeviceGone = (electorate.deviceVotes ?? 0) > 0 && configuration.deviceIsVoting === false;
@@ -50,17 +52,29 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
     ? device
     : absent.length > 0
       ? `bring back ${list(absent)}`
-      : `add a quorum device or a ${voters.length === 2 ? 'third' : 'further'} node`;
+      : `add a witness, a quorum device or a ${voters.length === 2 ? 'third' : 'further'} node`;
   return [`if ${loss} fails now, the others have no quorum and all services stop: ${remedy}`];
 }
 
+function forcedRisk({ nodes }: Electorate): string {
+  const absent = nodes.filter(({ votes }) => votes === 0).map(({ name }) => name);
+  if (absent.length === 0) return 'quorum was forced, and the votes of corosync.conf are not in force again yet';
+  return (
+    `quorum was forced without ${list(absent)}, and resources can run twice if a node boots that cannot reach this one: ` +
+    "connect each node before you power it on, or run 'holdfast cluster remove' for it"
+  );
+}
+
 /** While the votes change, the nodes in reach also need a quorum of the former votes. */
-function changeRisks(former: Votes, inReach: readonly number[]): string[] {
-  const spareVotes = votesOf(former, inReach) - quorumVotes(former);
+function changeRisks(former: Votes, inReach: readonly number[], deviceIsVoting: boolean): string[] {
+  const deviceVotes = deviceIsVoting ? (former.deviceVotes ?? 0) : 0;
+  const spareVotes = votesOf(former, inReach) + deviceVotes - quorumVotes(former);
   const voters = former.nodes.filter(({ votes }) => votes > 0);
   const absent = voters.filter(({ nodeId }) => !inReach.includes(nodeId)).map(({ name }) => name);
   if (spareVotes < 0) {
-    return [`nothing can be decided, because the votes were changing when ${list(absent)} was lost: bring it back`];
+    return [
+      `nothing can be decided, because the votes were changing when ${list(absent)} was lost: bring it back, or ${forceQuorum}`,
+    ];
   }
   const needed = voters.filter(({ nodeId, votes }) => votes > spareVotes && inReach.includes(nodeId));
   if (needed.length === 0) return [];

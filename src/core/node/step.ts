@@ -2,9 +2,11 @@ import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
+import { isWithinTimeouts } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
+import { beginForce } from '../log/forced-quorum.js';
 import { lastIndex } from '../log/log.js';
-import { isInquorate, isQuorate, joined, newMembership, sameRing, settleReach } from '../log/membership.js';
+import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import type { Message } from '../log/messages.js';
 import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
@@ -13,7 +15,7 @@ import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } 
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
 import { onChanged, onOutcome, onProgress } from '../lrm/outcome.js';
-import { isAbout } from '../state/electorate.js';
+import { isQuorum } from '../state/electorate.js';
 import { act, resetIfFenced, watchLease } from './acting.js';
 import { onEnd } from './agent-end.js';
 import { raiseClusterVersion } from './cluster-version.js';
@@ -60,7 +62,6 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   }
   const { hold, view, enteredMs } = cluster.replica;
   expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, cluster.budget.rideThroughMs, now.bootMs);
-  if (event.type === 'configuration') checkVotes(cluster);
   if (event.type === 'tick') {
     const seq = attendLinks(node, cluster, now.bootMs, effects);
     if (seq !== null) writeDiskPulse(node, cluster, seq, effects);
@@ -75,6 +76,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
     settleReach(node.membership);
     syncPeers(node, cluster, now.bootMs);
   }
+  noteForce(node, cluster, now.bootMs);
   const context = viewContext(node, cluster, now);
   afterEvent(node, cluster, context, effects);
   if (event.type === 'tick') tellRisks(node, cluster, context.nowMs, effects);
@@ -156,12 +158,23 @@ function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
   return effects;
 }
 
-function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): ViewContext {
+/** Must be called when the ring, the electorate or the request to force quorum may have changed. */
+function noteForce({ membership, log }: LocalNode, { replica }: ClusterPart, nowMs: number): void {
+  if (replica.force !== null && nowMs > replica.force.untilMs) replica.force = null;
+  const { electorate } = log;
+  const ringIds = membership.quorum?.members;
+  membership.isForced =
+    ringIds !== undefined &&
+    (replica.force !== null || (electorate?.isForced === true && isQuorum(electorate, ringIds)));
+}
+
+export function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): ViewContext {
   return {
     configured: cluster.configured,
     rideThroughMs: cluster.budget.rideThroughMs,
     participants: participants(cluster.replica, cluster.peers),
     quorate: isQuorate(node.membership),
+    vote: ringVoteOf(node.membership),
     nowMs: now.bootMs,
     wallMs: now.wallMs,
   };
@@ -275,7 +288,9 @@ function onMessage(
       onCommit(replica, fromId, message, effects);
       break;
     case 'request':
-      onRequest(replica, fromId, message, context, effects);
+      if (message.command.type !== 'quorum-forced') onRequest(replica, fromId, message, context, effects);
+      else if (stallOf(node, cluster) !== null)
+        beginForce(replica, message.command.offIds, { nodeId: fromId, requestId: message.requestId }, context.nowMs);
       break;
     case 'refusal':
       onRefusal(replica, fromId, message, effects);
@@ -290,7 +305,7 @@ function onLocalRequest(
   { requestId, command }: NodeEvent & { type: 'request' },
   effects: Effect[],
 ): void {
-  const stall = stallOf(node, cluster);
+  const stall = command.type === 'quorum-forced' ? null : stallOf(node, cluster);
   if (stall === null) effects.push({ type: 'send', message: { type: 'request', requestId, command } });
   else refuse(requestId, 'HF_NO_QUORUM', `nothing was changed: ${stall.text}`, effects);
 }
@@ -339,6 +354,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
+  if (!isWithinTimeouts(cluster.replica, context)) breakHold(cluster.replica.hold);
   cluster.lease.echoerIds = echoersOf(cluster, context);
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
@@ -357,10 +373,4 @@ function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   considerIsolation(node, cluster, context.nowMs, effects);
   act(node, cluster, context, effects);
   sendHeartbeat(node, cluster, context, effects);
-  checkVotes(cluster);
-}
-
-/** Must be called when the votes of corosync.conf or of the log may have changed: corosync's quorum has to mean the latter. */
-function checkVotes({ configured, electorate, replica }: ClusterPart): void {
-  if (!isAbout(configured, electorate)) breakHold(replica.hold);
 }

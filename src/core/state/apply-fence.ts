@@ -143,7 +143,9 @@ export function whyNotTested(state: ClusterState, nodeId: number, level: number)
     each.nodeId !== nodeId && each.state === 'online' ? each.nodeId : [],
   );
   const { electorate } = state;
-  return electorate === undefined || isQuorum(electorate, others) || isDeviceQuorum(electorate, others)
+  if (electorate === undefined || isQuorum(electorate, others)) return null;
+  // Released agents do not count the device while the votes change, and all agents must come to the same result.
+  return !electorate.former && isDeviceQuorum(electorate, others)
     ? null
     : `without ${name}, the other nodes have no quorum: bring back more nodes first`;
 }

@@ -89,6 +89,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'cluster-version':
       state.clusterVersion = Math.max(state.clusterVersion ?? 0, command.version);
       return done;
+    case 'quorum-forced':
+      return done;
     case 'electorate':
       state.electorate = command.electorate;
       return done;

@@ -21,6 +21,8 @@ export interface ClusterState {
   electorate?: Electorate;
   /** The protocol version that every agent must speak (§7). Absent below `firstRecordedVersion`. */
   clusterVersion?: number;
+  /** The log index at which quorum was last forced, see log/forced-quorum.ts. Absent if it never was. */
+  forcedIndex?: number;
   readonly groups: Record<string, Group>;
   readonly rules: Record<string, Rule>;
   /** By id. Absent if there are none. */
@@ -249,6 +251,8 @@ export type Command =
   | { readonly type: 'arm' }
   /** Ends an upgrade: features of this version may be used, and older agents are left out. */
   | { readonly type: 'cluster-version'; readonly version: number }
+  /** An operator has confirmed that these nodes are off. It only records that: the snapshot before it has the consequences. */
+  | { readonly type: 'quorum-forced'; readonly offIds: readonly number[] }
   /** Corosync's configuration has changed, or a change of the electorate is complete. */
   | { readonly type: 'electorate'; readonly electorate: Electorate }
   /** No node manages a service any more, so the cluster is disarmed. `expectIndex` is that of the `disarm` command. */

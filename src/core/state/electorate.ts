@@ -28,6 +28,8 @@ export interface Electorate extends Votes {
   readonly version?: string;
   /** The former electorate, while a change is under way. */
   readonly former?: Votes | null;
+  /** An operator has chosen these votes, so they count even where corosync sees no quorum. Absent if not. */
+  readonly isForced?: true;
 }
 
 /** All that must have a quorum: the electorate, and the former one while it changes. */
@@ -55,13 +57,22 @@ export function hasDevice(electorate: Electorate): boolean {
   return (electorate.deviceVotes ?? 0) > 0 || (electorate.former?.deviceVotes ?? 0) > 0;
 }
 
-/**
- * True if these nodes and the quorum device together are a quorum. The device does not count while the electorate
- * changes.
- */
+/** True if these nodes and the quorum device together are a quorum. */
 export function isDeviceQuorum(electorate: Electorate, nodeIds: Iterable<number>): boolean {
-  if (!hasDevice(electorate) || electorate.former) return false;
-  return votesOf(electorate, nodeIds) + (electorate.deviceVotes ?? 0) >= quorumVotes(electorate);
+  const ids = [...nodeIds];
+  return hasDevice(electorate) && sides(electorate).every((side) => sufficeWithDevice(side, ids));
+}
+
+function sufficeWithDevice(side: Votes, nodeIds: readonly number[]): boolean {
+  return votesOf(side, nodeIds) + (side.deviceVotes ?? 0) >= quorumVotes(side);
+}
+
+/** True if the other nodes and the device could commit. They may know only one side of a change. */
+export function isDeviceQuorumWithout(electorate: Electorate, nodeIds: readonly number[]): boolean {
+  return sides(electorate).some((side) => {
+    const otherIds = side.nodes.flatMap(({ nodeId }) => (nodeIds.includes(nodeId) ? [] : nodeId));
+    return otherIds.length > 0 && sufficeWithDevice(side, otherIds);
+  });
 }
 
 /** Returns how long the quorum device may need to take its vote from a node, milliseconds; 0 without a device. */
@@ -124,23 +135,17 @@ function leastOf(values: readonly (number | undefined)[]): number | undefined {
   );
 }
 
-/** True if both have the same nodes with the same votes, and the same quorum device. */
-export function sameVotes(a: Votes, b: Votes): boolean {
+/** True if both have the same nodes with the same votes, and a quorum device with the same votes. */
+export function sameVoters(a: Votes, b: Votes): boolean {
   if (a === b) return true;
   const sameDevice = (a.deviceVotes ?? 0) === (b.deviceVotes ?? 0);
-  const sameTimeout = (a.deviceVotes ?? 0) === 0 || (a.deviceTimeoutMs ?? 0) === (b.deviceTimeoutMs ?? 0);
-  if (!sameDevice || !sameTimeout || a.expectedVotes !== b.expectedVotes || a.nodes.length !== b.nodes.length)
-    return false;
+  if (!sameDevice || a.expectedVotes !== b.expectedVotes || a.nodes.length !== b.nodes.length) return false;
   return a.nodes.every(({ nodeId, votes }) => b.nodes.some((node) => node.nodeId === nodeId && node.votes === votes));
 }
 
-/**
- * True if corosync's configuration is that of the electorate, or of one of the two while it changes. If it is neither,
- * corosync's statement that the partition is quorate says nothing about the electorate.
- */
-export function isAbout(configured: Votes, electorate: Electorate): boolean {
-  if (sameVotes(electorate, configured)) return true;
-  return electorate.former ? sameVotes(electorate.former, configured) : false;
+/** True if the timeouts of the device are the same as well. */
+export function sameVotes(a: Votes, b: Votes): boolean {
+  return sameVoters(a, b) && ((a.deviceVotes ?? 0) === 0 || (a.deviceTimeoutMs ?? 0) === (b.deviceTimeoutMs ?? 0));
 }
 
 /** Returns the votes as one line of text, which is equal if and only if `sameVotes` is true. */
@@ -155,6 +160,12 @@ export function isVoter(electorate: Electorate, nodeId: number): boolean {
   return sides(electorate).some((side) => side.nodes.some((node) => node.nodeId === nodeId));
 }
 
+/** Returns the nodes of the electorate, and of the former one while it changes. */
+export function votersOf({ nodes, former }: Electorate): readonly Voter[] {
+  if (!former) return nodes;
+  return [...nodes, ...former.nodes.filter(({ nodeId }) => !nodes.some((node) => node.nodeId === nodeId))];
+}
+
 export function nodeName(electorate: Electorate, nodeId: number): string {
   const isIt = (node: Voter): boolean => node.nodeId === nodeId;
   const known = electorate.nodes.find(isIt) ?? electorate.former?.nodes.find(isIt);
@@ -163,7 +174,7 @@ export function nodeName(electorate: Electorate, nodeId: number): string {
 
 /** Returns the names of these voters, as one text. */
 export function namesOf(electorate: Electorate, wanted: (nodeId: number) => boolean): string {
-  return electorate.nodes
+  return votersOf(electorate)
     .filter((node) => wanted(node.nodeId))
     .map((node) => node.name)
     .join(', ');

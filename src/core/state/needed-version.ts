@@ -42,7 +42,10 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'fence-device-judged': 2,
   'cluster-version': 3,
   'service-disks-located': 3,
+  'quorum-forced': 3,
 };
+
+export const forcedQuorumSince = commandsSince['quorum-forced'];
 
 /** The version that introduced `edit` in `resource-set`, and `lastRun`, `hasVanished` and `diskLocations` in a service. */
 const ownershipSince = commandsSince['service-disks-located'];
@@ -98,6 +101,8 @@ function needsOfFields(command: Command): Need[] {
       if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
       if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
+    case 'quorum-forced':
+      return [{ version: forcedQuorumSince, feature: 'forced quorum' }];
     case 'cluster-version':
       return [{ version: command.version, feature: `cluster version ${command.version}` }];
     default:

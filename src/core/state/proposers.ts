@@ -27,6 +27,8 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   arm: 'user',
   // The node of the service asks for this, as it does for a changed definition.
   'service-disks-located': 'user',
+  // It begins a view, and is never ordered in one.
+  'quorum-forced': 'user',
   'cluster-version': 'both',
   electorate: 'leader',
   disarmed: 'leader',

@@ -24,6 +24,8 @@ export interface ConfNode {
   readonly name: string;
   /** One address for each link. */
   readonly addresses: readonly string[];
+  /** Its section has `holdfast_role: witness`, which corosync passes on without reading it. Absent if not. */
+  readonly isWitness?: true;
 }
 
 export interface CorosyncConf {
@@ -36,6 +38,8 @@ export interface CorosyncConf {
   /** The UDP port of the first link. */
   readonly port: number;
   readonly hasQuorumDevice: boolean;
+  /** The algorithm of the quorum device; absent if the file names none. */
+  readonly deviceAlgorithm?: string;
   /** Corosync accepts messages only from those who have its key. */
   readonly isAuthenticated: boolean;
   /** Null for the default, a file `authkey` beside corosync.conf. */
@@ -53,6 +57,7 @@ export function parseConf(text: string): CorosyncConf {
   if (!file.parts.some((part) => 'parts' in part)) throw unreadable('it has no sections');
   // The older option is a default for the newer one.
   const defaultHash = lastIn(file, 'totem.secauth')?.value === 'on' ? 'sha256' : 'none';
+  const deviceAlgorithm = lastIn(file, 'quorum.device.net.algorithm')?.value;
   return {
     text,
     clusterName: lastIn(file, 'totem.cluster_name')?.value ?? '',
@@ -60,6 +65,7 @@ export function parseConf(text: string): CorosyncConf {
     nodes: nodeSections(file).map((sections) => nodeOf(file, sections)),
     port: portOf(file),
     hasQuorumDevice: (lastIn(file, 'quorum.device.model')?.value ?? '') !== '',
+    ...(deviceAlgorithm !== undefined && { deviceAlgorithm }),
     isAuthenticated: (lastIn(file, 'totem.crypto_hash')?.value ?? defaultHash) !== 'none',
     keyFile: lastIn(file, 'totem.keyfile')?.value ?? null,
     watchdogDevice: lastIn(file, 'resources.watchdog_device')?.value ?? 'off',
@@ -98,7 +104,8 @@ function nodeOf(file: Section, sections: readonly Section[]): ConfNode {
   const settingOf = (key: string) => sections.flatMap((each) => settingsIn(each, `nodelist.node.${key}`)).at(-1);
   const addresses = linksOf(sections).map((link) => settingOf(`ring${link}_addr`)?.value ?? '');
   const name = settingOf('name')?.value || (addresses[0] ?? '');
-  return { nodeId: numberOf(settingOf('nodeid')) || derivedId(file, addresses[0] ?? ''), name, addresses };
+  const nodeId = numberOf(settingOf('nodeid')) || derivedId(file, addresses[0] ?? '');
+  return { nodeId, name, addresses, ...(settingOf('holdfast_role')?.value === 'witness' && { isWitness: true }) };
 }
 
 /** Returns the numbers of the links that a node has an address for. A cluster may have lost its first link. */
@@ -175,7 +182,7 @@ const obstacles = [
 ] as const;
 
 /** Returns the configuration with one more node. @throws HF_ARGUMENT, HF_EXISTS, HF_CONFLICT */
-export function withNode(conf: CorosyncConf, { name, addresses }: NewNode): CorosyncConf {
+export function withNode(conf: CorosyncConf, { name, addresses, isWitness }: NewNode): CorosyncConf {
   const { text, nodes, version } = conf;
   const twin = nodes.find((node) => node.name === name || node.addresses.some((each) => addresses.includes(each)));
   if (twin !== undefined) {
@@ -203,6 +210,7 @@ export function withNode(conf: CorosyncConf, { name, addresses }: NewNode): Coro
     `nodeid: ${Math.max(0, ...nodes.map(({ nodeId }) => nodeId)) + 1}`,
     `name: ${name}`,
     ...addresses.map((address, i) => `ring${links[i] ?? i}_addr: ${address}`),
+    ...(isWitness ? ['holdfast_role: witness'] : []),
   ];
   const changes = new Map([[nodelist.closing, newNodeText(nodelist, settings) + nodelist.closing.text]]);
   // Corosync accepts this option only with two nodes.

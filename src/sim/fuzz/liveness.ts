@@ -97,7 +97,7 @@ export class Settling {
   checkAllRun(): void {
     const { world, verdict, pleasOf } = this.#input;
     const { state } = world;
-    const rules = rulesInForce(state);
+    const rules = rulesInForce(state, world.witnessIds);
     verdict.exercised.add('stays-off');
     for (const service of Object.values(state.services)) {
       const { sid, reason } = service;
@@ -154,7 +154,7 @@ function problem(text: string, pleas: Pleas = {}): Problem {
 
 function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
   const { state, supplies } = world;
-  const rules = rulesInForce(state);
+  const rules = rulesInForce(state, world.witnessIds);
   const services = Object.values(state.services).flatMap((service) => {
     const { sid } = service;
     const isPaused = supplies.suspended.has(sid) && world.where(sid).length > 0 && service.state !== 'ignored';

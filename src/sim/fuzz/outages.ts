@@ -39,6 +39,8 @@ export interface Outage {
   readonly draw: Pattern;
   /** The cluster in which it is most dangerous. A seed that begins with this outage gets that one. */
   readonly needs: Features;
+  /** The operator vouches for what happens afterwards, so no other fault is added. */
+  readonly isAlone?: true;
 }
 
 const withBmcs = { hasFenceDevices: true } as const;
@@ -71,13 +73,16 @@ export const outages: readonly Outage[] = [
   { draw: lostInMigration, needs: {} },
   { draw: frozenTarget, needs: {} },
   { draw: replacedMachine, needs: {} },
+  { draw: forcedQuorum, needs: { hasOlderAgents: false }, isAlone: true },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
 /** Returns the outages that make sense in this cluster. */
 export function outagesFor(plan: FuzzPlan): Outage[] {
   const hardware = ['hasPulseDisk', 'hasFenceDevices', 'hasSupplies'] as const;
-  return outages.filter(({ needs }) => hardware.every((name) => needs[name] !== true || plan[name] === true));
+  return outages.filter(
+    ({ needs, isAlone }) => !isAlone && hardware.every((name) => needs[name] !== true || plan[name] === true),
+  );
 }
 
 export function drawOutage({ draw }: Outage, plan: FuzzPlan, random: Random): TimedFault[] {
@@ -253,6 +258,29 @@ function frozenTarget({ random, plan, victim: node, leader }: Scene): TimedFault
 /** Another machine takes the node id of the victim, which may still run resources. */
 function replacedMachine({ victim }: Scene): TimedFault[] {
   return at(0, { kind: 'replace', node: victim });
+}
+
+/**
+ * One node misses the last changes, and is the only one to return after a power outage. An operator forces its quorum. Later the
+ * others boot together, and may form a ring of their own a moment before they find it.
+ */
+function forcedQuorum({ random, plan, victim: node, leader }: Scene): TimedFault[] {
+  const others = plan.nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
+  const bootMs = plan.times?.bootMs[1] ?? 2_000;
+  const outageMs = random.chance(0.5) ? 0 : random.int(5_000, 3 * plan.fenceBoundMs);
+  const forcedMs = outageMs + bootMs + 25_000;
+  const returnMs = forcedMs + random.int(2_000, 2 * plan.fenceBoundMs);
+  const corosync = (runs: boolean): Fault => ({ kind: 'corosync', node, runs });
+  const lateMs = returnMs + random.int(0, bootMs);
+  return [
+    ...at(0, { kind: 'power-off', nodes: [node] }),
+    ...at(outageMs / 2, request(leader, random.pick(plan.sids) ?? '', 'stopped')),
+    ...at(outageMs, { kind: 'power-off', nodes: others }),
+    ...at(outageMs + 1_000, { kind: 'power-on', nodes: [node] }),
+    ...at(forcedMs, { kind: 'force-quorum', node }),
+    ...at(returnMs, { kind: 'power-on', nodes: others }),
+    ...(random.chance(0.5) ? [...at(lateMs, corosync(false)), ...at(lateMs + 4_000, corosync(true))] : []),
+  ];
 }
 
 function slowBmc({ random, victim }: Scene): TimedFault[] {

@@ -122,6 +122,7 @@ class FuzzRun {
     while (verdict.violation === null && !settling.isDone && world.nowMs < untilMs) {
       if (world.nowMs >= onByMs) settling.checkAllRun();
       for (const node of world.nodes) if (checker.power.needsOperator(node)) node.powerOn();
+      if (checker.needsForcedQuorum()) this.#inject({ kind: 'force-quorum', node: world.nodes[0]?.nodeId ?? 1 });
       await world.runFor(sliceMs);
       checker.check();
       settling.check();

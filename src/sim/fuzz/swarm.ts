@@ -21,6 +21,8 @@ export interface FuzzMix {
   readonly hasFenceDevices?: boolean;
   /** VMs can lose their storage and their networks. */
   readonly hasSupplies?: boolean;
+  /** The cluster has two nodes and a witness. */
+  readonly hasWitness?: boolean;
 }
 
 /** Keeps these draws apart from those of the plan and of the world. */
@@ -47,7 +49,9 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   };
   // A short bound packs more faults into a storm, and leaves no time for a fence device.
   const hasDefaultBound = random.chance(drawn.hasDefaultTimes || outage !== undefined ? 0.8 : 0.1);
-  let plan: FuzzPlan = { ...newPlan(seed, mix.nodes, hasDefaultBound ? 60_000 : undefined), ...hardware };
+  const nodes = mix.hasWitness ? 3 : mix.nodes;
+  let plan: FuzzPlan = { ...newPlan(seed, nodes, hasDefaultBound ? 60_000 : undefined), ...hardware };
+  if (plan.nodes.length === 3 && (random.chance(0.15) || mix.hasWitness)) plan = withWitness(plan, random);
   if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
   if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
   plan = withOptions(plan, drawn, random);
@@ -61,10 +65,21 @@ function realTimes({ nodes }: FuzzPlan, random: Random): NonNullable<FuzzPlan['t
   return { tokenMs, consensusMs: 1.2 * tokenMs, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000, bootMs };
 }
 
+/** A small machine without a watchdog, and perhaps with a slow disk. Somebody may have given it the lowest id. */
+function withWitness(plan: FuzzPlan, random: Random): FuzzPlan {
+  const witnessId = random.pick([3, 3, 3, 1, 2]);
+  const witness = { isWitness: true, hasNoWatchdog: true, saveMs: [1, random.pick([30, 300]) ?? 30] } as const;
+  return { ...plan, nodes: plan.nodes.map((node) => (node.nodeId === witnessId ? { ...node, ...witness } : node)) };
+}
+
 /** A cluster in the middle of an upgrade. Fence devices came with the second version. */
 function withOlderAgents(plan: FuzzPlan, random: Random): FuzzPlan {
   const protocol = random.int(plan.hasFenceDevices || plan.hasPulseDisk ? 2 : 1, protocolVersion - 1);
-  return { ...plan, nodes: plan.nodes.map((node) => (random.chance(0.7) ? { ...node, protocol } : node)) };
+  // Older agents know no witness, so that node is never one of them.
+  return {
+    ...plan,
+    nodes: plan.nodes.map((node) => (random.chance(0.7) && !node.isWitness ? { ...node, protocol } : node)),
+  };
 }
 
 function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features, random: Random): FuzzPlan {
@@ -99,7 +114,8 @@ function withOutages(plan: FuzzPlan, first: Outage, random: Random): FuzzPlan {
   const faults = plan.faults.filter(({ atMs, fault }) => atMs === bootstrapMs && fault.kind === 'ask');
   const lastMs = (): number => Math.max(startedMs, ...faults.map(({ atMs }) => atMs));
   faults.push(...later(lastMs() + random.int(0, 5_000), drawOutage(first, plan, random)));
-  if (random.chance(0.2)) faults.push(...later(lastMs() + random.int(0, 60_000), anyOutage(plan, random)));
+  if (random.chance(0.2) && first.isAlone !== true)
+    faults.push(...later(lastMs() + random.int(0, 60_000), anyOutage(plan, random)));
   const { tokenMs = 0, consensusMs = 0, deviceTimeoutMs = 0, deviceSyncTimeoutMs = 0 } = plan.times ?? {};
   const deviceMs = plan.deviceVotes > 0 ? deviceTimeoutMs + deviceSyncTimeoutMs : 0;
   const faultsEndMs = lastMs() + tokenMs + consensusMs + plan.fenceBoundMs + 2 * deviceMs + 35_000;

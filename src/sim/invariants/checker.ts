@@ -12,6 +12,7 @@ import { FailoverChecker } from './failover.js';
 import type { Rule, Violation } from './invariants.js';
 import { PlacementJudge } from './placement.js';
 import { PowerChecker } from './power.js';
+import { deviceMs, newViewMs } from './promises.js';
 import { RescueChecker } from './rescues.js';
 import { ResetChecker } from './resets.js';
 import { Verdict } from './rules.js';
@@ -50,6 +51,8 @@ export class Checker {
   #before: Readonly<Record<string, ServiceRecord>> = {};
   /** The epoch of the newest view that has begun. */
   #epoch = 0;
+  /** The last time since the repair at which the newest log was not lost. */
+  #logKeptMs = 0;
   /** By index, when a leader last sent a new entry. */
   readonly #sentMs = new Map<number, number>();
   /** Time at which each `sid/nodeId` ended last. */
@@ -93,6 +96,7 @@ export class Checker {
   noteRepair(): void {
     this.noteFault({ kind: 'heal' });
     this.#decisions.noteRepair();
+    this.#logKeptMs = this.#world.nowMs;
   }
 
   noteViolation({ rule, text, sids = [] }: Violation): void {
@@ -139,6 +143,14 @@ export class Checker {
     if (runs) return;
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);
     this.#unseen.noteEnd(sid, nodeId);
+  }
+
+  /** True if only an operator can make the cluster continue, and the agents have had the time to show otherwise. */
+  needsForcedQuorum(): boolean {
+    const world = this.#world;
+    if (!this.#conditions.hasLostLog()) this.#logKeptMs = world.nowMs;
+    const isStuck = world.nowMs - this.#logKeptMs > 2 * newViewMs(world) + deviceMs(world);
+    return this.verdict.isExcused({ 'operator-forces-quorum': isStuck });
   }
 
   /** Returns the excuses that cover everything about a resource. */

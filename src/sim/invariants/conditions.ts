@@ -5,7 +5,7 @@
 
 import type { Entry, Message } from '../../core/log/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
-import { isDeviceQuorum, isQuorum, isVoter } from '../../core/state/electorate.js';
+import { isDeviceQuorum, isDeviceQuorumWithout, isQuorum, isVoter, votersOf } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
 import { firstRecordedVersion } from '../../core/versions.js';
 import type { Fault } from '../faults.js';
@@ -169,7 +169,9 @@ export class Conditions {
    */
   isConfigured(group: Group): boolean {
     const confs = group.map((nodeId) => this.#world.node(nodeId).corosync.conf);
-    const isQuorate = confs.every((conf) => areQuorate(conf, group, this.needsDevice(group)));
+    const isQuorate =
+      this.#world.state.electorate?.isForced === true ||
+      confs.every((conf) => areQuorate(conf, group, this.needsDevice(group)));
     return isQuorate && new Set(confs.map(({ nodes }) => JSON.stringify(nodes))).size === 1;
   }
 
@@ -184,10 +186,10 @@ export class Conditions {
     const isOlder = ({ nodeId, protocol }: SimNode): boolean =>
       protocol < firstRecordedVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
     if (nodes.some(isOlder)) return true;
-    const absent = state.electorate?.nodes.filter(({ nodeId }) => !group.includes(nodeId)) ?? [];
-    const absentIds = absent.map(({ nodeId }) => nodeId);
+    const { electorate = { nodes: [], expectedVotes: 0 } } = state;
+    const absent = votersOf(electorate).filter(({ nodeId }) => !group.includes(nodeId));
     const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));
-    if (hasLastView || (state.electorate !== undefined && !isDeviceQuorum(state.electorate, absentIds))) return false;
+    if (hasLastView || !isDeviceQuorumWithout(electorate, group)) return false;
     const newest = Math.max(...group.map((nodeId) => this.#world.node(nodeId).commitIndex));
     const isUnbroken = (nodeId: number): boolean =>
       absent.every((other) => {
@@ -195,6 +197,17 @@ export class Conditions {
         return this.healthy.hasHeld(nodeId, apartMs) && this.#quorate.hasHeld(nodeId, apartMs);
       });
     return newest < invariants.committedIndex || !group.some(isUnbroken);
+  }
+
+  /** True if all nodes run, and those that have kept their stores cannot know that they have the newest log. */
+  hasLostLog(): boolean {
+    const { nodes, state } = this.#world;
+    const intact = nodes.flatMap(({ nodeId, disk, hasLostStore }) =>
+      disk.record?.valid && !hasLostStore ? nodeId : [],
+    );
+    if (state.electorate === undefined || !nodes.every(({ nodeId }) => this.present.hasHeld(nodeId))) return false;
+    const isEnough = isQuorum(state.electorate, intact) || isDeviceQuorum(state.electorate, intact);
+    return nodes.some(({ hasLostStore }) => hasLostStore) && (!isEnough || this.mayBeStale(intact));
   }
 
   /** True if the last view of the node has that one in it, or has left it behind. It knows nothing of a later view (§2.6). */
@@ -225,7 +238,8 @@ export class Conditions {
     const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
     const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
     const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;
-    return isInOrder && votes && this.#writes(node) && watchdog !== null && watchdog.trouble === null;
+    const isProtected = node.options.isWitness === true || (watchdog !== null && watchdog.trouble === null);
+    return isInOrder && votes && this.#writes(node) && isProtected;
   }
 
   /** A ring that has delivered nothing for longer than a new one needs to form proves no quorum. */
@@ -244,9 +258,9 @@ export class Conditions {
     return !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
   }
 
-  #isOnDisk({ nodeId, agent }: SimNode): boolean {
+  #isOnDisk({ nodeId, agent, options }: SimNode): boolean {
     const { pulseDisk, nowMs } = this.#world;
-    if (pulseDisk === null || agent === null) return false;
+    if (pulseDisk === null || agent === null || options.isWitness) return false;
     const { fails, hangs, writeMs, tornRate } = pulseDisk.behaviourOn(nodeId);
     if (writeMs > slowDiskMs) this.#slowUntilMs.set(nodeId, nowMs + writeMs);
     return !fails && !hangs && nowMs >= (this.#slowUntilMs.get(nodeId) ?? 0) && tornRate === 0;
@@ -269,6 +283,7 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'cable',
   'confirm-off',
   'device-reach',
+  'force-quorum',
   'loss',
   'pulse-disk',
   'storage',

@@ -49,6 +49,7 @@ export const excuses = {
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two returns in vain, a node would stay out of the ring for minutes',
   'operator-confirms-off': 'a replaced machine had no armed watchdog, or ran an unmanaged resource',
+  'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
   'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
   'operator-powers-on': 'Holdfast leaves a node off that is in maintenance, removed, or was replaced',
 } as const;

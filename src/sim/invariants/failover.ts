@@ -74,7 +74,7 @@ export class FailoverChecker {
     for (const { nodeId, power } of Object.values(state.nodes))
       this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
     let known: RulesInForce | undefined;
-    const rules = (): RulesInForce => (known ??= rulesInForce(state));
+    const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world.witnessIds));
     for (const service of Object.values(state.services)) {
       const { sid } = service;
       this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
@@ -122,7 +122,9 @@ export class FailoverChecker {
     this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
     // A single node with a working uplink hears nobody either, so it may be the one that has lost the network.
     const { nodes, supplies } = this.#world;
-    const working = nodes.filter(({ nodeId, agent }) => agent !== null && supplies.uplink(nodeId).state === 'works');
+    const working = nodes.filter(
+      ({ nodeId, agent, options }) => agent !== null && !options.isWitness && supplies.uplink(nodeId).state === 'works',
+    );
     const isMute = group.some((nodeId) => supplies.uplink(nodeId).state === 'mute');
     this.#obstacles.note('mute-switch', isMute && working.length < 2);
   }
@@ -228,7 +230,7 @@ export class FailoverChecker {
     const viewMs = deviceMs(this.#world) > 0 ? newViewMs(this.#world) + deviceMs(this.#world) : 0;
     const promisedMs = viewMs + evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
     if (!this.#degraded.hasHeld(sid, promisedMs)) return;
-    const rules = rulesInForce(state);
+    const rules = rulesInForce(state, this.#world.witnessIds);
     const [group] = this.#inOneRing(promisedMs);
     if (group === undefined || nodeId === null || !group.includes(nodeId)) return;
     const refuge = this.#refuges(service, rules, group).find((id) => supplies.suppliedMs(sid, id) >= promisedMs);

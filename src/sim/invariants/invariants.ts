@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { DurableRecord } from '../../core/log/log.js';
-import type { Entry } from '../../core/log/messages.js';
+import type { Entry, Snapshot } from '../../core/log/messages.js';
 import { apply } from '../../core/state/apply.js';
 import { type ApplyResult, type ClusterState, emptyState, type ServiceRecord } from '../../core/state/cluster-state.js';
 import type { Electorate } from '../../core/state/electorate.js';
@@ -56,7 +56,7 @@ export type Rule =
   | 'wire-differs';
 
 /** A machine as the rules see it. `SimNode` is one. */
-export interface Witness {
+export interface Machine {
   readonly nodeId: number;
   readonly name: string;
   readonly up: boolean;
@@ -79,7 +79,7 @@ export interface Witness {
 
 export interface InvariantsInput {
   readonly nowMs: () => number;
-  readonly witnesses: () => readonly Witness[];
+  readonly machines: () => readonly Machine[];
   /** The electorate by corosync's configuration, which is in force until the log has one. */
   readonly configured: Electorate;
   readonly onViolation: (violation: Violation) => void;
@@ -110,11 +110,11 @@ export class Invariants {
   readonly violations: Violation[] = [];
   /** The rules that have had something to check. */
   readonly exercised = new Set<Rule>();
-  /** The true log, from `baseIndex` + 1 on. */
+  /** The true log. An entry since the last forced quorum is at its index − `baseIndex` − 1. */
   readonly trueLog: Entry[] = [];
-  readonly baseIndex: number;
+  baseIndex: number;
   /** The state that the true log adds up to. */
-  readonly oracle: ClusterState;
+  oracle: ClusterState;
   readonly #input: InvariantsInput;
   /** For each service, its past records, each with the index from which on it was valid. */
   readonly #history = new Map<string, { readonly index: number; readonly service: ServiceRecord | undefined }[]>();
@@ -159,8 +159,8 @@ export class Invariants {
 
   // ---- resources and watchdogs ----
 
-  begins(sid: string, on: Witness): void {
-    const others = this.#input.witnesses().filter((node) => node !== on && node.running.has(sid));
+  begins(sid: string, on: Machine): void {
+    const others = this.#input.machines().filter((node) => node !== on && node.running.has(sid));
     this.#overlaps.set(copyKey(sid, on), new Set(others.map(({ bootId }) => bootId)));
     for (const node of others) this.#overlaps.get(copyKey(sid, node))?.add(on.bootId);
     this.exercised.add('runs-twice');
@@ -175,7 +175,7 @@ export class Invariants {
    * ignored and is managed again needs the watchdog only once the node knows that. Until then no other node may start
    * the service, which the rule `runs-twice` checks.
    */
-  watched(node: Witness, knownIndex = node.commitIndex): string[] {
+  watched(node: Machine, knownIndex = node.commitIndex): string[] {
     const { services, disarm, nodes } = this.oracle;
     if (disarm?.phase === 'disarmed' || nodes[node.nodeId]?.unprotected) return [];
     return [...node.running].filter((sid) => {
@@ -192,7 +192,7 @@ export class Invariants {
    * may have released its watchdog already, and cannot arm it without a lease. If the watchdog could not be armed, only the
    * services that are assigned to the node must have ended. A stray on it cannot be assigned to any node.
    */
-  mustHaveEnded(node: Witness, knownIndex = node.commitIndex): string[] {
+  mustHaveEnded(node: Machine, knownIndex = node.commitIndex): string[] {
     const watched = this.watched(node, knownIndex);
     if (!node.hasWatchdogRefused) return watched;
     return watched.filter((sid) => {
@@ -202,7 +202,7 @@ export class Invariants {
   }
 
   /** The node disarms its watchdog. Its agent knew the log up to `knownIndex` when it decided to. */
-  releases(node: Witness, knownIndex: number): void {
+  releases(node: Machine, knownIndex: number): void {
     this.exercised.add('disarmed');
     const watched = this.watched(node, knownIndex);
     if (watched.length > 0)
@@ -212,8 +212,10 @@ export class Invariants {
   // ---- the log ----
 
   /** An agent has committed entries. `from` and `to` are its records before and after. */
-  committed(node: Witness, from: DurableRecord, to: DurableRecord, state: ClusterState): void {
-    for (let index = from.commitIndex + 1; index <= to.commitIndex; index++) {
+  committed(node: Machine, from: DurableRecord, to: DurableRecord, state: ClusterState): void {
+    const { forcedIndex = 0 } = to.snapshot.state;
+    if (forcedIndex > (this.oracle.forcedIndex ?? 0)) this.#forced(to.snapshot);
+    for (let index = Math.max(from.commitIndex, forcedIndex) + 1; index <= to.commitIndex; index++) {
       this.#committed(node, index, entryAt(to, index) ?? entryAt(from, index), to.commitIndex);
     }
     const jumped = to.snapshot !== from.snapshot && to.snapshot.index > from.commitIndex;
@@ -222,7 +224,14 @@ export class Invariants {
     this.#compare(node, to.commitIndex, state);
   }
 
-  #committed(node: Witness, index: number, entry: Entry | undefined, to: number): void {
+  /** An operator has made this snapshot the truth, whatever was committed before. */
+  #forced({ index, state }: Snapshot): void {
+    this.oracle = structuredClone(state);
+    this.baseIndex = index - this.trueLog.length;
+    this.#noteServices(index, [...new Set([...this.#history.keys(), ...Object.keys(state.services)])]);
+  }
+
+  #committed(node: Machine, index: number, entry: Entry | undefined, to: number): void {
     const first = this.trueLog[index - this.baseIndex - 1];
     if (first !== undefined) {
       this.exercised.add('log-changed');
@@ -240,7 +249,7 @@ export class Invariants {
     this.#first(node, entry);
   }
 
-  #first(node: Witness, entry: Entry): void {
+  #first(node: Machine, entry: Entry): void {
     this.#checkStored(node, entry);
     this.trueLog.push(entry);
     this.#forgetSettled();
@@ -257,10 +266,10 @@ export class Invariants {
    * Checks that a quorum has stored the entry. The newest electorate counts, even if it comes with this entry. While
    * the electorate changes, the entry needs a quorum of the old one and of the new one.
    */
-  #checkStored(node: Witness, entry: Entry): void {
+  #checkStored(node: Machine, entry: Entry): void {
     this.exercised.add('commit-without-quorum');
     const holders = new Set<number>();
-    for (const { nodeId, stored, hasLostStore } of this.#input.witnesses()) {
+    for (const { nodeId, stored, hasLostStore } of this.#input.machines()) {
       // A node that has lost its store may have stored the entry before. It is not part of any quorum until the others
       // have brought it up to date.
       if (hasLostStore) holders.add(nodeId);
@@ -272,13 +281,8 @@ export class Invariants {
     const { command } = entry;
     const newest = command.type === 'electorate' ? command.electorate : this.oracle.electorate;
     const electorate = newest ?? this.#input.configured;
-    // A quorum device votes, but stores nothing. Its votes do not count while the electorate changes.
-    const sides = electorate.former
-      ? [
-          { ...electorate, deviceVotes: 0 },
-          { ...electorate.former, deviceVotes: 0 },
-        ]
-      : [electorate];
+    // A quorum device votes, but stores nothing.
+    const sides = electorate.former ? [electorate, electorate.former] : [electorate];
     for (const { nodes, expectedVotes, deviceVotes = 0 } of sides) {
       const votes = nodes.reduce((sum, voter) => (holders.has(voter.nodeId) ? sum + voter.votes : sum), deviceVotes);
       if (votes > expectedVotes / 2) continue;
@@ -306,7 +310,7 @@ export class Invariants {
     }
   }
 
-  #compare(node: Witness, index: number, state: ClusterState): void {
+  #compare(node: Machine, index: number, state: ClusterState): void {
     if (index !== this.committedIndex || isDeepStrictEqual(state, this.oracle)) return;
     this.violate('state-differs', `${node.name} has a state at entry ${index} that does not follow from the log`);
   }
@@ -335,14 +339,14 @@ export class Invariants {
       this.violate('fenced-alive', `${node.name} reports that it runs nothing, and runs ${watched.join(' ')}`, watched);
   }
 
-  #alive(nodeId: number, bootId: string): Witness | undefined {
-    return this.#input.witnesses().find((node) => node.nodeId === nodeId && node.up && node.bootId === bootId);
+  #alive(nodeId: number, bootId: string): Machine | undefined {
+    return this.#input.machines().find((node) => node.nodeId === nodeId && node.up && node.bootId === bootId);
   }
 
   // ---- operations ----
 
   /** An agent that knows the log up to `commitIndex` begins an operation. */
-  operates(node: Witness, operation: 'start' | 'stop' | 'migrate', sid: string, commitIndex: number): void {
+  operates(node: Machine, operation: 'start' | 'stop' | 'migrate', sid: string, commitIndex: number): void {
     const service = this.#serviceAt(sid, commitIndex);
     this.exercised.add('unjustified');
     if (operation === 'stop' && service?.state === 'started' && !belongsTo(service, node) && !node.stopsAll)
@@ -362,11 +366,11 @@ export class Invariants {
   }
 
   /** True if the node's copy has truly run at the same time as the one on the boot that the log names. */
-  #isSecondCopy({ sid, state, bootId }: ServiceRecord, node: Witness): boolean {
+  #isSecondCopy({ sid, state, bootId }: ServiceRecord, node: Machine): boolean {
     return state === 'started' && bootId !== null && this.#overlaps.get(copyKey(sid, node))?.has(bootId) === true;
   }
 
-  #isFenced(node: Witness): boolean {
+  #isFenced(node: Machine): boolean {
     return this.oracle.nodes[node.nodeId]?.fencedBootIds.includes(node.bootId) ?? false;
   }
 
@@ -381,11 +385,11 @@ export class Invariants {
 }
 
 /** True if the service is assigned to this boot of the node. */
-function belongsTo({ state, nodeId, bootId }: ServiceRecord, node: Witness): boolean {
+function belongsTo({ state, nodeId, bootId }: ServiceRecord, node: Machine): boolean {
   return heldStates.has(state) && nodeId === node.nodeId && bootId === node.bootId;
 }
 
-function copyKey(sid: string, { bootId }: Witness): string {
+function copyKey(sid: string, { bootId }: Machine): string {
   return `${sid} ${bootId}`;
 }
 

@@ -15,9 +15,11 @@ export interface RulesInForce {
   readonly apart: readonly Rule[];
   readonly together: readonly Rule[];
   readonly nodeRules: readonly NodeAffinityRule[];
+  /** Nothing runs on these nodes. */
+  readonly witnessIds: readonly number[];
 }
 
-export function rulesInForce(state: ClusterState): RulesInForce {
+export function rulesInForce(state: ClusterState, witnessIds: readonly number[] = []): RulesInForce {
   const services = Object.values(state.services);
   const nodeNames = Object.values(state.nodes).map(({ name }) => name);
   const rules = Object.values(state.rules);
@@ -32,6 +34,7 @@ export function rulesInForce(state: ClusterState): RulesInForce {
     for (const sid of rule.resources) allowed.set(sid, [...(allowed.get(sid) ?? []), names]);
   }
   return {
+    witnessIds,
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),

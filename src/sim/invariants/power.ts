@@ -158,10 +158,20 @@ export class PowerChecker {
     const { lagMs, linkOutageMs } = world.bmcs.behaviourOf(name);
     if (!isSilent || !isHolder || !hasDevice || linkOutageMs > 0) return null;
     if (record?.state !== 'online' || record.power !== undefined || world.network.options.blocksPulses) return null;
-    const sentMs = Math.max(newViewMs(world), state.options.fenceSilenceS * 1_000 + deviceMs(world) + newsMs);
+    const silenceMs = state.options.fenceSilenceS * 1_000;
+    // Silence counts from the vote of a quorum device on, and a view that needs this vote waits for the lost node to notice.
+    const votedMs = deviceMs(world) > 0 ? world.times.tokenMs + world.times.consensusMs : 0;
+    const needsDevice = conditions.needsDevice(rest);
+    const viewMs = needsDevice
+      ? votedMs + newViewMs(world) + deviceMs(world) + newsMs
+      : votedMs > 0
+        ? 0
+        : newViewMs(world);
+    const sentMs = Math.max(viewMs, votedMs + silenceMs + newsMs);
     const provedMs = sentMs + (node.up ? lagMs : 0) + confirmMs;
-    // Near the end of the lease, the node is left to its watchdog.
-    if (sentMs + newsMs > leaseMs(record.fenceBoundMs) || provedMs >= takeoverMs(world)) return null;
+    // Near the end of the lease, the node is left to its watchdog, unless no view could begin before that.
+    const isTooLate = !needsDevice && sentMs + newsMs > leaseMs(record.fenceBoundMs);
+    if (isTooLate || provedMs >= takeoverMs(world)) return null;
     return { node, bootId, byMs: nowMs + provedMs };
   }
 

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { Agent, type AgentLog, type AgentPorts } from '../../agent/agent.js';
 import type { Effect } from '../../core/log/effects.js';
 import type { DurableRecord } from '../../core/log/log.js';
-import { isQuorate } from '../../core/log/membership.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
 import { follow, type Lrm, monitorGapMs, reconcile } from '../../core/lrm/lrm.js';
@@ -13,6 +12,7 @@ import { newRound } from '../../core/manager/round.js';
 import { decideInFull, goesOn } from '../../core/manager/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
+import { viewContext } from '../../core/node/step.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { mayPropose } from '../../core/state/proposers.js';
 import { wireCodec } from '../../wire/codec.js';
@@ -134,19 +134,12 @@ export class HostedAgent extends Agent {
 
   /** Puts commands into the log at once, whoever has to decide on them in a real cluster. Does nothing unless this agent leads. */
   decide(commands: readonly Command[]): void {
-    const { cluster, membership } = this.node;
+    const { cluster } = this.node;
     if (cluster === null) return;
     const { clock, cluster: corosync } = this.#ports;
     const asked = { nodeId: cluster.selfId, requestId: 'simulator' };
     const proposals = commands.map((command) => ({ command, origin: mayPropose('user', command) ? asked : null }));
-    const context = {
-      configured: cluster.configured,
-      rideThroughMs: cluster.budget.rideThroughMs,
-      participants: cluster.peers,
-      quorate: isQuorate(membership),
-      nowMs: clock.bootMs(),
-      wallMs: clock.wallMs(),
-    };
+    const context = viewContext(this.node, cluster, { bootMs: clock.bootMs(), wallMs: clock.wallMs() });
     const effects: Effect[] = [];
     propose(cluster.replica, proposals, context, effects);
     for (const effect of effects) {

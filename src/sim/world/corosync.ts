@@ -17,6 +17,8 @@ import type { Random, Timeline } from './time.js';
 /** The parts of corosync.conf in which machines may differ. */
 export interface CorosyncConf {
   readonly nodes: readonly ClusterNode[];
+  /** Absent if there are none. */
+  readonly witnessIds?: readonly number[];
   /** 0: there is no quorum device. */
   readonly deviceVotes: number;
   /** Options that are switched on in the quorum section, `two_node` for example. */
@@ -128,11 +130,12 @@ export class SimCorosync {
   get configuration(): ClusterConfiguration {
     const { nodeId: localNodeId, times } = this.#world;
     const { tokenMs, consensusMs, deviceTimeoutMs, deviceSyncTimeoutMs } = times;
-    const { nodes, deviceVotes, quorumOptions } = this.#conf;
+    const { nodes, witnessIds, deviceVotes, quorumOptions } = this.#conf;
     return {
       localNodeId,
       clusterName: 'simulated',
       nodes,
+      ...(witnessIds && { witnessIds }),
       expectedVotes: votesIn(this.#conf),
       deviceVotes,
       tokenMs,

@@ -7,62 +7,18 @@ import { recentResets, resetsToRemember } from '../../core/node/earlier-resets.j
 import { isIsolated } from '../../core/node/isolation.js';
 import type { AsideMemory, NodeOptions, SelfReset } from '../../core/node/local-node.js';
 import { protocolVersion } from '../../core/versions.js';
-import type { Invariants, Witness } from '../invariants/invariants.js';
+import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
-import { SimCluster, type SimCodec } from './cluster.js';
-import { type CorosyncTimes, SimCorosync } from './corosync.js';
-import type { SimBmcs } from './fence-devices.js';
-import type { SimNetwork } from './network.js';
-import type { LogLine, NodeDefaults, Reset, SimNodeOptions, TruthChange, WorldOptions } from './options.js';
-import { SimDiskPort, SimDiskProcess, type SimPulseDisk } from './pulse-disk.js';
+import { SimCluster } from './cluster.js';
+import { SimCorosync } from './corosync.js';
+import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
+import { SimDiskPort, SimDiskProcess } from './pulse-disk.js';
 import { SimPulses, simCorosyncService } from './pulses.js';
-import {
-  migratesLive,
-  type ServiceLoads,
-  SimLoadMeter,
-  type SimResources,
-  simDrivers,
-  type Truth,
-} from './resources.js';
+import { migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
 import { SimDisk, SimStore } from './store.js';
-import type { SimSupplies } from './supplies.js';
-import { type Random, type Range, type Timeline, VirtualClock } from './time.js';
+import type { Surroundings } from './surroundings.js';
+import { VirtualClock } from './time.js';
 import { SimKeeper, SimWatchdogDevice } from './watchdog.js';
-
-/** The parts of a world that its machines share. */
-export interface Surroundings {
-  readonly timeline: Timeline;
-  readonly random: Random;
-  readonly network: SimNetwork;
-  readonly resources: SimResources;
-  readonly loads: ServiceLoads;
-  readonly codec: SimCodec;
-  readonly invariants: Invariants;
-  readonly resourceTypes: readonly string[];
-  readonly bootMs: Range;
-  readonly offAfterResetMs: Range | null;
-  readonly restartAgentMs: Range | null;
-  readonly saveMs: Range;
-  readonly times: CorosyncTimes;
-  /** Returns null if the machines share none. */
-  readonly pulseDisk: () => SimPulseDisk | null;
-  readonly bmcs: SimBmcs;
-  readonly supplies: SimSupplies;
-  readonly watchesSupplies: boolean;
-  readonly portsOf: WorldOptions['portsOf'];
-  /** The nodes whose agents run. */
-  readonly beaconSenders: () => readonly number[];
-  readonly nodeByName: (name: string) => SimNode | undefined;
-  readonly nodeById: (nodeId: number) => SimNode | undefined;
-  /** Called when an agent has entered another view, has begun or has ended. */
-  readonly onView: () => void;
-  /** Lets the continuations of promises run before the next event. */
-  readonly settle: () => void;
-  readonly onTruth: (change: TruthChange) => void;
-  readonly onReset: (reset: Reset) => void;
-  readonly onLog: (line: LogLine) => void;
-  readonly nextPid: () => number;
-}
 
 /** Corosync's client considers an event loop stuck that handles no event for this long (host/corosync/cluster.ts). */
 const stuckMs = 10_000;
@@ -76,7 +32,7 @@ interface Process {
   readonly keeper: SimKeeper | null;
 }
 
-export class SimNode implements Witness {
+export class SimNode implements Machine {
   readonly nodeId: number;
   readonly name: string;
   readonly options: SimNodeOptions;
@@ -107,7 +63,7 @@ export class SimNode implements Witness {
   /** False: a reset that the keeper asks for does not happen, so that the watchdog has to do it. */
   resetWorks = true;
   clock: VirtualClock;
-  readonly #world: Surroundings;
+  readonly #world: Surroundings<SimNode>;
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
@@ -126,7 +82,7 @@ export class SimNode implements Witness {
   #selfResets: readonly SelfReset[] = [];
   #agentStarts = 0;
 
-  constructor(world: Surroundings, options: SimNodeOptions, defaults: NodeDefaults) {
+  constructor(world: Surroundings<SimNode>, options: SimNodeOptions, defaults: NodeDefaults) {
     this.#world = world;
     this.options = options;
     this.#generation = defaults.generation ?? 0;
@@ -154,7 +110,7 @@ export class SimNode implements Witness {
   /** The process goes on when an agent ends. The next agent gets another one only if there is another disk by then. */
   #presentDiskProcess(): SimDiskProcess | null {
     const { timeline, random, pulseDisk } = this.#world;
-    const disk = pulseDisk();
+    const disk = this.options.isWitness ? null : pulseDisk();
     if (disk === null || this.#diskProcess?.disk === disk) return disk && this.#diskProcess;
     const isPlugged = (): boolean => !this.corosync.unplugged && pulseDisk() === disk;
     return new SimDiskProcess({ timeline, random, disk, nodeId: this.nodeId, isPlugged });
@@ -492,8 +448,12 @@ export class SimNode implements Witness {
   }
 
   #ports(cluster: SimCluster, pulses: SimPulses, keeper: SimKeeper | null, state: ProcessState): AgentPorts {
-    const { timeline, random, resources, supplies, resourceTypes, saveMs, codec, invariants } = this.#world;
-    const { clock, boots } = this;
+    const { timeline, random, resources, supplies, resourceTypes, codec, invariants } = this.#world;
+    const {
+      clock,
+      boots,
+      options: { saveMs = this.#world.saveMs },
+    } = this;
     const inLoop = {
       bootMs: () => clock.bootMs(),
       wallMs: () => clock.wallMs(),

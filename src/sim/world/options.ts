@@ -91,6 +91,10 @@ export interface SimNodeOptions {
   /** The machine is off, and not in corosync.conf. */
   readonly isSpare?: boolean;
   readonly hasNoWatchdog?: boolean;
+  /** corosync.conf names it a witness. It does not reach the heartbeat disk. */
+  readonly isWitness?: boolean;
+  /** Default: that of the world. */
+  readonly saveMs?: Range;
   /** Called for each run of the agent, to keep its incidents. */
   readonly incidents?: (clock: Clock) => NonNullable<AgentPorts['incidents']>;
   /** The watchdog can never be stopped once it has been started. */

@@ -30,6 +30,9 @@ export class SimPulseDisk {
   readonly #slots = new Map<number, DiskPulse | null>();
   readonly #behaviour = new Map<number, DiskBehaviour>();
 
+  /** @param withoutIds the nodes that are not connected to it */
+  constructor(readonly withoutIds: readonly number[] = []) {}
+
   behaviourOn(nodeId: number): DiskBehaviour {
     return this.#behaviour.get(nodeId) ?? healthy;
   }
@@ -42,7 +45,7 @@ export class SimPulseDisk {
 
   /** Can pulses of one machine reach the other, now or later? */
   connects(a: number, b: number): boolean {
-    return [a, b].every((nodeId) => !this.behaviourOn(nodeId).fails);
+    return [a, b].every((nodeId) => !this.withoutIds.includes(nodeId) && !this.behaviourOn(nodeId).fails);
   }
 
   write(nodeId: number, pulse: DiskPulse | null): void {

@@ -14,11 +14,12 @@ import { areQuorate, type CorosyncConf, type CorosyncTimes, type SimCorosync, vo
 import { SimBmcs } from './fence-devices.js';
 import { GivenBmcs } from './given-bmcs.js';
 import { SimNetwork, SimQuorumDevice } from './network.js';
-import { SimNode, type Surroundings } from './node.js';
+import { SimNode } from './node.js';
 import type { Declaration, NetworkOptions, Reset, SimNodeOptions, WorldOptions } from './options.js';
 import { type DiskBehaviour, SimPulseDisk } from './pulse-disk.js';
 import { type ResourceBehaviour, ServiceLoads, SimResources } from './resources.js';
 import { SimSupplies } from './supplies.js';
+import type { Surroundings } from './surroundings.js';
 import { Random, type SimEvent, Timeline } from './time.js';
 
 /** Continuations of promises run at least once in this many events, even if none is known to wait. */
@@ -40,6 +41,7 @@ export class World {
   readonly loads = new ServiceLoads();
   readonly invariants: Invariants;
   readonly nodes: SimNode[] = [];
+  readonly witnessIds: readonly number[];
   /** Machines that were taken out of the network, and whose node ids other machines have now. They may still run. */
   readonly replaced: SimNode[] = [];
   readonly resets: Reset[] = [];
@@ -53,7 +55,7 @@ export class World {
   readonly #times: CorosyncTimes;
   readonly #timeline = new Timeline();
   readonly #options: WorldOptions;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: Surroundings<SimNode>;
   /** The corosync.conf with which the cluster begins. */
   readonly #firstConf: CorosyncConf;
   #unsettled = true;
@@ -70,7 +72,8 @@ export class World {
       deviceTimeoutMs: options.deviceTimeoutMs ?? 1_000,
       deviceSyncTimeoutMs: options.deviceSyncTimeoutMs ?? 1_000,
     };
-    this.#pulseDisk = options.hasPulseDisk ? new SimPulseDisk() : null;
+    this.witnessIds = options.nodes.flatMap(({ nodeId, isWitness }) => (isWitness ? nodeId : []));
+    this.#pulseDisk = options.hasPulseDisk ? new SimPulseDisk(this.witnessIds) : null;
     this.network = new SimNetwork(
       {
         timeline: this.#timeline,
@@ -97,6 +100,7 @@ export class World {
       onCommand: (action, command) => options.observer?.[action === 'off' ? 'shot' : 'poweredOn']?.(command),
     });
     this.#firstConf = {
+      ...(this.witnessIds.length > 0 && { witnessIds: this.witnessIds }),
       nodes: options.nodes
         .filter(({ isSpare = false }) => !isSpare)
         .map(({ nodeId, name, votes = 1 }) => ({ nodeId, name, votes })),
@@ -264,7 +268,7 @@ export class World {
   /** Gives the machines a pulse disk, or takes it away. Agents read their configuration only when they start. */
   sharePulseDisk(isShared: boolean): void {
     if (isShared === (this.#pulseDisk !== null)) return;
-    this.#pulseDisk = isShared ? new SimPulseDisk() : null;
+    this.#pulseDisk = isShared ? new SimPulseDisk(this.witnessIds) : null;
     for (const node of this.nodes) node.endAgent(0);
     this.#noteReach();
   }
@@ -499,7 +503,7 @@ export class World {
     const { initial, observer } = this.#options;
     return new Invariants(initial, {
       nowMs: () => this.nowMs,
-      witnesses: () => (this.replaced.length === 0 ? this.nodes : [...this.nodes, ...this.replaced]),
+      machines: () => (this.replaced.length === 0 ? this.nodes : [...this.nodes, ...this.replaced]),
       configured: { ...this.#firstConf, expectedVotes: votesIn(this.#firstConf) },
       onViolation: (violation) => observer?.violation?.(violation),
       onCommitted: (entry, result) => observer?.committed?.(entry, result),
@@ -511,7 +515,7 @@ export class World {
     });
   }
 
-  #newSurroundings(): Surroundings {
+  #newSurroundings(): Surroundings<SimNode> {
     const { bootMs = [500, 1_500], offAfterResetMs = null, restartAgentMs = [1_000, 2_000] } = this.#options;
     const { saveMs = [1, 30], codec, log, observer } = this.#options;
     const { invariants } = this;

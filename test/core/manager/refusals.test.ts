@@ -107,6 +107,7 @@ class ArbitraryCluster {
       serviceLoads: new Map(),
       leaseMs: 46_000,
       inRing: [],
+      witnessIds: [],
       shotSilenceMs: 4_500,
       nowMs: this.nowMs,
       memory: this.memory,

@@ -9,7 +9,7 @@ import { propose } from '../../log/replication.js';
 import { limits } from '../../state/cluster-state.js';
 import type { FenceDevice, PowerAnswer } from '../../state/fence-devices.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
-import { isInView } from '../members.js';
+import { isInView, isWitness } from '../members.js';
 import { statusLimitMs } from './calls.js';
 import type { Failure } from './memory.js';
 
@@ -31,7 +31,8 @@ export function checkDevices(node: LocalNode, cluster: ClusterPart, context: Vie
     deviceChecks.done.clear();
     return;
   }
-  if (replica.view === null) return;
+  // A witness need not reach the devices, because it hardly ever leads.
+  if (replica.view === null || (replica.leadership === null && isWitness(cluster, selfId))) return;
   distrust(node, cluster, context, effects);
   const { nowMs } = context;
   if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * statusLimitMs) return;

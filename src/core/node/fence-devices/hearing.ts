@@ -2,7 +2,7 @@
 
 import type { DiskPulse } from '../../links/disk-pulse.js';
 import { isSameMachine } from '../../state/cluster-state.js';
-import { deviceTimeoutMs, isDeviceQuorum, isQuorum } from '../../state/electorate.js';
+import { isDeviceQuorum, isQuorum } from '../../state/electorate.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 
 /** Pulses come every second and up to 250 ms late. One lost pulse is no outage. */
@@ -70,11 +70,11 @@ function isSilenceReported({ peers }: ClusterPart, nodeId: number): boolean {
 }
 
 /**
- * Returns how long a lost node must be silent before it may be powered off. For as long as a quorum device may need, two nodes can
- * both believe that they have its vote.
+ * Returns how long a lost node must be silent before it may be powered off. A quorum device adds nothing: two nodes can both
+ * believe that they have its vote, but only one of them can commit a power-off.
  */
 export function requiredSilenceMs(node: LocalNode, cluster: ClusterPart): number {
-  return configuredSilenceMs(node) + ringAllowanceMs(node, cluster) + deviceTimeoutMs(cluster.electorate);
+  return configuredSilenceMs(node) + ringAllowanceMs(node, cluster);
 }
 
 function configuredSilenceMs({ log }: LocalNode): number {

@@ -1,0 +1,56 @@
+/** Which agent leads (§3). All judge by the same heartbeats, their own included, so they agree without an election. */
+
+import { isPossible } from './epochs.js';
+import { isLive, type Peer, silentAfterMs } from './membership.js';
+import type { StartViewChange } from './messages.js';
+import type { Replica, ViewContext } from './replica.js';
+
+/**
+ * An agent that was heard this recently is alive, whoever judges. Between this time and `silentAfterMs`, two nodes may
+ * judge differently.
+ */
+const surelyLiveMs = silentAfterMs / 2;
+
+/** An agent that missed a forced quorum may not even know that it is in a quorum. A witness may be slow, and reach no BMC. */
+function precedes(a: Peer, b: Peer): boolean {
+  const byForce = (b.heartbeat?.forcedIndex ?? 0) - (a.heartbeat?.forcedIndex ?? 0);
+  const byRole = Number(a.heartbeat?.leadsLast ?? false) - Number(b.heartbeat?.leadsLast ?? false);
+  return (byForce || byRole || a.nodeId - b.nodeId) < 0;
+}
+
+/**
+ * Should this node lead? Agents that cannot store the log are passed over: a leader that forgets which epoch it has
+ * entered could lead the same epoch twice.
+ */
+export function isCandidate(replica: Replica, context: ViewContext): boolean {
+  const self = context.participants.get(replica.selfId);
+  if (!replica.storing || self === undefined) return false;
+  for (const peer of context.participants.values()) {
+    const isAble = isLive(peer, replica.selfId, context.nowMs) && peer.heartbeat?.storing !== false;
+    if (isAble && precedes(peer, self) && !replica.distrusted.has(peer.nodeId)) return false;
+  }
+  return true;
+}
+
+/**
+ * Returns why this node does not follow a candidate, as a clause that could follow "but", or null if it does. If every
+ * member could make itself the leader, every member could decide where services run.
+ */
+export function whyNotFollow(
+  { distrusted }: Replica,
+  candidateId: number,
+  { epoch }: StartViewChange,
+  { participants, nowMs }: ViewContext,
+): string | null {
+  if (!isPossible(epoch)) return `there is no epoch ${epoch}`;
+  if (distrusted.has(candidateId)) return 'the log of its last view was impossible';
+  const candidate = participants.get(candidateId);
+  const isBetter = (peer: Peer): boolean =>
+    peer.heartbeat?.storing === true &&
+    nowMs - peer.heardMs <= surelyLiveMs &&
+    !distrusted.has(peer.nodeId) &&
+    candidate !== undefined &&
+    precedes(peer, candidate);
+  const better = [...participants.values()].find(isBetter);
+  return better === undefined ? null : `the node with id ${better.nodeId} has to`;
+}

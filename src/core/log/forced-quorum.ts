@@ -1,0 +1,150 @@
+/**
+ * Forced quorum (§3): an operator confirms that all absent nodes are off, and the others continue with the newest log among them.
+ *
+ * That log may lack committed entries, so it must replace the log of every node that returns. It is therefore folded into a
+ * snapshot at an index that no earlier log has reached, the `forcedIndex`, and such a node installs it like any other snapshot.
+ */
+
+import { apply } from '../state/apply.js';
+import { type ClusterState, type Command, copyState, isFenced, type ServiceRecord } from '../state/cluster-state.js';
+import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
+import { forcedQuorumSince } from '../state/needed-version.js';
+import type { ServiceState } from '../state/service-states.js';
+import { entriesAfter, forcedIndexOf, type Log, lastIndex } from './log.js';
+import type { Peer } from './membership.js';
+import type { DoViewChange, Entry, StartView } from './messages.js';
+import { type Answers, electorateOf, type Force, type Leadership, type Replica, type ViewContext } from './replica.js';
+
+/** A request lapses after this time, before its sender stops waiting for the answer. */
+const requestMs = 15_000;
+/** No log grows by this many entries without a node that is asked to continue it. */
+const leap = 2 ** 24;
+/** A wall clock beyond the year 3000 is wrong. */
+const latestWallMs = 2 ** 45;
+/** Enough for two pulses of every node. */
+const listenMs = 3_000;
+
+/** The remedy that every status names when the cluster cannot know that it is safe to continue. */
+export const forceQuorum = "run 'holdfast force-quorum'";
+
+export function waitingFor(names: string): string {
+  return `waiting for ${names} (to continue without, ${forceQuorum})`;
+}
+
+export function beginForce(replica: Replica, offIds: readonly number[], origin: Entry['origin'], nowMs: number): void {
+  replica.force = { offIds, origin, untilMs: nowMs + requestMs };
+  replica.leadership = null;
+}
+
+/** Must be called for each heartbeat and pulse. */
+export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 0): void {
+  if (forcedIndex > replica.lastForced.index) replica.lastForced = { index: forcedIndex, nodeId };
+}
+
+/**
+ * True while freshly booted nodes must not begin a view without some other node. Quorum may have been forced there while they
+ * were off. Corosync can form their ring first, but its pulses tell them.
+ */
+export function isListening(replica: Replica, live: readonly Peer[], context: ViewContext): boolean {
+  if (context.nowMs - replica.quorateSinceMs >= listenMs) return false;
+  const wasUp = ({ nodeId, heartbeat }: Peer): boolean =>
+    heartbeat !== null &&
+    (heartbeat.stored !== null || heartbeat.bootId === replica.log.committed.nodes[nodeId]?.bootId);
+  const voters = votersOf(electorateOf(replica, context));
+  return !live.some(wasUp) && voters.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
+}
+
+/** Returns the answers as they count. A log from before the last forced quorum is older than any other, and proves nothing. */
+export function sinceLastForce(answers: Answers): Answers {
+  const newest = newestForcedIndex(answers);
+  const outdated = ({ storingIds: _, ...answer }: DoViewChange): DoViewChange => ({
+    ...answer,
+    viewEpoch: 0,
+    unbrokenEpoch: 0,
+  });
+  return answers.map(([nodeId, answer]) => [nodeId, (answer.forcedIndex ?? 0) < newest ? outdated(answer) : answer]);
+}
+
+function newestForcedIndex(answers: Answers): number {
+  return Math.max(0, ...answers.map(([, { forcedIndex = 0 }]) => forcedIndex));
+}
+
+/** Returns why none of these logs may be continued, as a sentence for people; null if nothing speaks against it. */
+export function whySuperseded(replica: Replica, answers: Answers, context: ViewContext): string | null {
+  const { index, nodeId } = replica.lastForced;
+  if (index <= newestForcedIndex(answers)) return null;
+  const name = nodeName(context.configured, nodeId);
+  return `quorum was forced while this node was away, and ${name} has the newer log: ${waitingFor(name)}`;
+}
+
+/** Returns why quorum cannot be forced yet, as a sentence for people; null if every node has answered or is confirmed to be off. */
+export function whyNotForce({ offIds }: Force, { answers }: Leadership, context: ViewContext): string | null {
+  const unaccounted = context.configured.nodes.filter(({ nodeId }) => answers.has(nodeId) === offIds.includes(nodeId));
+  if (unaccounted.length === 0) return null;
+  return `quorum is not forced, because ${unaccounted.map(({ name }) => name).join(', ')} has come or gone since the request`;
+}
+
+export type ViewLog = Pick<StartView, 'snapshot' | 'afterIndex' | 'entries' | 'commitIndex'>;
+
+/** Returns the log with which the forced view begins. This node has the newest log of its members by now. */
+export function forcedLog(replica: Replica, force: Force, leadership: Leadership, context: ViewContext): ViewLog {
+  const { log, lastForced } = replica;
+  const { epoch } = leadership;
+  const { wallMs, participants } = context;
+  // Of two nodes that were forced without knowing of each other, the later one runs the resources. Only the clock tells which.
+  const byClock = Math.min(Math.floor(wallMs), latestWallMs);
+  const index = Math.max(Math.max(lastIndex(log.record), lastForced.index, forcedIndexOf(log)) + leap, byClock);
+  const state = withAllEntries(log);
+  state.forcedIndex = index;
+  state.clusterVersion = Math.max(state.clusterVersion ?? 0, forcedQuorumSince);
+  state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
+  const bootIds = new Set([...participants.values()].map(({ heartbeat }) => heartbeat?.bootId));
+  for (const service of Object.values(state.services))
+    state.services[service.sid] = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
+  const offIds = force.offIds.filter((nodeId) => !leadership.answers.has(nodeId));
+  const commands: Command[] = [{ type: 'quorum-forced', offIds }, ...offIds.flatMap((id) => confirmOff(state, id))];
+  const entries = commands.map((command, i) => {
+    return { index: index + 1 + i, epoch, command, origin: i === 0 ? force.origin : null, wallMs };
+  });
+  return { snapshot: { index, state }, afterIndex: index, entries, commitIndex: index };
+}
+
+/** The absent nodes may have committed any of them. */
+function withAllEntries({ committed, record }: Log): ClusterState {
+  const state = copyState(committed);
+  for (const { command, index } of entriesAfter(record, record.commitIndex)) apply(state, command, index);
+  return state;
+}
+
+/** Only the nodes that store the forced view vote, until corosync's votes have a quorum again (node/configuration.ts). */
+function forcedVotes(configured: Electorate, { answers }: Leadership): Electorate {
+  const nodes = configured.nodes.map((node) => ({
+    ...node,
+    votes: answers.get(node.nodeId)?.entered ? Math.max(1, node.votes) : 0,
+  }));
+  return { nodes, expectedVotes: nodes.reduce((sum, { votes }) => sum + votes, 0), former: null, isForced: true };
+}
+
+/** From these states a resource can be started on its node without a probe of the others. A migration ends by reports. */
+const startsUnprobed: ReadonlySet<ServiceState> = new Set(['started', 'request_stop', 'relocate', 'fence']);
+
+/**
+ * A lost entry may have started the resource on any member. So all probe it before its next start. An assignment that still
+ * holds is given up, as for an unmanaged resource, and the manager adopts the resource wherever it is found.
+ */
+function toBeProbed(service: ServiceRecord, isOnMember: boolean, index: number): ServiceRecord {
+  const isAssigned = isOnMember && startsUnprobed.has(service.state) && service.targetBootId === null;
+  if (!isAssigned && service.state !== 'freeze') return { ...service, addedIndex: index };
+  const reason = 'quorum was forced, so all nodes have to probe it';
+  return { ...service, state: 'ignored', targetId: null, running: false, order: null, uid: index, reason };
+}
+
+function confirmOff(state: ClusterState, nodeId: number): Command[] {
+  const node = state.nodes[nodeId];
+  if (node === undefined) return [];
+  const { bootId } = node;
+  const isNamed = Object.values(state.services).some((service) => service.bootId === bootId);
+  if (isFenced(state, nodeId, bootId) && !isNamed) return [];
+  const lost: Command[] = node.state === 'online' ? [{ type: 'node-state', nodeId, state: 'unknown' }] : [];
+  return [...lost, { type: 'node-fenced', nodeId, bootId, proof: 'operator' }];
+}

@@ -1,0 +1,74 @@
+/** Prints the faults of a schedule for people. */
+
+import type { Fault, TimedFault } from './faults.js';
+
+/** One line of a schedule, `   12.345 s  power off node1 node2` for example. */
+export function scheduleLine({ atMs, fault, trigger }: TimedFault): string {
+  const when = trigger === undefined ? '' : `${trigger.delayMs} ms after the next ${trigger.step}: `;
+  return `${(atMs / 1_000).toFixed(3).padStart(9)} s  ${when}${describeFault(fault)}`;
+}
+
+function describeFault(fault: Fault): string {
+  switch (fault.kind) {
+    case 'partition':
+      return `partition ${fault.groups.map((group) => names(group) || 'no node').join(' | ')}`;
+    case 'cut':
+      return `cut node${fault.from} ${fault.oneWay ? '->' : '<->'} node${fault.to}`;
+    case 'link':
+      return `the link node${fault.from} -> node${fault.to} ${fault.works ? 'works' : 'is cut'}`;
+    case 'narrow':
+      return `${fault.on === null ? 'all paths' : `the path of node${fault.on}`} ${fault.narrow ? 'lose' : 'carry'} large packets`;
+    case 'switch':
+      return `the switch between all nodes ${fault.works ? 'works' : 'fails'}`;
+    case 'share-disk':
+      return `the nodes ${fault.shared ? 'share a' : 'have no'} pulse disk`;
+    case 'give-bmcs':
+      return `the machines have ${fault.given ? '' : 'no '}BMCs`;
+    case 'heal':
+      return 'heal all links';
+    case 'network':
+      return `network ${JSON.stringify(fault.options)}`;
+    case 'power-off':
+      return `power off ${names(fault.nodes)}`;
+    case 'power-on':
+      return `power on ${names(fault.nodes)}`;
+    case 'corosync-conf':
+      return describeConf(fault);
+    case 'resource-dies':
+      return `${fault.sid} dies`;
+    case 'by-hand':
+      return `${fault.sid} is started on node${fault.node} by hand`;
+    case 'resource-behaves':
+      return `${fault.sid} ${fault.how} in ${Math.round(fault.rate * 100)} % of its operations (seed ${fault.seed})`;
+    case 'device':
+      return `quorum device ${fault.up ? 'up' : 'down'}`;
+    case 'device-reach':
+      return `node${fault.node} ${fault.works ? 'reaches' : 'does not reach'} the quorum device`;
+    case 'ask':
+      return `ask node${fault.node}: ${JSON.stringify(fault.command)}`;
+    case 'confirm-off':
+      return `confirm to node${fault.by} that node${fault.node} is off, if it is`;
+    case 'shutdown':
+      return `shut down (${fault.how}) ${names(fault.nodes)}, ${fault.offMs === null ? 'called off' : `off for ${fault.offMs} ms`}`;
+    default:
+      return describeOfNode(fault);
+  }
+}
+
+function describeConf({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): string {
+  const voters = Object.entries(votes).map(([nodeId, each]) =>
+    each === 1 ? `node${nodeId}` : `node${nodeId}:${each}`,
+  );
+  const device = deviceVotes === 0 ? '' : ` device:${deviceVotes}`;
+  return `corosync.conf lists ${voters.join(' ')}${device}${except.length === 0 ? '' : `, but not on ${names(except)}`}`;
+}
+
+/** `stall-agent node2 whileMs 300` for example. */
+function describeOfNode({ kind, node, ...rest }: Extract<Fault, { node: number }>): string {
+  const details = Object.entries(rest).map(([name, value]) => ` ${name} ${JSON.stringify(value)}`);
+  return `${kind} node${node}${details.join('')}`;
+}
+
+function names(nodes: readonly number[]): string {
+  return nodes.map((node) => `node${node}`).join(' ');
+}

@@ -1,0 +1,45 @@
+import type { Invariants } from '../invariants/invariants.js';
+import type { SimCodec } from './cluster.js';
+import type { CorosyncTimes } from './corosync.js';
+import type { SimBmcs } from './fence-devices.js';
+import type { SimNetwork } from './network.js';
+import type { LogLine, Reset, TruthChange, WorldOptions } from './options.js';
+import type { SimPulseDisk } from './pulse-disk.js';
+import type { ServiceLoads, SimResources } from './resources.js';
+import type { SimSupplies } from './supplies.js';
+import type { Random, Range, Timeline } from './time.js';
+
+/** The parts of a world that its machines share. */
+export interface Surroundings<Node> {
+  readonly timeline: Timeline;
+  readonly random: Random;
+  readonly network: SimNetwork;
+  readonly resources: SimResources;
+  readonly loads: ServiceLoads;
+  readonly codec: SimCodec;
+  readonly invariants: Invariants;
+  readonly resourceTypes: readonly string[];
+  readonly bootMs: Range;
+  readonly offAfterResetMs: Range | null;
+  readonly restartAgentMs: Range | null;
+  readonly saveMs: Range;
+  readonly times: CorosyncTimes;
+  /** Returns null if the machines share none. */
+  readonly pulseDisk: () => SimPulseDisk | null;
+  readonly bmcs: SimBmcs;
+  readonly supplies: SimSupplies;
+  readonly watchesSupplies: boolean;
+  readonly portsOf: WorldOptions['portsOf'];
+  /** The nodes whose agents run. */
+  readonly beaconSenders: () => readonly number[];
+  readonly nodeByName: (name: string) => Node | undefined;
+  readonly nodeById: (nodeId: number) => Node | undefined;
+  /** Called when an agent has entered another view, has begun or has ended. */
+  readonly onView: () => void;
+  /** Lets the continuations of promises run before the next event. */
+  readonly settle: () => void;
+  readonly onTruth: (change: TruthChange) => void;
+  readonly onReset: (reset: Reset) => void;
+  readonly onLog: (line: LogLine) => void;
+  readonly nextPid: () => number;
+}
