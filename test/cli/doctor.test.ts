@@ -69,6 +69,7 @@ const choice = {
 
 const healthy: Facts = {
   status,
+  isWitness: false,
   agentProblems: [],
   unitState: 'enabled',
   watchdogs: {

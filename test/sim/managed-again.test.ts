@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Command } from '../../src/core/state/cluster-state.js';
-import type { Witness } from '../../src/sim/invariants/invariants.js';
+import type { Machine } from '../../src/sim/invariants/invariants.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
@@ -82,7 +82,7 @@ t.test('a service must not run unprotected on a node that knows that it is manag
   const { bootId } = world.node(3);
   const seen = { nodeId: 3, name: 'node3', up: true, bootId, stored: null, hasLostStore: false, stopsAll: false };
   const unarmed = { isWatchdogArmed: false, hasWatchdogRefused: false };
-  const witness: Witness = {
+  const witness: Machine = {
     ...seen,
     ...unarmed,
     running: new Set([sid]),

@@ -228,6 +228,7 @@ const memo = { failedStarts: 2, failedNodeIds: [2, 2], maintenanceNodeId: 1, fai
 /** An example or more of each command, so that none is without a schema. */
 const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command, { type: T }>, 'type'>[] } = {
   'cluster-version': [{ version: 3 }],
+  'quorum-forced': [{ offIds: [2, 3] }],
   'resource-add': [{ ...add('vm:100'), agent: '', nodeId: 2 }],
   'resource-set': [
     { sid: 'vm:100', changes: {}, unset: ['ip'] },

@@ -29,7 +29,7 @@ function context(nowMs: number): ViewContext {
     ]),
   );
   const configured = { nodes, expectedVotes: 3 };
-  return { configured, rideThroughMs: 6_200, participants: peers, quorate: true, nowMs, wallMs: 0 };
+  return { configured, rideThroughMs: 6_200, participants: peers, quorate: true, vote: 'quorum', nowMs, wallMs: 0 };
 }
 
 function sent(effects: readonly Effect[]): Message[] {
