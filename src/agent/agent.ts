@@ -14,7 +14,7 @@ import {
   newNode,
 } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
-import { isWitness } from '../core/node/members.js';
+import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
@@ -326,7 +326,7 @@ export class Agent {
     this.#watchdogCommands?.look();
     const { cluster, log } = this.node;
     // A witness has neither the storage nor the networks of the resources.
-    if (this.#connected && cluster !== null && !isWitness(cluster, cluster.selfId)) {
+    if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
       this.checks.goOn(log.committed, cluster.selfId, this.#ports.clock.bootMs());
       this.#definitions.tick();
       this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({

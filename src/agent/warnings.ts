@@ -120,7 +120,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ),
     ['quorum', 'problem', cluster.watchdog.declaredFenced && 'this node was declared fenced, and is about to be reset'],
     ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
-    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster))],
+    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
   ];
 }
 
@@ -228,10 +228,17 @@ function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string |
   return `${silence}, so this status may be out of date: look in its journal`;
 }
 
-function stallWarning(stall: Stall | null): string | null {
+/** A cluster that is merely forming has a view by then. */
+const unexplainedMs = 30_000;
+
+function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): string | null {
   if (stall?.cause === 'no-quorum')
     return `there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes, or ${forceQuorum} if they are off for good`;
-  return stall && `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`;
+  if (stall === null) return null;
+  // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
+  const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
+  const hint = isUnexplained ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}` : '';
+  return `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})${hint}`;
 }
 
 export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {

@@ -187,7 +187,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
     load: loadReport.nullable(),
   }),
-  z.object({ type: z.literal('start-view-change'), epoch: count, protocol }),
+  z.object({ type: z.literal('start-view-change'), epoch: count, protocol, forcedIndex }),
   z.object({
     type: z.literal('do-view-change'),
     protocol,

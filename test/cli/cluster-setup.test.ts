@@ -3,20 +3,25 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { needsDeviceVote } from '../../src/cli/cluster-setup.js';
+import { needsDeviceVote, whyDeviceIsLost } from '../../src/cli/cluster-setup.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { debianDefault, SetupMachines } from '../fixtures/setup-machines.js';
 
-t.test('a node is removed only if the others need no quorum device', async (t) => {
+t.test('a node is removed only if the others keep every vote that they need', async (t) => {
   const needs = (nodes: number, present: number, expectedVotes: number): boolean => {
     const versions = new Map(Array.from({ length: present }, (_, i) => [i + 1, 1]));
     const ring = { versions, expectedVotes, quorumVotes: Math.floor(expectedVotes / 2) + 1 };
     return needsDeviceVote({ nodes: Array.from({ length: nodes }) }, ring);
   };
-  t.equal(needs(2, 1, 3), true, 'two nodes and a device: the last one would be reset');
+  t.equal(needs(2, 1, 3), true, 'two nodes and a device');
   t.equal(needs(4, 3, 5), false);
   t.equal(needs(4, 2, 5), true);
   t.equal(needs(3, 2, 3), false, 'there is no device');
+  const nodes = [{ nodeId: 1, name: 'node1', addresses: [] }];
+  const statusWith = (protocol: number) => ({ nodes: [{ mode: 'active', protocol } as const, { mode: null }] });
+  t.equal(whyDeviceIsLost({ nodes, deviceAlgorithm: 'ffsplit' }, statusWith(3)), null);
+  t.match(whyDeviceIsLost({ nodes, deviceAlgorithm: 'lms' }, statusWith(3)), /lms/);
+  t.match(whyDeviceIsLost({ nodes }, statusWith(2)), /older agents/);
 });
 
 /** Records every change of the quorum, and returns what was recorded so far. */

@@ -408,3 +408,13 @@ t.test('the command', needsRoot, async (t) => {
   const findings = JSON.parse((await runHoldfast([...args, '--json'])).stdout) as readonly Finding[];
   t.match(findings[0], { check: 'agent', level: 'good', text: 'holdfastd 0.1.0 runs', remedy: null });
 });
+
+t.test('a witness is not asked for a watchdog, whether its agent answers or not', async (t) => {
+  const without = { ...choice, device: null, protection: 'UNPROTECTED (no watchdog)', problem: 'there is none' } as const;
+  const server = { ...healthy, watchdogs: { ...healthy.watchdogs, choice: without }, sleepModes: ['suspend'], status: null };
+  const faulted = (facts: Facts): string[] =>
+    diagnose(facts).flatMap(({ check, level }) => (level === 'warning' || level === 'problem' ? check : []));
+  t.strictSame(faulted(server), ['watchdog', 'sleep']);
+  t.strictSame(faulted({ ...server, isWitness: true }), []);
+  t.strictSame(faulted({ ...server, status: { ...status, protection: 'not needed (witness)' } }), []);
+});

@@ -31,6 +31,8 @@ export interface Lease {
   echoerIds: readonly number[] | null;
   /** For each of those agents, the newest of our heartbeats that needs no echo from it, see node/device-lease.ts. */
   readonly waived: Map<number, number>;
+  /** A lease by the device's vote is this much shorter, because the vote may be this much older than the others assume. */
+  excessMs: number;
   /** When the newest of our heartbeats that enough nodes have echoed was sent; 0 if there is none. */
   echoedMs: number;
   /** End of the lease. It never goes back. 0 if no lease was ever held. */
@@ -54,6 +56,7 @@ export function newLease(selfId: number, incarnation: string, leaseMs: number): 
     deliveredSeq: 0,
     echoerIds: null,
     waived: new Map(),
+    excessMs: 0,
     echoedMs: 0,
     deadlineMs: 0,
   };
@@ -100,12 +103,16 @@ export function noteDelivery(lease: Lease, incarnation: string, seq: number): nu
  * needed: the nodes that have echoed are a quorum, and none of them takes over anything from this node.
  */
 export function renew(lease: Lease, electorate: Electorate): boolean {
-  const seq = Math.max(echoedByNodes(lease, electorate) ?? 0, echoedWithDevice(lease, electorate) ?? 0);
-  const stampMs = stampOf(lease, seq);
+  const byNodes = extend(lease, echoedByNodes(lease, electorate), lease.leaseMs);
+  return extend(lease, echoedWithDevice(lease, electorate), lease.leaseMs - lease.excessMs) || byNodes;
+}
+
+function extend(lease: Lease, seq: number | undefined, lengthMs: number): boolean {
+  const stampMs = seq === undefined || seq === 0 ? null : stampOf(lease, seq);
   if (stampMs === null) return false;
   lease.echoedMs = Math.max(lease.echoedMs, stampMs);
-  if (stampMs + lease.leaseMs <= lease.deadlineMs) return false;
-  lease.deadlineMs = stampMs + lease.leaseMs;
+  if (stampMs + lengthMs <= lease.deadlineMs) return false;
+  lease.deadlineMs = stampMs + lengthMs;
   return true;
 }
 

@@ -37,13 +37,14 @@ export function isCandidate(replica: Replica, context: ViewContext): boolean {
  * member could make itself the leader, every member could decide where services run.
  */
 export function whyNotFollow(
-  { distrusted }: Replica,
+  { distrusted, lastForced, force }: Replica,
   candidateId: number,
-  { epoch }: StartViewChange,
+  { epoch, forcedIndex = 0 }: StartViewChange,
   { participants, nowMs }: ViewContext,
 ): string | null {
   if (!isPossible(epoch)) return `there is no epoch ${epoch}`;
   if (distrusted.has(candidateId)) return 'the log of its last view was impossible';
+  if (force === null && forcedIndex < lastForced.index) return 'it has missed a forced quorum';
   const candidate = participants.get(candidateId);
   const isBetter = (peer: Peer): boolean =>
     peer.heartbeat?.storing === true &&

@@ -70,24 +70,25 @@ export function viewRecordOf(
 }
 
 /**
- * True unless this node could keep the device's vote for longer than the others wait, because its corosync.conf has longer
- * timeouts than their log. That does no harm while all nodes that stored its last view are here: no other view can begin.
+ * Returns how much longer this node could keep the device's vote than the others wait, because its corosync.conf has longer
+ * timeouts than their log. It is 0 while all nodes that stored its last view are here, since no other view can begin then.
  */
-export function isWithinTimeouts({ log }: Replica, { configured, participants }: ViewContext): boolean {
-  const ownMs = deviceTimeoutMs(configured);
-  const logged = [log.electorate ?? configured, log.committed.electorate ?? configured];
-  if (logged.every((electorate) => ownMs <= deviceTimeoutMs(electorate))) return true;
-  return log.record.storingIds?.every((nodeId) => participants.has(nodeId)) ?? false;
+export function excessMs({ log }: Replica, { configured, participants }: ViewContext): number {
+  const loggedMs = Math.min(
+    deviceTimeoutMs(log.electorate ?? configured),
+    deviceTimeoutMs(log.committed.electorate ?? configured),
+  );
+  const longerMs = deviceTimeoutMs(configured) - loggedMs;
+  return longerMs <= 0 || log.record.storingIds?.every((nodeId) => participants.has(nodeId)) ? 0 : longerMs;
 }
 
 /** True if these nodes, the members of this node's ring, leave no quorum for any other ring. */
 export function holdsQuorum(
-  replica: Replica,
   electorate: Electorate,
   ringIds: readonly number[],
   context: ViewContext,
 ): boolean {
-  if (context.vote === 'none' || !isWithinTimeouts(replica, context)) return false;
+  if (context.vote === 'none') return false;
   return isQuorum(electorate, ringIds) || (deviceCounts(electorate, context) && isDeviceQuorum(electorate, ringIds));
 }
 

@@ -56,7 +56,7 @@ export function isListening(replica: Replica, live: readonly Peer[], context: Vi
 
 /** Returns the answers as they count. A log from before the last forced quorum is older than any other, and proves nothing. */
 export function sinceLastForce(answers: Answers): Answers {
-  const newest = newestForcedIndex(answers);
+  const newest = Math.max(0, ...answers.map(([, { forcedIndex = 0 }]) => forcedIndex));
   const outdated = ({ storingIds: _, ...answer }: DoViewChange): DoViewChange => ({
     ...answer,
     viewEpoch: 0,
@@ -65,14 +65,10 @@ export function sinceLastForce(answers: Answers): Answers {
   return answers.map(([nodeId, answer]) => [nodeId, (answer.forcedIndex ?? 0) < newest ? outdated(answer) : answer]);
 }
 
-function newestForcedIndex(answers: Answers): number {
-  return Math.max(0, ...answers.map(([, { forcedIndex = 0 }]) => forcedIndex));
-}
-
-/** Returns why none of these logs may be continued, as a sentence for people; null if nothing speaks against it. */
-export function whySuperseded(replica: Replica, answers: Answers, context: ViewContext): string | null {
-  const { index, nodeId } = replica.lastForced;
-  if (index <= newestForcedIndex(answers)) return null;
+/** Returns why this node must not lead with its log, as a sentence for people; null if it knows of no newer forced quorum. */
+export function whySuperseded({ lastForced, log }: Replica, context: ViewContext): string | null {
+  const { index, nodeId } = lastForced;
+  if (index <= forcedIndexOf(log)) return null;
   const name = nodeName(context.configured, nodeId);
   return `quorum was forced while this node was away, and ${name} has the newer log: ${waitingFor(name)}`;
 }
@@ -98,9 +94,15 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   state.forcedIndex = index;
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
-  const bootIds = new Set([...participants.values()].map(({ heartbeat }) => heartbeat?.bootId));
-  for (const service of Object.values(state.services))
-    state.services[service.sid] = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
+  const reports = [...participants.values()].map(({ heartbeat }) => heartbeat);
+  const bootIds = new Set(reports.map((report) => report?.bootId));
+  const mayRunUnseen = reports.length > 1 && reports.some((report) => report?.lrm.empty !== true || report.lrm.active);
+  for (const service of Object.values(state.services)) {
+    const probed = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
+    // A member may be cut off before it reports. It is then waited for, as for a vanished VM (manager/adoption.ts).
+    const isSought = mayRunUnseen && service.requested === 'started' && service.targetBootId === null;
+    state.services[service.sid] = isSought ? { ...probed, hasVanished: true } : probed;
+  }
   const offIds = force.offIds.filter((nodeId) => !leadership.answers.has(nodeId));
   const commands: Command[] = [{ type: 'quorum-forced', offIds }, ...offIds.flatMap((id) => confirmOff(state, id))];
   const entries = commands.map((command, i) => {

@@ -305,7 +305,7 @@ export interface Forced {
 }
 
 /** A candidate asks all agents to enter a new epoch with it as the leader. */
-export interface StartViewChange extends Versioned {
+export interface StartViewChange extends Versioned, Forced {
   readonly type: 'start-view-change';
   readonly epoch: number;
 }

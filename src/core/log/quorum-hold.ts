@@ -62,7 +62,7 @@ export function suspendHold(hold: QuorumHold): void {
   hold.apartSinceMs.clear();
 }
 
-/** Must be called when the others need not wait: this node has left corosync's group, or has longer timeouts than they know. */
+/** Must be called when the others need not wait: this node has left corosync's group. */
 export function breakHold(hold: QuorumHold): void {
   suspendHold(hold);
   hold.unbrokenEpoch = 0;

@@ -31,7 +31,7 @@ import {
   whyNotForce,
   whySuperseded,
 } from './forced-quorum.js';
-import { enterEpoch, entriesAfter, flawOf, install, type LogTransfer, lastIndex } from './log.js';
+import { enterEpoch, entriesAfter, flawOf, forcedIndexField, install, type LogTransfer, lastIndex } from './log.js';
 import { livePeers, type Peer } from './membership.js';
 import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from './messages.js';
 import { refuseMessage } from './refusing.js';
@@ -77,6 +77,8 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
     // A candidate that was passed over follows from now on. While it counts as a leader, it sees no progress (node/progress.ts).
     if (leadership?.phase === 'changing' && context.nowMs - leadership.phaseSinceMs > phaseLimitMs)
       replica.leadership = null;
+    // Only the candidate knows what is missing. This node may have been one for a moment.
+    if (replica.leadership === null) replica.waitingFor = null;
     return;
   }
   if (leadership === null || needsNewView(replica, leadership, context)) {
@@ -134,7 +136,7 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
   const peers = livePeers(context.participants, replica.selfId, context.nowMs);
   const live = peers.map((peer) => peer.nodeId);
   if (replica.force === null && isListening(replica, peers, context)) return;
-  const obstacle = replica.force === null ? whyNotAsk(replica, live, context) : null;
+  const obstacle = replica.force === null ? (whySuperseded(replica, context) ?? whyNotAsk(replica, live, context)) : null;
   if (obstacle !== null) {
     replica.leadership = null;
     replica.waitingFor = obstacle;
@@ -159,7 +161,8 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     nextIndex: 0,
     undeliveredSinceMs: 0,
   };
-  effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol: replica.protocol } });
+  const { protocol, log } = replica;
+  effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol, ...forcedIndexField(log) } });
 }
 
 /**
@@ -313,7 +316,7 @@ function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): 
  */
 function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers, context: ViewContext): string | null {
   if (counting.length === 0) return explainNoQuorum(electorateOf(replica, context), leadership.answers);
-  const superseded = whySuperseded(replica, counting, context);
+  const superseded = whySuperseded(replica, context);
   if (superseded !== null) return superseded;
   const electorate = newest(replica.selfId, counting)[1].electorate ?? context.configured;
   const nodeIds = counting.map(([nodeId]) => nodeId);

@@ -80,13 +80,14 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
     return afterReset(service, round);
   }
+  const failedMs = ageMs({ since: round.input.memory.failedSince }, service, round.input.nowMs);
   if (hostOf(round, service) === undefined || nodeOf(round, service.nodeId)?.state !== 'online') return null;
   // Parts of it may still run, so it is stopped first.
   if (isCleared && !service.stopFailed) {
     return transition(service, 'request_stop', service.nodeId, `the error is cleared because ${asRequested(service)}`);
   }
   // The reset of its node is about to end what another stop would only try.
-  if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, round)) return null;
+  if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;
   const reason = `${service.stopFailed ? 'the stop' : 'it'} is tried again`;
   // If it cannot be stopped although its storage is back, it is treated like any other service.
   const rescue = endsByItself(service, round.input.loads) ? {} : rescueOf(service);
@@ -105,14 +106,15 @@ function afterReset(service: ServiceRecord, round: Round): Command {
 }
 
 /** True if a node could take the service now, and the pause since the last attempt is over. */
-function isDueAgain(service: ServiceRecord, round: Round): boolean {
+function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boolean {
   const { sid, failedStarts, stopFailed } = service;
   const { memory, nowMs, state, loads } = round.input;
   if (stopFailed && endsByItself(service, loads) && state.disarm === null) return true;
   // The pause begins again in each view, and an unknown part of it has passed in earlier ones.
   const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
-  if (ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) || state.disarm !== null) return false;
+  const isPausing = ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
+  if (isPausing || state.disarm !== null) return false;
   if (stopFailed || !isWanted(service)) return true;
   return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;
 }

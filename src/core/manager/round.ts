@@ -17,7 +17,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../state/cluster-state.js';
-import { type Electorate, nodeName } from '../state/electorate.js';
+import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
 import type { SupplyTrouble } from './supplies.js';
@@ -81,6 +81,8 @@ export interface ManagerMemory {
   readonly recentFaults: Map<string, { readonly fault: SupplyTrouble; endedMs: number | null }>;
   /** Like `since`, for services that have left a useless node. It outlasts the view, or each reboot would prolong their hour. */
   readonly rescuedSince: Sightings;
+  /** The same for services in error, whose pause a new view must not prolong beyond the longest one. */
+  readonly failedSince: Sightings;
   /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
   triedRescues: number;
 }
@@ -97,6 +99,7 @@ export function newManagerMemory(): ManagerMemory {
     lacksSinceMs: new Map(),
     recentFaults: new Map(),
     rescuedSince: new Map(),
+    failedSince: new Map(),
     triedRescues: 0,
   };
 }
@@ -355,7 +358,7 @@ export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord
  */
 function unavailability(
   record: NodeRecord,
-  { members, state, witnessIds }: ManagerInput,
+  { members, state, witnessIds, electorate }: ManagerInput,
   stuckSid: string | undefined,
 ): string | null {
   const heartbeat = members.get(record.nodeId);
@@ -363,6 +366,8 @@ function unavailability(
   if (witnessIds.includes(record.nodeId)) return 'is a witness';
   if (heartbeat === undefined) return 'is out of reach';
   if (record.state !== 'online' || record.bootId !== heartbeat.bootId) return 'is still joining the cluster';
+  // With an earlier log, such a node could get a lease from a quorum device, for which the forced votes do not wait.
+  if (electorate.isForced && votesOf(electorate, [record.nodeId]) === 0) return 'has no vote while quorum is forced';
   if (record.maintenance) return 'is in maintenance';
   if (record.power !== undefined) return 'is being switched off or on';
   if (heartbeat.lrm.leaving) return 'is shutting down';

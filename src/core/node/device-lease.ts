@@ -8,7 +8,6 @@
 
 import { isHeld } from '../fencing/lease.js';
 import { protocolOf } from '../log/compatibility.js';
-import { isWithinTimeouts } from '../log/device-views.js';
 import { type Peer, silentAfterMs } from '../log/membership.js';
 import type { Heartbeat } from '../log/messages.js';
 import { unprovedMs } from '../log/quorum-hold.js';
@@ -26,8 +25,7 @@ export function echoersOf({ electorate, replica, lease }: ClusterPart, context: 
   const { view, hold } = replica;
   // During a gap, the others may have declared this node fenced. They need not be there to tell it.
   const isStale = view !== null && hold.brokenEpoch >= view.epoch && !isHeld(lease, context.nowMs);
-  const counts = deviceCounts(electorate, context) && isWithinTimeouts(replica, context);
-  return counts && !isStale ? [...context.participants.keys()] : null;
+  return deviceCounts(electorate, context) && !isStale ? [...context.participants.keys()] : null;
 }
 
 /** Must be called when a heartbeat of this node has proved its quorum. */

@@ -33,7 +33,7 @@ import { noteWaiver, waiveEchoes } from './device-lease.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
-import { isInView, isMissing, isWitness } from './members.js';
+import { isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
 
@@ -140,7 +140,7 @@ function leadsLast({ log }: LocalNode, cluster: ClusterPart): boolean {
 
 /** Returns a description for people of how well the watchdog protects this node now. */
 export function protectionOf({ options }: LocalNode, cluster: ClusterPart): string {
-  if (isWitness(cluster, cluster.selfId) && cluster.lrm.mine.length === 0) return 'not needed (witness)';
+  if (isIdleWitness(cluster)) return 'not needed (witness)';
   return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
 }
 
@@ -332,7 +332,7 @@ function onOwnHeartbeat(
   const { nowMs } = context;
   const sentMs = noteDelivery(lease, heartbeat.incarnation, heartbeat.seq);
   const present = membership.quorum?.members ?? [];
-  if (sentMs === null || !holdsQuorum(replica, electorate, present, context)) return;
+  if (sentMs === null || !holdsQuorum(electorate, present, context)) return;
   const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
   const absentIds = votersOf(electorate).flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);

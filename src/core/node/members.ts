@@ -26,6 +26,11 @@ export function isWitness(
   return configuration.witnessIds?.includes(nodeId) ?? false;
 }
 
+/** True if this node is a witness, and nothing is left on it from its time as a server. */
+export function isIdleWitness({ lrm }: Pick<ClusterPart, 'lrm'>): boolean {
+  return lrm.isWitness && lrm.mine.length === 0;
+}
+
 export function memberIds({ replica }: Pick<Known, 'replica'>): number[] {
   return replica.view?.members.map(({ nodeId }) => nodeId) ?? [];
 }

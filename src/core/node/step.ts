@@ -2,7 +2,7 @@ import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
-import { isWithinTimeouts } from '../log/device-views.js';
+import { excessMs } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
 import { beginForce } from '../log/forced-quorum.js';
 import { lastIndex } from '../log/log.js';
@@ -61,7 +61,9 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
     return effects;
   }
   const { hold, view, enteredMs } = cluster.replica;
-  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, cluster.budget.rideThroughMs, now.bootMs);
+  // Longer timeouts prolong both a stale vote and the time for a new ring, and the others wait for neither.
+  const gapMs = cluster.budget.rideThroughMs - 2 * cluster.lease.excessMs;
+  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, now.bootMs);
   if (event.type === 'tick') {
     const seq = attendLinks(node, cluster, now.bootMs, effects);
     if (seq !== null) writeDiskPulse(node, cluster, seq, effects);
@@ -354,7 +356,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   if (isInquorate(node.membership)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
-  if (!isWithinTimeouts(cluster.replica, context)) breakHold(cluster.replica.hold);
+  cluster.lease.excessMs = excessMs(cluster.replica, context);
   cluster.lease.echoerIds = echoersOf(cluster, context);
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));

@@ -207,7 +207,7 @@ export class Conditions {
     );
     if (state.electorate === undefined || !nodes.every(({ nodeId }) => this.present.hasHeld(nodeId))) return false;
     const isEnough = isQuorum(state.electorate, intact) || isDeviceQuorum(state.electorate, intact);
-    return nodes.some(({ hasLostStore }) => hasLostStore) && (!isEnough || this.mayBeStale(intact));
+    return intact.length < nodes.length && (!isEnough || this.mayBeStale(intact));
   }
 
   /** True if the last view of the node has that one in it, or has left it behind. It knows nothing of a later view (§2.6). */

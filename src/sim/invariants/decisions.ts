@@ -53,7 +53,8 @@ export class DecisionChecker {
     this.#checkProbes();
     const groups = this.#conditions.healthyQuorums(0);
     const [group] = groups;
-    if (group === undefined || this.#waitsForDevice(group)) return;
+    // A node that has left the ring is healthy, but has no vote.
+    if (group === undefined || this.#waitsForDevice(group.filter((id) => !this.#conditions.aside.hasHeld(id)))) return;
     // A probe might wake a manager that has overlooked something. So half of the runs leave a cluster of healthy nodes alone.
     if (group.length === world.state.electorate?.nodes.length && !this.#probesHealthy) return;
     this.#probes.push({ atMs: nowMs, pleas: this.#pleas(group, groups), isAnswered: false });

@@ -30,7 +30,7 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
 
 /** True if the rules allow the resource on that node, together with all its mates. */
 export function couldTake(state: ClusterState, rules: RulesInForce, sid: string, nodeId: number): boolean {
-  if (rules.witnessIds.includes(nodeId)) return false;
+  if (rules.idleIds.includes(nodeId)) return false;
   const mates = matesOf(sid, rules);
   const isElsewhere = (mate: string): boolean =>
     Object.values(state.nodes).some((node) => node.nodeId !== nodeId && isAt(state.services[mate], node.nodeId));

@@ -51,7 +51,7 @@ export const excuses = {
   'operator-confirms-off': 'a replaced machine had no armed watchdog, or ran an unmanaged resource',
   'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
   'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
-  'operator-powers-on': 'Holdfast leaves a node off that is in maintenance, removed, or was replaced',
+  'operator-powers-on': 'the node is in maintenance, removed or replaced, or no running node has kept its store',
 } as const;
 
 export type Excuse = keyof typeof excuses;

@@ -15,8 +15,8 @@ export interface RulesInForce {
   readonly apart: readonly Rule[];
   readonly together: readonly Rule[];
   readonly nodeRules: readonly NodeAffinityRule[];
-  /** Nothing runs on these nodes. */
-  readonly witnessIds: readonly number[];
+  /** Nothing is placed on these nodes: witnesses, and those that a forced quorum has left without a vote. */
+  readonly idleIds: readonly number[];
 }
 
 export function rulesInForce(state: ClusterState, witnessIds: readonly number[] = []): RulesInForce {
@@ -33,8 +33,9 @@ export function rulesInForce(state: ClusterState, witnessIds: readonly number[] 
     const names = allowedBy(rule, nodeNames);
     for (const sid of rule.resources) allowed.set(sid, [...(allowed.get(sid) ?? []), names]);
   }
+  const voteless = state.electorate?.isForced ? state.electorate.nodes.filter(({ votes }) => votes === 0) : [];
   return {
-    witnessIds,
+    idleIds: [...witnessIds, ...voteless.map(({ nodeId }) => nodeId)],
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),

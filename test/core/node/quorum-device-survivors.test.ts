@@ -1,9 +1,10 @@
 /** Clusters that need the vote of their quorum device keep deciding whenever their stores show that they have the newest log. */
 
 import t from 'tap';
+import { timingReport } from '../../../src/agent/status.js';
 import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { clusterAtHome, isAtHome, lostIn } from '../../fixtures/cluster-at-home.js';
+import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
 
 const short = { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false };
@@ -207,4 +208,62 @@ t.test('a node whose lease has lapsed gets one in its next view, while its partn
   await request('started');
   await world.runFor(30_000);
   t.ok(isAtHome(world.node(1)));
+});
+
+const real = { ...short, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
+
+for (const afterMs of [20_000, 200_000])
+  t.test(`shorter timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
+    const world = await clusterAtHome(1, 2, real);
+    world.node(2).powerOff();
+    await world.runFor(afterMs);
+    world.setTimes({ deviceSyncTimeoutMs: 10_000 });
+    await world.runFor(400_000);
+    t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
+    t.match(world.state.electorate, { deviceTimeoutMs: 20_000, former: null });
+    t.strictSame([world.violations, world.resets], [[], []]);
+  });
+
+for (const afterMs of [20_000, 200_000])
+  t.test(`longer timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
+    const world = await clusterAtHome(1, 2, real);
+    world.node(2).powerOff();
+    await world.runFor(afterMs);
+    world.setTimes({ deviceSyncTimeoutMs: 40_000 });
+    await world.runFor(500_000);
+    t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
+    t.match(world.state.electorate, { deviceTimeoutMs: 50_000, former: null });
+    t.strictSame([world.violations, world.resets], [[], []]);
+  });
+
+for (const steps of [[[1], [1, 3]], [[1, 3]]])
+  t.test(`the dead node is replaced by another one, with the node lists ${JSON.stringify(steps)}`, async (t) => {
+    const world = await clusterAtHome(1, 2, { ...real, nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isSpare: nodeId === 3 })) });
+    world.node(2).powerOff();
+    await world.runFor(200_000);
+    for (const nodeIds of steps) {
+      world.configure({ nodes: world.nodeList(nodeIds) }, [1, 3]);
+      await world.runFor(30_000);
+      t.ok(await commits(world));
+    }
+    world.node(3).powerOn();
+    await world.runFor(400_000);
+    t.match(world.state.electorate, { nodes: [{ nodeId: 1 }, { nodeId: 3 }], former: null });
+    world.node(1).powerOff();
+    world.node(2).powerOn();
+    await world.runFor(300_000);
+    t.equal(world.node(2).running.size, 0, 'the old node has no log to continue');
+    t.strictSame([world.violations, world.resets], [[], []]);
+  });
+
+t.test('a lost node is powered off as soon as the survivor has a view, within the time that timing prints', async (t) => {
+  for (const count of [2, 4]) {
+    const { world, shots } = await withDevices(1, count, real);
+    const { node } = world.node(1).agent ?? {};
+    const toldMs = node && timingReport(node, '').lines.find(({ name }) => name === 'fence device: takeover')?.valueMs;
+    world.networkOff(2);
+    const tookMs = 1_000 * ((await untilElsewhere(world, 2)) ?? Number.NaN);
+    t.strictSame(shots, ['node2']);
+    t.ok(toldMs !== undefined && tookMs <= toldMs && tookMs > toldMs - 12_000, `${tookMs} ms, and ${toldMs} are printed`);
+  }
 });

@@ -208,3 +208,13 @@ t.test('a token of the first release still opens', async (t) => {
     'holdfast-eNp1y0EKwyAQheGrDLMOEt11ICepJQQdW2kygrENJXj3ktptdu_n8e3okgQkLKnwArsVgDfnNSYhMEe5-bUWzqNMCxOkEKJjK9WKJM9zXEtDR7XVdvQEumWOcu_HyftMoC9G9cqo31XPoDmH5g-rFezwyR8knLZhwA63WB5IV92ZW_0CCPxDjA';
   t.match(decodeToken(token), { conf: { clusterName: 'office', nodes: { length: 2 } }, with: [1, 2] });
 });
+
+t.test('a witness keeps its role through changes of the node list', async (t) => {
+  const witness = { name: 'w', addresses: ['192.0.2.9'], isWitness: true } as const;
+  const made = newConf('office', [{ name: 'a', addresses: ['192.0.2.1'] }, witness], null);
+  const { text } = withoutNode(withNode(made, { name: 'b', addresses: ['192.0.2.2'] }), 'a');
+  t.strictSame(parseConf(text).nodes, [
+    { nodeId: 2, ...witness },
+    { nodeId: 3, name: 'b', addresses: ['192.0.2.2'] },
+  ]);
+});
