@@ -97,7 +97,7 @@ inline install(i, leader) {
 #ifdef DEVICE
   sole = (n[leader].members == bit(i) -> sole | bit(i) : without(sole, bit(i)));
 #endif
-#ifdef BUG_EARLY_WITNESS
+#ifdef BUG_EARLY_HOLD
   unbroken = unbroken | bit(i);
 #endif
 }

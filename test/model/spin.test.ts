@@ -54,7 +54,7 @@ t.test('every property that holds somewhere is also seen to fail', async (t) => 
 t.test('a name selects one configuration or a group', async (t) => {
   const names = (...wanted: string[]): string[] => select(wanted).map(({ name }) => name);
   t.strictSame(names('device'), ['device']);
-  t.strictSame(names('bug-early', 'bug-early-witness'), ['bug-early-catch-up', 'bug-early-witness']);
+  t.strictSame(names('bug-early', 'bug-early-hold'), ['bug-early-catch-up', 'bug-early-hold']);
   t.equal(names().length, configurations.length);
   t.throws(() => names('nothing'), /there is no configuration 'nothing'/);
 });

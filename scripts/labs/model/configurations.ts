@@ -66,7 +66,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-counts-lost-store', 3, 'NETWORK LOST_STORE BUG_COUNTS_LOST_STORE', 'logStable'),
   fails('bug-ignores-gap', 3, `${twoNodes} BUG_IGNORES_GAP`, 'logStable'),
   fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
-  fails('bug-early-witness', 4, `${twoNodes} BUG_EARLY_WITNESS`, 'logStable'),
+  fails('bug-early-hold', 4, `${twoNodes} BUG_EARLY_HOLD`, 'logStable'),
   fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),
   fails('bug-kept-before-start', 2, 'DISK KEEP NETWORK POWER BUG_KEPT_BEFORE_START', 'quorumRuns'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
