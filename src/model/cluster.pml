@@ -11,6 +11,12 @@ bool isQuiet;
 #include "manager.pml"
 #include "power.pml"
 #include "faults.pml"
+#ifdef FORCE
+#include "force.pml"
+#endif
+#ifdef NEW_NODES
+#include "votes.pml"
+#endif
 #include "properties.pml"
 
 #define dropEntry(log, last) \
@@ -32,6 +38,10 @@ inline renumber() {
     /* A node with an empty store may have entered an earlier epoch than the others. */
     b = (n[a].entered != 0 && n[a].entered <= b -> n[a].entered - 1 : b)
   }
+#ifdef FORCE
+  /* An older generation may have committed more. */
+  set = (set != 255 && chosenLast < set -> chosenLast : set);
+#endif
   do
   :: set != 0 && set != 255 ->
     for (a : 0 .. RECORDS - 1) {
@@ -66,6 +76,12 @@ inline renumber() {
 /* What follows at once from a step, like `afterEvent` in core/node/step.ts. */
 inline settle() {
   settleViews();
+#ifdef FORCE
+  settleForce();
+#endif
+#ifdef NEW_NODES
+  settleVotes();
+#endif
   mayStart = 0;
   each(a) {
     settleLease(a);
@@ -93,6 +109,11 @@ inline settle() {
   step(guard(me, 0), action(me, 0)) step(guard(me, 1), action(me, 1)) step(guard(me, 2), action(me, 2))
 
 proctype node(byte me) {
+#ifdef NEW_NODES
+  /* Node3 has an empty store, so nothing that it does matters before node1 accepts it. */
+endOfWait:
+  has(OLD_NODES, me) || (conf == NEW_CONF && has(NEW_NODES, me));
+#endif
 end:
   do
   :: atomic {
@@ -134,6 +155,24 @@ end:
       stepForEach(canEndRun, endRun)
       stepForEach(canEndCycle, endCycle)
 #endif
+#ifdef NEW_NODES
+      step(canExpire(me, BY_VOTE), expire(me, BY_VOTE))
+      step(canReload(me), reload())
+      step(canReconnect(me), reconnect())
+      step(canTakeVote(me), takeVote(me))
+      step(canBeginChange(me), beginChange(me))
+      step(canEndChange(me), endChange(me))
+#endif
+#ifdef FORCE
+      step(canForce(me), force(me))
+      step(canProbe(me), probe(me))
+      step(canHearNews(me), hearNews(me))
+      step(canReturn(me), comeBack(me))
+      :: outage(me)
+#ifdef WIPE
+      step(mayStrike && has(up & valid, me), wipe(me); events--)
+#endif
+#endif
       :: strike(me); events--
       fi;
       d_step { settle() }
@@ -156,7 +195,7 @@ init {
     :: favoured = 0
     :: favoured = 1
     fi;
-    unbroken = ALL;
+    unbroken = 3;
 #endif
 #ifdef FLAP
     firstOwner = ownerOf(chosen[0]);
@@ -174,18 +213,31 @@ init {
       }
       n[0].leadership = ACTIVE;
       n[0].members = ALL;
+#ifdef NEW_NODES
+      /* Node3 is new. */
+      loseStore(2);
+      n[2].view = NONE;
+      n[2].enteredFor = NOBODY;
+      n[2].grantees = 0;
+      for (a : 0 .. 1) { n[a].grantees = OLD_NODES; n[a].storingIds = OLD_NODES }
+      n[0].members = OLD_NODES;
+#endif
       settle()
     }
     run node(0);
     run node(1);
-#ifndef DEVICE
+#if NODES == 3
     run node(2);
 #endif
   }
-#if defined(CHECK_poweredBackOn) || defined(CHECK_quorumRuns) || defined(CHECK_survivorRuns)
+#if defined(CHECK_poweredBackOn) || defined(CHECK_quorumRuns) || defined(CHECK_survivorRuns) || \
+  defined(CHECK_forcedRuns) || defined(CHECK_changeEnds)
   /* The rest of the budget may go unused. */
   do
   :: d_step { events > 0 -> events = 0 }
+#ifdef FORCE
+  :: d_step { away != 0 -> away = 0 }
+#endif
   :: atomic { timeout -> d_step { checkRest() } break }
   od
 #endif

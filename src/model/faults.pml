@@ -3,8 +3,21 @@
 #if defined(FULL_STORE) && !defined(DEVICE)
 #error "FULL_STORE needs DEVICE: with three nodes, an agent follows views in memory, which the model leaves out"
 #endif
-#if defined(DEVICE) && (defined(DISK) || defined(FENCE) || defined(HELD_BACK))
-#error "DEVICE cannot be combined with DISK, FENCE or HELD_BACK"
+#if defined(DEVICE) && (defined(DISK) || defined(HELD_BACK))
+#error "DEVICE cannot be combined with DISK or HELD_BACK"
+#endif
+#if (defined(FORCE) || defined(NEW_NODES)) && (defined(DISK) || defined(FENCE) || defined(HELD_BACK) || defined(FULL_STORE))
+#error "FORCE and NEW_NODES cannot be combined with DISK, FENCE, HELD_BACK or FULL_STORE"
+#endif
+#if defined(NEW_NODES) && (defined(FORCE) || !defined(DEVICE))
+#error "NEW_NODES needs DEVICE, and cannot be combined with FORCE"
+#endif
+
+/* With AFTER_FORCE, the budget is kept for the time after the first force. */
+#ifdef AFTER_FORCE
+#define mayStrike (events > 0 && generation > 0)
+#else
+#define mayStrike (events > 0)
 #endif
 
 inline partition(isolated) {
@@ -31,6 +44,13 @@ inline loseStore(i) {
   n[i].commit = 0;
   n[i].entered = 0;
   n[i].viewEpoch = 0;
+#ifdef FORCE
+  n[i].generation = 0;
+  n[i].voters = ALL;
+#endif
+#ifdef NEW_NODES
+  n[i].storingIds = 0;
+#endif
   valid = without(valid, bit(i));
   sole = without(sole, bit(i));
   storing = storing | bit(i)
@@ -49,13 +69,13 @@ inline restartAgent(i) {
 inline strike(i) {
   if
 #ifdef NETWORK
-  :: d_step { events > 0 && i == 0 && cut != 0 -> partition(0) }
-  :: d_step { events > 0 && i == 0 && cut != ALL -> partition(ALL) }
-  :: d_step { events > 0 && mayIsolate(i) && cut != bit(i) -> partition(bit(i)) }
+  :: d_step { mayStrike && i == 0 && cut != 0 -> partition(0) }
+  :: d_step { mayStrike && i == 0 && cut != ALL -> partition(ALL) }
+  :: d_step { mayStrike && mayIsolate(i) && cut != bit(i) -> partition(bit(i)) }
 #endif
 #ifdef HELD_BACK
   :: d_step {
-      events > 0 && mayIsolate(i) && heldFor == NOBODY && canJoin(i) ->
+      mayStrike && mayIsolate(i) && heldFor == NOBODY && canJoin(i) ->
       hold(i);
       cut = cut | bit(i);
       cut = (hasTwo(cut) -> ALL : cut);
@@ -63,19 +83,19 @@ inline strike(i) {
     }
 #endif
 #ifdef DISK_LOSS
-  :: d_step { events > 0 -> onDisk = onDisk ^ bit(i); printf("EVENT: node%d reaches the heartbeat disk: %d\n", i + 1, has(onDisk, i)) }
+  :: d_step { mayStrike -> onDisk = onDisk ^ bit(i); printf("EVENT: node%d reaches the heartbeat disk: %d\n", i + 1, has(onDisk, i)) }
 #endif
 #ifdef POWER
-  :: d_step { events > 0 && has(up, i) -> endBoot(i); printf("EVENT: node%d loses power\n", i + 1) }
-  :: d_step { events > 0 && has(up, i) -> endBoot(i); beginBoot(i); printf("EVENT: node%d crashes\n", i + 1) }
-  :: d_step { events > 0 && !has(up | booting | shot, i) -> beginBoot(i); printf("EVENT: node%d has power again\n", i + 1) }
+  :: d_step { mayStrike && has(up, i) -> endBoot(i); printf("EVENT: node%d loses power\n", i + 1) }
+  :: d_step { mayStrike && has(up, i) -> endBoot(i); beginBoot(i); printf("EVENT: node%d crashes\n", i + 1) }
+  :: d_step { mayStrike && !has(up | booting | shot, i) -> beginBoot(i); printf("EVENT: node%d has power again\n", i + 1) }
 #endif
 #ifdef RESTART
-  :: d_step { events > 0 && has(up, i) -> restartAgent(i) }
+  :: d_step { mayStrike && has(up, i) -> restartAgent(i) }
 #endif
 #ifdef LOST_STORE
   :: d_step {
-      events > 0 && has(valid, i) && !has(shot, i) ->
+      mayStrike && has(valid, i) && !has(shot, i) ->
       endBoot(i);
       loseStore(i);
       beginBoot(i);
@@ -83,12 +103,12 @@ inline strike(i) {
     }
 #endif
 #ifdef FULL_STORE
-  :: d_step { events > 0 && has(storing, i) -> storing = without(storing, bit(i)); printf("EVENT: the store of node%d is full\n", i + 1) }
-  :: d_step { events > 0 && !has(storing, i) -> storing = storing | bit(i); printf("EVENT: the store of node%d has room again\n", i + 1) }
+  :: d_step { mayStrike && has(storing, i) -> storing = without(storing, bit(i)); printf("EVENT: the store of node%d is full\n", i + 1) }
+  :: d_step { mayStrike && !has(storing, i) -> storing = storing | bit(i); printf("EVENT: the store of node%d has room again\n", i + 1) }
 #endif
 #ifdef DEVICE
-  :: d_step { events > 0 && favoured != i -> favoured = i; printf("EVENT: the quorum device favours node%d\n", i + 1) }
-  :: d_step { events > 0 && i == 0 && favoured != NOBODY -> favoured = NOBODY; printf("EVENT: the quorum device is down\n") }
+  :: d_step { mayStrike && favoured != i -> favoured = i; printf("EVENT: the quorum device favours node%d\n", i + 1) }
+  :: d_step { mayStrike && i == 0 && favoured != NOBODY -> favoured = NOBODY; printf("EVENT: the quorum device is down\n") }
 #endif
   fi
 }

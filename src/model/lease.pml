@@ -22,6 +22,10 @@ inline forgetMemory(i) {
   n[i].isolation = NONE;
   n[i].others = 0;
   n[i].poweredOn = 0;
+#ifdef FORCE
+  /* The assumption: an agent that starts hears the pulses of the newest generation before it takes part in a view. */
+  n[i].news = generation;
+#endif
   set = bit(i);
   unbroken = without(unbroken, set);
   leased = without(leased, set);
@@ -40,6 +44,9 @@ inline endBoot(i) {
   n[i].grantees = 0;
   n[i].grants = 0;
   n[i].slot = 0;
+#ifdef NEW_NODES
+  conf = (i == 0 && conf == RELOADED -> NEW_CONF : conf);
+#endif
   for (a : 0 .. RECORDS - 1) {
     n[a].grantees = without(n[a].grantees, set);
     for (k : 0 .. n[a].last) { n[a].log[k] = afterBoot(n[a].log[k], i) }
@@ -114,10 +121,15 @@ inline expire(i, from) {
 #define isStale(i) (hasLapsed(i) && !has(unbroken, i))
 
 /* echoedWithDevice, waiveEchoes: whether the partner's echo is needed beside the device's vote */
+#ifdef NEW_NODES
+#define partner(i) lowest(without(n[i].ring, bit(i)))
+#else
+#define partner(i) (1 - (i))
+#endif
 #ifdef BUG_NO_VIEW_NO_ECHO
 #define isWaived(i) false
 #else
-#define isWaived(i) (n[1 - (i)].view == NONE && !(hasLapsed(i) && has(n[i].grantees, 1 - (i))))
+#define isWaived(i) (n[partner(i)].view == NONE && !(hasLapsed(i) && has(n[i].grantees, partner(i))))
 #endif
 #define needsEcho(i) (n[i].ring != bit(i) && !isWaived(i))
 
@@ -131,8 +143,19 @@ inline expire(i, from) {
 inline settleLease(i) {
   n[i].granting = 0;
   each(b) { n[i].granting = n[i].granting | (grantsNow(b, i) << b) }
-#if defined(DEVICE) && !defined(BUG_NO_LEASE_BY_VOTE)
+#if defined(NEW_NODES)
+  /* The partner's echo may be too little without the device's vote. */
+  b = isDeviceQuorum(i, newest(i), n[i].ring) && !isStale(i) && (n[i].granting != 0 || !needsEcho(i));
+  n[i].granting = (n[i].granting != 0 && isNodeQuorum(newest(i), n[i].ring) -> n[i].granting : b << BY_VOTE);
+#elif defined(DEVICE) && !defined(BUG_NO_LEASE_BY_VOTE)
   n[i].granting = n[i].granting | ((has(quorate, i) && !isStale(i) && !needsEcho(i)) << BY_VOTE);
+#endif
+#ifdef FORCE
+  /* In a forced generation only the voters grant, and a single voter is its own quorum. */
+  n[i].granting = (n[i].generation == 0 -> n[i].granting : n[i].granting & n[i].voters);
+#ifndef BUG_NO_OWN_LEASE
+  n[i].granting = n[i].granting | (n[i].voters == bit(i) -> up & bit(i) : 0);
+#endif
 #endif
   /* An old grant matters only to a node that may run the resource. Forgetting the others saves most of the states. */
   n[i].grants = n[i].granting | (isMine(i) || has(armed, i) -> n[i].grants : 0);

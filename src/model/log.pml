@@ -12,15 +12,46 @@
 /* The agents that a view has to include. */
 #define participants(i) (n[i].ring & storing)
 
+#ifdef NEW_NODES
+/* deviceCounts, isQuorum, isDeviceQuorum. Each side has one or two nodes, and the device has one vote. */
+#if defined(BUG_NO_CAST_VOTE)
+#define deviceCounts(i, e) has(quorate, i)
+#elif defined(BUG_NO_DEVICE_IN_CHANGE)
+#define deviceCounts(i, e) (has(vote, i) && votesIn(e) == (i != 1 && conf != OLD_CONF -> NEW_VOTES : OLD_VOTES))
+#else
+#define deviceCounts(i, e) has(vote, i)
+#endif
+#define isNodeQuorum(e, ids) (hasTwo((ids) & newSide(e)) && hasTwo((ids) & formerSide(e)))
+#define isDeviceQuorum(i, e, ids) (deviceCounts(i, e) && ((ids) & newSide(e)) != 0 && ((ids) & formerSide(e)) != 0)
+/* Corosync calls node1 and node3 quorate even while node2 has the device's vote. */
+#if defined(BUG_HOLD_WITHOUT_VOTE) || defined(BUG_NO_CAST_VOTE)
+#define holdsByNodes(i) hasTwo(n[i].ring)
+#else
+#define holdsByNodes(i) isNodeQuorum(newest(i), n[i].ring)
+#endif
+#endif
+
+#ifdef FORCE
+#define isCurrent(i) (n[i].generation == generation)
+#else
+#define isCurrent(i) true
+#endif
+
 inline copyLog(to, from) {
+#ifdef FORCE
+  /* The log of another generation replaces even what was committed. */
+  n[to].commit = (n[to].generation == n[from].generation -> n[to].commit : 0);
+  n[to].generation = n[from].generation;
+  n[to].voters = n[from].voters;
+#endif
   for (k : 0 .. ENTRIES - 1) { n[to].log[k] = n[from].log[k] }
   n[to].last = n[from].last
 }
 
-/* Property 3: the log with which a view starts or commits has everything that was ever committed. */
+/* Property 3: the log with which a view starts or commits has everything that its generation has committed. */
 inline checkLog(i) {
 #ifdef CHECK_logStable
-  for (k : 0 .. chosenLast) { check(logStable, n[i].log[k] == chosen[k]) }
+  for (k : 0 .. chosenLast) { check(logStable, !isCurrent(i) || n[i].log[k] == chosen[k]) }
 #endif
   skip
 }
@@ -57,9 +88,21 @@ inline ask(i) {
   printf("node%d asks for epoch %d\n", i + 1, epochNumber(n[i].entered))
 }
 
+/* An agent that has heard of a generation neither starts a view of an older one, nor helps another agent to. */
+#if !defined(FORCE) || defined(BUG_IGNORES_NEWS) || defined(BUG_OLD_LOG_WINS)
+#define mayUseLog(i, source) true
+#else
+#define mayUseLog(i, source) (n[source].generation >= n[i].news)
+#endif
+#ifdef BUG_FOLLOWS_OLDER
+#define mayFollow(i) true
+#else
+#define mayFollow(i) mayUseLog(i, n[i].candidate)
+#endif
+
 /* onStartViewChange */
 #define canEnter(i) \
-  (has(storing & up, i) && leaderOf(i).leadership == CHANGING && leaderOf(i).entered > n[i].entered)
+  (has(storing & up, i) && leaderOf(i).leadership == CHANGING && leaderOf(i).entered > n[i].entered && mayFollow(i))
 inline enter(i) {
   endLeadership(i);
   enterEpoch(i, leaderOf(i).entered, n[i].candidate);
@@ -94,7 +137,9 @@ inline install(i, leader) {
   n[i].view = JOINED;
   n[i].grantees = n[leader].members;
   advance(i, leader);
-#ifdef DEVICE
+#if defined(NEW_NODES)
+  n[i].storingIds = n[leader].members;
+#elif defined(DEVICE)
   sole = (n[leader].members == bit(i) -> sole | bit(i) : without(sole, bit(i)));
 #endif
 #ifdef BUG_EARLY_HOLD
@@ -123,14 +168,32 @@ inline install(i, leader) {
 #define counting(i) (n[i].followers & valid)
 #endif
 
+/* newest. It leaves the node with the newest log among the answers in `b`. */
+#define rank(i) (n[i].viewEpoch * ENTRIES + n[i].last)
+#if defined(FORCE) && !defined(BUG_OLD_LOG_WINS)
+#define isNewer(i, j) (n[i].generation == n[j].generation -> rank(i) > rank(j) : n[i].generation > n[j].generation)
+#else
+#define isNewer(i, j) (rank(i) > rank(j))
+#endif
+inline findSource(i) {
+  b = (has(counting(i), i) -> i : lowest(counting(i)));
+  each(k) { b = (has(counting(i), k) && isNewer(k, b) -> k : b) }
+}
+
 /* finishViewChange, onLogPart, startView */
+#if defined(FORCE) || defined(NEW_NODES)
+#define areEnough(i) has(startable, i)
+#else
+#define areEnough(i) (hasTwo(counting(i)) || mayStartWithDevice(i))
+#endif
 #define canStartView(i) \
   (n[i].leadership == CHANGING && n[i].candidate == i && has(quorate, i) && n[i].followers == participants(i) && \
-    (hasTwo(counting(i)) || mayStartWithDevice(i)))
-#define rank(i) (n[i].viewEpoch * ENTRIES + n[i].last)
+    areEnough(i))
 inline startView(i) {
-  b = (has(counting(i), i) -> i : lowest(counting(i)));
-  each(a) { b = (has(counting(i), a) && rank(a) > rank(b) -> a : b) }
+  findSource(i);
+#if defined(FORCE) && defined(CHECK_logStable)
+  check(logStable, n[b].generation >= n[i].generation);
+#endif
   copyLog(i, b);
   n[i].leadership = STARTING;
   n[i].members = n[i].followers;
@@ -160,17 +223,26 @@ inline append(i) {
 }
 
 /* onAck, storedIndex */
-#ifdef DEVICE
-#define isStored(i) (has(quorate, i) && n[i].stored == n[i].members && (n[i].stored & valid) != 0)
+#if defined(NEW_NODES)
+#define isStoredByVotes(i) \
+  (isNodeQuorum(newest(i), n[i].stored & valid) || \
+    (n[i].stored == n[i].members && isDeviceQuorum(i, newest(i), n[i].stored & valid)))
+#elif defined(DEVICE)
+#define isStoredByVotes(i) (has(quorate, i) && n[i].stored == n[i].members && (n[i].stored & valid) != 0)
 #else
-#define isStored(i) hasTwo(n[i].stored & valid)
+#define isStoredByVotes(i) hasTwo(n[i].stored & valid)
+#endif
+#ifdef FORCE
+#define isStored(i) (n[i].generation == 0 -> isStoredByVotes(i) : isMajority(n[i].stored & valid, n[i].voters))
+#else
+#define isStored(i) isStoredByVotes(i)
 #endif
 #define canCommit(i) ((n[i].leadership == STARTING || (n[i].leadership == ACTIVE && n[i].commit < n[i].last)) && isStored(i))
 inline commitLog(i) {
   printf("node%d commits entry %d in view %d\n", i + 1, entryNumber(n[i].last), epochNumber(n[i].entered));
   checkLog(i);
-  for (k : 0 .. ENTRIES - 1) { chosen[k] = n[i].log[k] }
-  chosenLast = n[i].last;
+  for (k : 0 .. ENTRIES - 1) { chosen[k] = (isCurrent(i) -> n[i].log[k] : chosen[k]) }
+  chosenLast = (isCurrent(i) -> n[i].last : chosenLast);
   n[i].leadership = ACTIVE;
   n[i].commit = n[i].last;
   advance(i, i);
@@ -210,7 +282,11 @@ inline leave(i) {
 
 #ifdef DEVICE
 /* The device has taken its vote away, and corosync notices only now. Until then, both nodes may count it. */
+#ifdef NEW_NODES
+#define deservesVote(i) has(n[i].ring, favoured)
+#else
 #define deservesVote(i) (favoured != NOBODY && has(up, i) && (favoured == i || n[i].ring == up))
+#endif
 #define canLoseVote(i) (has(vote, i) && !deservesVote(i))
 inline loseVote(i) {
   vote = without(vote, bit(i));
@@ -218,7 +294,7 @@ inline loseVote(i) {
 }
 
 /* expireHold, which needs no word from corosync */
-#define canNoticeGap(i) has(without(unbroken, quorate), i)
+#define canNoticeGap(i) has(without(unbroken, holding), i)
 inline noticeGap(i) {
   unbroken = without(unbroken, bit(i));
   printf("node%d notices a gap in its proofs of quorum\n", i + 1)
@@ -259,12 +335,26 @@ inline settleViews() {
   quorate = 0;
   each(a) {
     n[a].ring = (has(up, a) -> (has(cut, a) -> bit(a) : without(up, cut)) : 0);
+#ifdef NEW_NODES
+    set = (conf == NEW_CONF -> NEW_NODES : OLD_NODES);
+    n[a].ring = n[a].ring & (has(set, a) -> set : bit(a));
+#endif
     set = n[a].ring & storing;
+#ifdef FORCE
+    /* An agent of a newer generation precedes the others. */
+    each(b) {
+      each(k) { set = (has(n[a].ring, k) && n[k].generation > n[b].generation -> without(set, bit(b)) : set) }
+    }
+#endif
     n[a].candidate = lowest(set);
 #ifdef DEVICE
     vote = (deservesVote(a) -> vote | bit(a) : vote);
 #endif
-    quorate = quorate | ((hasTwo(n[a].ring) || has(vote, a)) << a);
+    b = hasTwo(n[a].ring) || has(vote, a);
+#ifdef FORCE
+    b = (n[a].generation == 0 -> b : isMajority(n[a].ring, n[a].voters));
+#endif
+    quorate = quorate | (b << a);
 #ifndef DEVICE
     /* A stale view gives a node without the resource no step that it could not have taken before the partition. */
     if

@@ -15,6 +15,13 @@
 #define haveWaited(i) hasTwo(silent(i))
 #elif defined(BUG_NO_DEVICE_WAIT)
 #define haveWaited(i) (silent(i) != 0)
+#elif defined(NEW_NODES)
+/* The wait outlasts a lease by the device's vote only if the leader has needed that vote for its hold. */
+#define haveWaited(i) \
+  (has(holding, i) && (silent(i) & newSide(newest(i))) != 0 && (silent(i) & formerSide(newest(i))) != 0 && \
+    ((holdsByNodes(i) && !has(n[i].ring, holder(i))) || !has(n[holder(i)].grants, BY_VOTE)))
+#elif defined(FORCE)
+#define haveWaited(i) (silent(i) != 0 && (n[i].generation != 0 || !has(n[holder(i)].grants, BY_VOTE)))
 #else
 #define haveWaited(i) (silent(i) != 0 && !has(n[holder(i)].grants, BY_VOTE))
 #endif
@@ -48,8 +55,14 @@ inline release(i) {
 }
 
 /* whileRecovering, with any placement */
+#if defined(FORCE) && !defined(BUG_NON_VOTER_RUNS)
+#define targets(i) (n[i].members & n[i].voters)
+#else
+#define targets(i) n[i].members
+#endif
 #define canAssign(i, to) \
-  (isSettled(i) && !isOwned(i) && n[i].heard == n[i].members && has(without(n[i].members, fencedIn(committed(i))), to))
+  (isSettled(i) && !isOwned(i) && statusOf(committed(i)) != PROBING && n[i].heard == n[i].members && \
+    has(without(targets(i), fencedIn(committed(i))), to))
 inline assign(i, to) {
   propose(i, assigned(committed(i), to));
   printf("node%d proposes entry %d: the resource runs on node%d\n", i + 1, entryNumber(n[i].last), to + 1)

@@ -6,8 +6,8 @@
  * way, which keeps the search small.
  */
 
-#define isOff(target) (!has(up, target))
-#define isOffPending(target) has(lateOff | n[0].sending | n[1].sending | n[2].sending, target)
+#define isOff(target) (!has(up | booting, target))
+#define isOffPending(target) has(lateOff | n[0].sending | n[1].sending | n[NODES - 1].sending, target)
 
 /* presenceOf */
 #define isSilent(i) \

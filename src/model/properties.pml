@@ -6,14 +6,22 @@ inline checkStep() {
   check(oneCopy, !hasTwo(running));
 #endif
 #ifdef CHECK_ownerStarts
-  each(a) { check(ownerStarts, !has(mayStart, a) || names(chosen[chosenLast], a, OWNED)) }
+  each(a) { check(ownerStarts, !has(mayStart, a) || !isCurrent(a) || names(chosen[chosenLast], a, OWNED)) }
 #endif
 #ifdef CHECK_leaseKept
   /* If no message is under way, only a timer can still help, and the lease may end first. A fenced boot has no claim. */
   set = without(vote & storing & valid, fencedIn(newest(0)) | fencedIn(newest(1)));
+#ifdef NEW_NODES
+  /* Only node1 votes on both sides. It needs a lease only while its watchdog is armed. */
+  set = set & armed & 1;
+#endif
   each(a) { check(leaseKept, !isQuiet || !has(set, a) || hasLapsed(a) || n[a].granting != 0) }
 #endif
-#ifdef CHECK_noFailover
+#if defined(CHECK_noFailover) && defined(NEW_NODES)
+  /* Meant to fail: node3 takes the resource over from node1, by the new votes. */
+  check(noFailover, running != bit(2) || has(up, 0) || chosenLast == 0 || ownerOf(chosen[chosenLast - 1]) != 0 || \
+    votesIn(chosen[chosenLast - 1]) != NEW_VOTES);
+#elif defined(CHECK_noFailover)
   /* Meant to fail: the counterexample is a failover to another node by the proof PROOF. */
   if
   :: chosenLast > 1 && statusOf(chosen[chosenLast - 1]) == PROOF ->
@@ -41,6 +49,17 @@ inline checkRest() {
 #ifdef CHECK_survivorRuns
     check(survivorRuns, running != 0 || !has(set & quorate & sole, a));
 #endif
+#ifdef CHECK_forcedRuns
+    check(forcedRuns, running != 0 || generation == 0 || !(has(set, a) && isCurrent(a) && isMajority(set, n[a].voters)));
+#endif
   }
+#ifdef CHECK_changeEnds
+  set = n[0].ring & valid;
+  if
+  :: has(set & vote, 0) && (has(unbroken, 0) || without(n[0].storingIds, set) == 0) ->
+    check(changeEnds, running != 0 && votesIn(committed(0)) == NEW_VOTES)
+  :: else
+  fi;
+#endif
   skip
 }

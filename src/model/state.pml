@@ -1,6 +1,6 @@
 /* The variables of the model. A set of nodes is a bit mask. Index 0 is node1, which has the lowest id. */
 
-#ifdef DEVICE
+#if defined(DEVICE) && !defined(NEW_NODES)
 #define NODES 2
 #else
 #define NODES 3
@@ -15,12 +15,17 @@
 #define CYCLES 1
 #endif
 
+#ifndef FORCES
+#define FORCES 1
+#endif
+
 #define NOBODY 3
 #define ALL ((1 << NODES) - 1)
 #define bit(i) (1 << (i))
 #define has(set, i) (((set) >> (i)) & 1)
 #define without(set, others) ((set) & ~(others))
 #define hasTwo(set) (((set) & ((set) - 1)) != 0)
+#define isMajority(ids, voters) (hasTwo(voters) -> hasTwo((ids) & (voters)) : ((ids) & (voters)) != 0)
 #define lowest(set) (has(set, 0) -> 0 : (has(set, 1) -> 1 : (has(set, 2) -> 2 : NOBODY)))
 #define each(i) for (i : 0 .. NODES - 1)
 
@@ -31,7 +36,7 @@
  *   bit  2     LIVE: the assignment names that node's present boot
  *   bits 3-5   OWNED, or the proof that the resource no longer runs there
  *   bits 6-8   the nodes whose present boot is declared fenced
- *   bits 9-14  the phase of each node's power cycle
+ *   bits 9-14  the phase of each node's power cycle, or with NEW_NODES the votes that count
  *
  * Boot ids are only ever compared for equality. So instead of numbering boots, `endBoot` clears the bits that name one.
  */
@@ -41,6 +46,9 @@
 #define BY_REBOOT 3
 #define BY_DEVICE 4
 #define BY_RELEASE 5
+#define BY_PROBE 6
+/* After a force, until the probe has ended. */
+#define PROBING 7
 #define ownerOf(e) ((e) & 3)
 #define statusOf(e) (((e) >> 3) & 7)
 #define fencedIn(e) (((e) >> 6) & 7)
@@ -50,6 +58,25 @@
 #define withStatus(e, status) (without(e, 56) | ((status) << 3))
 #define withFence(e, proof) (withStatus(e, proof) | (has(e, 2) << (6 + ownerOf(e))))
 #define withCycle(e, i, phase) (without(e, 3 << (9 + 2 * (i))) | ((phase) << (9 + 2 * (i))))
+
+#ifdef NEW_NODES
+#define OLD_NODES 3
+#define OLD_VOTES 0
+#define JOINT_VOTES 1
+#define NEW_VOTES 2
+#define votesIn(e) ((e) >> 9)
+#define withVotes(e, votes) (((e) & 511) | ((votes) << 9))
+#define newSide(e) (votesIn(e) == OLD_VOTES -> OLD_NODES : NEW_NODES)
+#ifdef BUG_ONLY_NEW_SIDE
+#define formerSide(e) newSide(e)
+#else
+#define formerSide(e) (votesIn(e) == NEW_VOTES -> NEW_NODES : OLD_NODES)
+#endif
+/* The corosync.conf of node1. Its ring follows a moment after the reload. */
+#define OLD_CONF 0
+#define RELOADED 1
+#define NEW_CONF 2
+#endif
 
 #define NONE 0
 /* Phases of a power cycle. */
@@ -75,6 +102,14 @@ typedef Node {
   byte entered;
   byte enteredFor;  /* NOBODY once this agent can no longer join that view */
   byte viewEpoch;
+#ifdef FORCE
+  byte generation;
+  byte voters = ALL;
+  byte news;        /* in memory: the newest generation that this agent has heard of */
+#endif
+#ifdef NEW_NODES
+  byte storingIds;  /* the members of the last view that it has stored */
+#endif
 
   /* In the agent's memory. */
   byte view;
@@ -132,6 +167,21 @@ byte hasRun;        /* the present agent has seen the resource run here */
 byte hasKnownAll;   /* the present agent has caught up once */
 byte quorate;       /* derived */
 
+#if defined(FORCE) || defined(NEW_NODES)
+byte startable;     /* derived: the answers to this candidate allow a view */
+#endif
+#ifdef FORCE
+byte generation;    /* the number of forces so far */
+byte away;          /* off since the last force */
+bool hadOutage;
+#endif
+#ifdef NEW_NODES
+byte conf;
+byte holding;       /* derived: has quorum by the votes in its log, which is what a hold and a silence count */
+#else
+#define holding quorate
+#endif
+
 /* Known to the checker only. */
 short chosen[ENTRIES]; /* everything that any leader has committed */
 byte chosenLast;
@@ -153,5 +203,6 @@ hidden byte droppedEpochs, droppedEntries;
 #define isMine(i) names(committed(i), i, OWNED)
 
 /* Each property is asserted through a variable, so that Spin's message names it. */
-hidden byte oneCopy, ownerStarts, logStable, leaseKept, poweredBackOn, quorumRuns, survivorRuns, noFailover, fits;
+hidden byte oneCopy, ownerStarts, logStable, leaseKept, poweredBackOn, quorumRuns, survivorRuns, forcedRuns, changeEnds,
+  noFailover, fits;
 #define check(property, condition) property = (condition); assert(property)

@@ -9,6 +9,8 @@ export type Property =
   | 'poweredBackOn'
   | 'quorumRuns'
   | 'survivorRuns'
+  | 'forcedRuns'
+  | 'changeEnds'
   | 'terminates'
   | 'noFailover';
 
@@ -39,6 +41,14 @@ const keeping = 'DISK KEEP NETWORK POWER DISK_LOSS';
 const fencing = 'FENCE NETWORK POWER RESTART';
 const twoNodes = 'DEVICE NETWORK POWER RESTART';
 const twoStores = `${twoNodes} FULL_STORE LOST_STORE`;
+const forced: readonly Property[] = [...safety, 'forcedRuns', 'terminates'];
+const changed: readonly Property[] = [...safety, 'leaseKept', 'changeEnds', 'terminates'];
+const forcing = 'FORCE DEVICE OUTAGE_POWER OUTAGE_STORE NETWORK POWER';
+const lostMajority = 'FORCE OUTAGE_POWER AFTER_FORCE NETWORK';
+const lostStores = 'FORCE OUTAGE_STORE AFTER_FORCE NETWORK';
+const splitForce = 'FORCE OUTAGE_MIXED AFTER_FORCE NETWORK';
+const replacing = `${twoNodes} NEW_NODES=5`;
+const shrinking = 'DEVICE NEW_NODES=1 NETWORK POWER RESTART';
 
 export const configurations: readonly Configuration[] = [
   // The protocol as the core implements it.
@@ -54,8 +64,22 @@ export const configurations: readonly Configuration[] = [
   holds('device-stores', 4, twoStores, safety),
   holds('partner-full', 2, 'DEVICE RESTART FULL_STORE', survival),
   holds('partner-empty', 3, 'DEVICE RESTART LOST_STORE', survival),
+  holds('device-fence', 2, `${twoNodes} FENCE`, [
+    ...safety,
+    'leaseKept',
+    'quorumRuns',
+    'survivorRuns',
+    'poweredBackOn',
+  ]),
+  holds('force-majority', 1, lostMajority, forced),
+  holds('force-stores', 2, lostStores, forced),
+  holds('force-split', 3, splitForce, safety),
+  holds('force-device', 2, `${forcing} WIPE`, [...safety, 'forcedRuns']),
+  holds('force-twice', 1, `${forcing} FORCES=2`, forced),
+  holds('votes-replace', 1, replacing, [...safety, 'leaseKept', 'changeEnds']),
+  holds('votes-shrink', 1, shrinking, changed),
 
-  // Planted bugs, each within the bounds of a configuration that holds without it.
+  // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
   fails('bug-early-catch-up', 3, 'DISK NETWORK BUG_EARLY_CATCH_UP', 'oneCopy'),
   fails('bug-any-view', 3, `${flapping} HELD_BACK BUG_ANY_VIEW`, 'oneCopy'),
@@ -75,6 +99,20 @@ export const configurations: readonly Configuration[] = [
   fails('bug-forgets-late-off', 2, `${fencing} BUG_FORGETS_LATE_OFF`, 'poweredBackOn'),
   fails('bug-never-takes-over', 1, 'POWER BUG_NEVER_TAKES_OVER', 'quorumRuns'),
   fails('bug-endless-views', 0, `${twoNodes} BUG_ENDLESS_VIEWS`, 'terminates'),
+  fails('bug-force-ignores-news', 1, `${lostMajority} BUG_IGNORES_NEWS`, 'oneCopy'),
+  fails('bug-force-follows-older', 3, `${splitForce} BUG_FOLLOWS_OLDER`, 'oneCopy'),
+  fails('bug-force-no-probe', 2, `${forcing} BUG_NO_PROBE`, 'oneCopy'),
+  fails('bug-force-probes-view', 1, `${lostStores} BUG_PROBES_VIEW_ONLY`, 'oneCopy'),
+  fails('bug-force-non-voter-runs', 2, `${forcing} WIPE BUG_NON_VOTER_RUNS`, 'oneCopy'),
+  fails('bug-force-old-log-wins', 2, `${forcing} BUG_OLD_LOG_WINS`, 'logStable'),
+  fails('bug-force-never-runs', 0, `${forcing} BUG_NO_OWN_LEASE`, 'forcedRuns'),
+  fails('bug-votes-new-side', 2, `${replacing} BUG_ONLY_NEW_SIDE`, 'oneCopy'),
+  fails('bug-votes-hold', 2, `${replacing} BUG_HOLD_WITHOUT_VOTE`, 'oneCopy'),
+  fails('bug-votes-early-end', 2, `${replacing} BUG_EARLY_COMPLETION`, 'oneCopy'),
+  fails('bug-votes-no-wait', 2, `${replacing} BUG_NO_CHANGE_WAIT`, 'oneCopy'),
+  fails('bug-votes-not-cast', 2, `${replacing} BUG_NO_CAST_VOTE`, 'oneCopy'),
+  fails('bug-votes-one-proof', 1, `${shrinking} BUG_PROOF_OF_ONE_SIDE`, 'logStable'),
+  fails('bug-votes-no-device', 0, `${replacing} BUG_NO_DEVICE_IN_CHANGE`, 'changeEnds'),
 
   // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
   fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
@@ -82,6 +120,9 @@ export const configurations: readonly Configuration[] = [
   fails('reach-release', 1, `${flapping} PROOF=BY_RELEASE`, 'noFailover'),
   fails('reach-fence-device', 1, 'FENCE NETWORK PROOF=BY_DEVICE', 'noFailover'),
   fails('reach-quorum-device', 1, 'DEVICE NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
+  fails('reach-both-devices', 1, 'DEVICE FENCE NETWORK PROOF=BY_DEVICE', 'noFailover'),
+  fails('reach-force', 0, 'FORCE OUTAGE_POWER NETWORK PROOF=BY_PROBE', 'noFailover'),
+  fails('reach-new-votes', 1, 'DEVICE POWER NEW_NODES=5', 'noFailover'),
 ];
 
 /** Returns the configurations that have one of these names, or whose name begins with one and a hyphen; all for none. */
