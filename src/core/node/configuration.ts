@@ -46,6 +46,8 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
       notice(effects, 'watchdog', 'warn', text);
     }
   }
+  if (isSelfWitness && !node.cluster.lrm.isWitness)
+    notice(effects, 'cluster', 'info', 'this node is a witness: it votes, but runs no resources and needs no watchdog');
   setWitness(node.cluster.lrm, isSelfWitness);
   const { deviceVotes, deviceIsVoting = false } = configuration;
   node.membership.counted = deviceVotes > 0 ? { ...configured, deviceVotes: deviceIsVoting ? deviceVotes : 0 } : null;

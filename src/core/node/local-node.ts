@@ -296,7 +296,7 @@ export type NodeEvent =
   /** The agent is about to end. */
   | { readonly type: 'shutdown'; readonly kind: ShutdownKind };
 
-/** `bootMs` is CLOCK_BOOTTIME, which all decisions go by. `wallMs` is only ever printed. */
+/** `bootMs` is CLOCK_BOOTTIME, which all leases and timeouts go by. `wallMs` is printed, and orders forced quorums. */
 export interface Now {
   readonly bootMs: number;
   readonly wallMs: number;

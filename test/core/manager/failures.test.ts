@@ -245,3 +245,27 @@ t.test('services that are kept together stay off a preferred node on which one o
   );
   t.same(world.violations, []);
 });
+
+t.test('a resource whose longest pause is over is tried again as soon as its node is back', async (t) => {
+  const { world } = await clusterWithService({ seed: 3, nodes: 3 }, 3);
+  await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { maxRelocate: 0 }, unset: [] });
+  await ask(world, { type: 'options-set', changes: { retryErrors: true } });
+  const rule = { id: 'r', resources: ['vm:1'], nodes: [{ name: 'node3', priority: 0 }], strict: true } as const;
+  const rest = { type: 'node-affinity', affinity: 'positive', disabled: false, comment: '' } as const;
+  await ask(world, { type: 'rule-set', rule: { ...rule, ...rest }, mode: 'add' });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? missing : null) });
+  world.node(3).setRunning('vm:1', false);
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.state === 'error', world.nowMs + 60_000));
+  // Without a watchdog, nothing proves that it is stopped there.
+  await ask(world, { type: 'disarm', mode: 'freeze' });
+  await world.runFor(15_000);
+  world.networkOff(3);
+  await world.runFor(10_000);
+  await ask(world, { type: 'arm' });
+  await world.runFor(200_000);
+  t.equal(world.state.services['vm:1']?.state, 'error');
+  world.setBehaviour('vm:1', null);
+  world.networkOn(3);
+  await world.runFor(15_000);
+  t.strictSame(placesOf(world), ['node3']);
+});
