@@ -54,7 +54,8 @@ class Cluster {
         return this.problem === null ? { power: 'on' } : { problem: this.problem };
       },
     };
-    return { state: this.state, fenceDevices, quorumWithout: () => 'spare', isReal: true } as unknown as ChangeContext;
+    const asked = { quorumWithout: () => 'spare', isWitness: () => false };
+    return { state: this.state, fenceDevices, ...asked, isReal: true } as unknown as ChangeContext;
   }
 
   async add(node: string, level = 1, more: Record<string, string> = {}): Promise<readonly string[]> {

@@ -176,7 +176,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'error-never-left': {
     flaw: 'A service stays in error until somebody disables it.',
     file: 'src/core/manager/failures.ts',
-    code: 'if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, round)) return null;',
+    code: 'if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;',
     replacement: 'if (service.bootId !== null) return null;',
   },
   'grants-not-noted': {

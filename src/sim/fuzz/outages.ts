@@ -221,7 +221,8 @@ function frozenOwner(scene: Scene): TimedFault[] {
 /** A user starts a stopped resource by hand, and then asks Holdfast to run it. Its node may be unable to protect it, and be lost. */
 function startedByHand({ random, plan, victim: node, leader }: Scene): TimedFault[] {
   const sid = random.pick(plan.sids) ?? '';
-  const askedMs = 21_000 + random.int(0, 5_000);
+  // A script does both at once, before the node has noticed the start.
+  const askedMs = 20_000 + (random.chance(0.5) ? random.int(1, 20) : random.int(1_000, 6_000));
   const unprotected = [
     ...at(15_000, { kind: 'watchdog-fails', node, how: 'open' }),
     atStep(askedMs, 'assignment', cable(node, false), random),

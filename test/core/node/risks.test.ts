@@ -27,7 +27,7 @@ function risks(world: World): string[] {
 
 t.test('it is said where no node may be lost, and what helps', async (t) => {
   const two = await cluster(2);
-  t.match(risks(two), [/^if any node fails now, .*: add a quorum device or a third node$/]);
+  t.match(risks(two), [/^if any node fails now, .*: add a witness, a quorum device or a third node$/]);
   await two.runFor(130_000);
   t.equal(lines.filter((line) => line.startsWith('if any node fails now')).length, 2, 'each node logs it once');
   const three = await cluster(3);
@@ -41,7 +41,7 @@ t.test('it is said where no node may be lost, and what helps', async (t) => {
   const uneven = await cluster(3, {
     nodes: [1, 2, 3].map((id) => ({ nodeId: id, name: `node${id}`, votes: id === 1 ? 3 : 1 })),
   });
-  t.match(risks(uneven), [/^if node1 fails now, .*: add a quorum device or a further node$/]);
+  t.match(risks(uneven), [/^if node1 fails now, .*: add a witness, a quorum device or a further node$/]);
 });
 
 t.test('before a node is switched off, the quorum of the others is known', async (t) => {
@@ -73,7 +73,7 @@ t.test('a quorum device that does not vote is reported', async (t) => {
 
 t.test('the advice for two_node does not make it worse', async (t) => {
   const world = await cluster(2, { quorumOptions: ['two_node'] });
-  t.match(partOf(world).part.refusal, /: add a quorum device or a third node, and remove two_node from corosync.conf$/);
+  t.match(partOf(world).part.refusal, /: add a witness, a quorum device or a third node, and remove two_node from corosync.conf$/);
 });
 
 t.test('while the votes change, the former ones count as well', async (t) => {
