@@ -16,7 +16,11 @@ export abstract class Agents {
   /** The numbers of the machines. Machine 1 is called node1. */
   readonly machines: readonly number[];
 
-  constructor(size: number) {
+  /** The votes of all machines and of a quorum device. */
+  readonly #votes: number;
+
+  constructor(size: number, deviceVotes = 0) {
+    this.#votes = size + deviceVotes;
     this.machines = Array.from({ length: size }, (_, i) => i + 1);
   }
 
@@ -83,7 +87,7 @@ export abstract class Agents {
         status !== null &&
         status.leader !== null &&
         status.epoch === all[0]?.epoch &&
-        status.cluster.votes === this.machines.length &&
+        status.cluster.votes === this.#votes &&
         status.store.ok &&
         status.nodes.every(({ state, power }) => state === 'online' && !power),
     );

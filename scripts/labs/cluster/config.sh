@@ -1,10 +1,11 @@
 # The settings of scripts/lab, and the configuration files that `up` writes for each machine. Sourced by scripts/lab.
-settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC LOG_LEVEL'
+settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS LOG_LEVEL'
 
 default_settings() {
   NODE=$(readlink -f "$(type -P node)") || die 'Node is missing: run scripts/setup'
   : "${TOKEN:=1000}" "${COEF:=0}" "${PING:=100}" "${EXTRA_TOTEM:=}" "${EXTRA_QUORUM:=}" "${BOUND:=18000}" "${KAPPA:=}" "${WATCHDOG:=}"
   : "${NOAGENT:=}" "${AGENT:=$root/dist/bundle/bin/holdfastd.js}" "${AGENT_ENV:=}" "${RESTART_MS:=300}" "${BOOT_DELAY_MS:=3000}" "${DISK_KB:=16384}" "${PULSE_DISK:=}" "${BMC:=}" "${LOG_LEVEL:=info}"
+  : "${QDEVICE:=}" "${EXTRA_DEVICE:=}" "${WITNESS:=}"
   local name
   for name in TOKEN COEF PING BOUND RESTART_MS BOOT_DELAY_MS DISK_KB; do
     [[ ${!name} =~ ^[0-9]{1,9}$ ]] || die "$name is '${!name}', not a whole number of at most 9 digits"
@@ -26,6 +27,21 @@ load_settings() {
   for name in $settings; do [ -v "$name" ] && given[$name]=${!name}; done
   . "$LAB/lab.conf"
   for name in "${!given[@]}"; do [ "$name" = N ] || printf -v "$name" %s "${given[$name]}"; done
+}
+
+write_device_section() {
+  cat <<CONF
+device {
+    model: net
+    votes: 1
+    $EXTRA_DEVICE
+    net {
+      host: $subnet.250
+      algorithm: ffsplit
+      tls: off
+    }
+  }
+CONF
 }
 
 write_corosync_conf() { # NODE
@@ -59,6 +75,7 @@ logging {
 quorum {
   provider: corosync_votequorum
   $EXTRA_QUORUM
+  $([ -z "$QDEVICE" ] || write_device_section)
 }
 system {
   state_dir: $dir/corosync
@@ -71,7 +88,9 @@ resources {
 nodelist {
 CONF
   for ((i = 1; i <= N; i++)); do
-    printf '  node {\n    nodeid: %d\n    name: node%d\n    ring0_addr: %s.%d\n  }\n' "$i" "$i" "$subnet" "$i"
+    printf '  node {\n    nodeid: %d\n    name: node%d\n    ring0_addr: %s.%d\n' "$i" "$i" "$subnet" "$i"
+    ! is_witness "$LAB/n$i" || echo '    holdfast_role: witness'
+    echo '  }'
   done
   echo '}'
 }
@@ -82,11 +101,14 @@ fenceBoundMs = $BOUND
 stateDir = "$LAB/n$1/disk/holdfast"
 socket = "/run/holdfast/holdfast.sock"
 logLevel = "$LOG_LEVEL"
-$([ -z "$PULSE_DISK" ] || printf 'pulseDisk = "%s"\npulseDiskSocket = "/run/holdfast/pulses.sock"' "$LAB/shared")
+$([ -z "$PULSE_DISK" ] || is_witness "$LAB/n$1" || printf 'pulseDisk = "%s"\npulseDiskSocket = "/run/holdfast/pulses.sock"' "$LAB/shared")
 
 [corosync]
 stop = ["$here/corosync-service", "$LAB/n$1", "stop"]
 start = ["$here/corosync-service", "$LAB/n$1", "start"]
+CONF
+  ! is_witness "$LAB/n$1" || return 0
+  cat <<CONF
 
 [watchdog]
 emulator = "$LAB/n$1/watchdog.sock"
@@ -97,7 +119,8 @@ CONF
 write_config() {
   local i
   (umask 077 && head -c 256 /dev/urandom >"$LAB/authkey")
-  mkdir -p "$LAB/shared"
+  mkdir -p "$LAB/shared" "$LAB/n$N"
+  [ -z "$WITNESS" ] || : >"$LAB/n$N/witness"
   echo '127.0.0.1 localhost' >"$LAB/hosts"
   for ((i = 1; i <= N; i++)); do
     echo "$subnet.$i node$i" >>"$LAB/hosts"

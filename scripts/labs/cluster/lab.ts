@@ -40,7 +40,7 @@ export class Lab extends Agents {
     size: number = machines.length,
     place = tmpdir(),
   ) {
-    super(size);
+    super(size, settings.QDEVICE ? 1 : 0);
     this.#name = name;
     this.#parent = mkdtempSync(join(place, `${name}-`));
     this.dir = join(this.#parent, 'lab');
@@ -64,7 +64,7 @@ export class Lab extends Agents {
     const to = mkdtempSync(join(tmpdir(), `${this.#name}-logs-`));
     if (!existsSync(this.dir)) return to; // `scripts/lab up` removes everything if it fails
     for (const path of readdirSync(this.dir, { recursive: true, encoding: 'utf8' })) {
-      if (/^(n\d+|shared)\/\w+\.(log|err)$/.test(path)) cpSync(join(this.dir, path), join(to, path));
+      if (/^(n\d+\/|shared\/)?\w+\.(log|err)$/.test(path)) cpSync(join(this.dir, path), join(to, path));
     }
     return to;
   }
@@ -94,8 +94,13 @@ export class Lab extends Agents {
 
   /** Runs `scripts/lab` and resolves however it ends. */
   try(...args: readonly (string | number)[]): Promise<Outcome> {
+    return this.tryWithin(commandMs, ...args);
+  }
+
+  /** The same as `try`, for a command that may take longer than usual. */
+  tryWithin(limitMs: number, ...args: readonly (string | number)[]): Promise<Outcome> {
     return new Promise((resolve) => {
-      execFile(script, args.map(String), { env: this.env, timeout: commandMs }, (error, stdout, stderr) => {
+      execFile(script, args.map(String), { env: this.env, timeout: limitMs }, (error, stdout, stderr) => {
         const code = error === null ? 0 : (error.code ?? error.signal ?? 'an unknown error');
         resolve({ code, out: stdout.trim(), err: stderr.trim() });
       });

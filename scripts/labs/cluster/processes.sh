@@ -35,6 +35,25 @@ noted() {
 # Fails if it has not.
 installed() { readlink -e "$1/installed/$2"; }
 
+# is_witness DIR: succeeds if the machine with the directory DIR is a witness.
+is_witness() { [ -e "$1/witness" ]; }
+
+# end_noted FILE: ends the noted process, if it runs, with SIGTERM, and after 10 s with SIGKILL.
+end_noted() {
+  local pid start
+  pid=$(noted "$1") && start=$(start_of "$pid") && kill -TERM "$pid" 2>/dev/null || return 0
+  until_gone "$pid" "$start" || kill -KILL "$pid"
+}
+
+# stamp: copies its input, with the seconds since this computer's boot before each line.
+stamp() {
+  local line up
+  while IFS= read -r line; do
+    read -r up _ </proc/uptime
+    echo "$up $line"
+  done
+}
+
 # until_gone PID START: waits at most 10 s for the end of the process. The PID 1 of a pid namespace ends after all
 # others in it.
 until_gone() {
