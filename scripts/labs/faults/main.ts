@@ -15,12 +15,17 @@ import { addBmcs, type PowerFault, powerFaults, strikePower } from './power-faul
 import { addProbe, type Figure, heal, placeOn, Run } from './run.js';
 import { Storm, stormSize } from './storm.js';
 import { type Trouble, troubles } from './troubles.js';
+import { twoNodeFaults } from './two-node-faults.js';
+import { type Setup, setups } from './two-node-run.js';
+import { clusterOf, strikeTwoNodes, type TwoNodeResult, twoNodeLine, twoNodeTable } from './two-nodes.js';
 import { defaultTimes } from './watch.js';
 
 const lastingFaults: readonly Trouble[] = [...troubles, ...diskTroubles];
 const names = [...faults, ...powerFaults, ...lastingFaults].map(({ name }) => name);
+const twoNodeNames = twoNodeFaults.map(({ name }) => name);
 const usage = `usage: npm run faults -- [--only NAME[,NAME...]] [--times N] [--bound MS] [--size N] [--labs N] [--bmc] [--json FILE]
        npm run faults -- --storm MINUTES [--seed N]
+       npm run faults -- --two-nodes witness|device|witness,device [--only NAME[,NAME...]] [--times N] [--labs N] [--json FILE]
 
 Injects faults into clusters of three machines, which live in namespaces of this computer with real corosync and an
 emulated watchdog each, and measures from outside. Needs root and takes about 40 minutes.
@@ -33,11 +38,15 @@ emulated watchdog each, and measures from outside. Needs root and takes about 40
   --json FILE   writes the figures of every run to FILE
   --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} machines
   --seed N      decides the faults of the storm (random)
+  --two-nodes SETUP  instead: two servers with a witness or a quorum device, with corosync's default times and a
+                bound of 60 s; each fault runs once, in 6 clusters at the same time
 Exits with 0 only if every expectation held.
 
 The faults: ${names.join(', ')}
 
-The last ${lastingFaults.length} last for a while, in clusters of 3 to 5 machines with corosync's default times and a bound of 60 s.`;
+The last ${lastingFaults.length} last for a while, in clusters of 3 to 5 machines with corosync's default times and a bound of 60 s.
+
+The faults of --two-nodes: ${twoNodeNames.join(', ')}`;
 
 /** The log is stored three times, and corosync-backlog fills it with 10 MB of large changes. */
 const diskKb = 65_536;
@@ -72,13 +81,15 @@ const options = readOptions(
     json: text,
     storm: text,
     seed: text,
+    'two-nodes': { ...text, multiple: true },
   },
-  (values) => ({
-    only: chosenNames('--only', values.only ?? [], names),
-    times: wholeNumber('--times', values.times ?? '5', 1, 1_000),
+  ({ 'two-nodes': twoNodes, ...values }) => ({
+    setups: twoNodes === undefined ? null : chosenNames('--two-nodes', twoNodes, setups),
+    only: chosenNames('--only', values.only ?? [], twoNodes === undefined ? names : twoNodeNames),
+    times: wholeNumber('--times', values.times ?? (twoNodes === undefined ? '5' : '1'), 1, 1_000),
     boundMs: wholeNumber('--bound', values.bound ?? '18000', 18_000, 600_000),
     size: values.size === undefined ? null : wholeNumber('--size', values.size, 3, 5),
-    labs: wholeNumber('--labs', values.labs ?? '2', 1, 8),
+    labs: wholeNumber('--labs', values.labs ?? (twoNodes === undefined ? '2' : '6'), 1, 8),
     hasBmcs: values.bmc === true,
     json: values.json ?? null,
     storm: values.storm === undefined ? null : wholeNumber('--storm', values.storm, 1, 1_440),
@@ -229,6 +240,33 @@ async function storm(minutes: number): Promise<void> {
   process.exitCode = failures.length > 0 ? 1 : 0;
 }
 
+// --- two servers
+
+async function twoNodes(wantedSetups: readonly Setup[]): Promise<void> {
+  const wanted = twoNodeFaults.filter(({ name }) => options.only.includes(name));
+  const jobs = wanted.flatMap((fault) =>
+    wantedSetups.filter((setup) => (fault.only ?? setup) === setup).map((setup) => ({ setup, fault })),
+  );
+  const queue = Array.from({ length: options.times }, () => jobs).flat();
+  const all: TwoNodeResult[] = [];
+  const work = async () => {
+    for (let job = queue.shift(); job !== undefined && !isEnding; job = queue.shift()) {
+      const lab = new Lab('holdfast-faults', ...clusterOf(job));
+      labs.add(lab);
+      const result = await strikeTwoNodes(lab, job, boottimeMs);
+      if (isEnding) return;
+      all.push(result);
+      const logs = result.failures.length > 0 ? `\n       logs: ${lab.saveLogs()}` : '';
+      endLab(lab);
+      process.stdout.write(`${twoNodeLine(result)}${logs}\n`);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(options.labs, queue.length) }, work));
+  process.stdout.write(`\n${twoNodeTable(wanted, all)}\n`);
+  if (options.json !== null) writeFileSync(options.json, `${JSON.stringify({ runs: all }, null, 2)}\n`);
+  process.exitCode = all.length > 0 && all.every(({ failures }) => failures.length === 0) ? 0 : 1;
+}
+
 // --- faults that strike once
 
 function identity({ fault, number }: Job) {
@@ -353,7 +391,8 @@ async function injectAll(): Promise<void> {
 }
 
 try {
-  await (options.storm === null ? injectAll() : storm(options.storm));
+  if (options.setups !== null) await twoNodes(options.setups);
+  else await (options.storm === null ? injectAll() : storm(options.storm));
 } finally {
   for (const lab of labs) lab.down();
 }

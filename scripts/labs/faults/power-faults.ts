@@ -114,18 +114,21 @@ async function isOn(lab: Lab, node: number): Promise<boolean> {
   return !(await lab.run('status')).includes(`node${node}  off`);
 }
 
+/** Adds the BMC of a machine as its fence device. */
+export function addBmc(lab: Lab, node: number): Promise<void> {
+  const parameters = {
+    ip: '10.77.0.250',
+    ipport: String(6230 + node),
+    username: 'holdfast',
+    password: 'secret',
+    cipher: '3',
+  };
+  return lab.change(1, '/v1/fence-devices', { node: `node${node}`, agent: 'fence_ipmilan', parameters });
+}
+
 /** Adds the BMCs of all machines, and validates them. */
 export async function addBmcs(lab: Lab): Promise<void> {
-  for (const node of lab.machines) {
-    const parameters = {
-      ip: '10.77.0.250',
-      ipport: String(6230 + node),
-      username: 'holdfast',
-      password: 'secret',
-      cipher: '3',
-    };
-    await lab.change(1, '/v1/fence-devices', { node: `node${node}`, agent: 'fence_ipmilan', parameters });
-  }
+  for (const node of lab.machines) await addBmc(lab, node);
   for (const node of lab.machines) await validate(lab, node, true);
 }
 

@@ -1,0 +1,89 @@
+/** Runs one fault in a new cluster of two servers, and reports the results of `npm run faults -- --two-nodes`. */
+
+import type { Lab } from '../cluster/lab.js';
+import { columns, messageOf } from '../command.js';
+import { addProbe, placeOn } from './run.js';
+import type { TwoNodeFault } from './two-node-faults.js';
+import { type Measure, type Measured, type Setup, seconds, TwoNodeRun } from './two-node-run.js';
+import { defaultTimes } from './watch.js';
+
+export interface TwoNodeJob {
+  readonly setup: Setup;
+  readonly fault: TwoNodeFault;
+}
+
+export interface TwoNodeResult {
+  readonly setup: Setup;
+  readonly name: string;
+  readonly measured: TwoNodeRun['measured'];
+  readonly resets: readonly number[];
+  readonly doubleRuns: number;
+  readonly failures: readonly string[];
+  readonly notes: readonly string[];
+}
+
+const measures = ['runs', 'changes', 'quorate'] as const satisfies readonly Measure[];
+
+/** Returns the settings of `scripts/lab` and the number of machines. */
+export function clusterOf({ setup, fault }: TwoNodeJob): [Readonly<Record<string, string>>, number] {
+  const settings = { ...defaultTimes, ...fault.settings };
+  return setup === 'witness' ? [{ ...settings, WITNESS: '1' }, 3] : [{ ...settings, QDEVICE: '1' }, 2];
+}
+
+/** Starts the lab and runs the fault in it. Never rejects. */
+export async function strikeTwoNodes(lab: Lab, job: TwoNodeJob, nowMs: () => number): Promise<TwoNodeResult> {
+  const { setup, fault } = job;
+  const run = new TwoNodeRun(lab, setup, nowMs);
+  try {
+    await lab.up();
+    await addProbe(lab);
+    await placeOn(lab, fault.busy);
+    await fault.course(run);
+  } catch (error) {
+    run.failures.push(messageOf(error));
+  }
+  const resets = run.resets();
+  const isAllowed = resets.length <= 1 && resets.every((node) => fault.mayReset?.includes(node));
+  run.expect(isAllowed, `a healthy node was reset: ${nodeNames(resets)}`);
+  const doubles = run.doubleRuns();
+  const failures = [...run.failures, ...doubles];
+  const { measured, notes } = run;
+  return { setup, name: fault.name, measured: { ...measured }, resets, doubleRuns: doubles.length, failures, notes };
+}
+
+function nodeNames(nodes: readonly number[]): string {
+  return nodes.map((node) => `node${node}`).join(', ');
+}
+
+function cell(time: Measured | undefined): string {
+  if (time === undefined) return '-';
+  return time.printedMs === undefined ? seconds(time.ms) : `${seconds(time.ms)} (${seconds(time.printedMs)})`;
+}
+
+/** Describes one run in a line, with a further line for each failure. */
+export function twoNodeLine({ setup, name, measured, failures, notes }: TwoNodeResult): string {
+  const facts = measures.flatMap((measure) => (measured[measure] ? [`${measure} ${cell(measured[measure])}`] : []));
+  const line = `${failures.length === 0 ? 'ok    ' : 'FAILED'} ${setup} ${name}: ${[...facts, ...notes].join(', ')}`;
+  return [line, ...failures.map((sentence) => `       ${sentence}`)].join('\n');
+}
+
+export function twoNodeTable(faults: readonly TwoNodeFault[], results: readonly TwoNodeResult[]): string {
+  const place = ({ name }: TwoNodeResult) => faults.findIndex((fault) => fault.name === name);
+  const rows = [...results]
+    .sort((a, b) => a.setup.localeCompare(b.setup) || place(a) - place(b))
+    .map(({ setup, name, measured, resets, doubleRuns, failures }) => [
+      setup,
+      name,
+      failures.length === 0 ? 'ok' : 'FAILED',
+      ...measures.map((measure) => cell(measured[measure])),
+      nodeNames(resets) || '-',
+      String(doubleRuns),
+    ]);
+  const head = ['setup', 'fault', 'result', ...measures, 'reset', 'ran twice'];
+  return `Seconds from the fault until the resource runs again, a change is committed, and corosync is quorate in a new ring.
+The times in parentheses are those that holdfast timing prints.
+
+${columns([head, ...rows], 3)}
+
+${faults.map(({ name, note }) => `${name}: ${note}`).join('\n')}`;
+}
