@@ -33,6 +33,8 @@ const startMs = 3_000;
 /** A run waits this much longer than a limit, so that the table shows by how much it was missed. */
 const overtimeMs = 60_000;
 const pollMs = 500;
+/** The longest period in the cluster. The time that qnetd needs to notice a dead node depends on its phase. */
+const qnetdHeartbeatMs = 8_000;
 
 export function partnerOf(node: Server): Server {
   return node === 1 ? 2 : 1;
@@ -62,7 +64,7 @@ export class TwoNodeRun {
   /** Notes the printed times and the process of the resource, and runs a verb of `scripts/lab` in a random phase. */
   async inject(...verb: readonly (string | number)[]): Promise<void> {
     this.#timing = (JSON.parse((await this.lab.try('cli', 1, 'timing', '--json')).out) as TimingReport).lines;
-    await sleep(2_000 + Math.random() * 1_000);
+    await sleep(2_000 + Math.random() * qnetdHeartbeatMs);
     this.#before = await until('the resource to run', () => this.#probe.running(this.nowMs()), 30_000);
     await this.next(...verb);
   }
