@@ -121,6 +121,8 @@ export const twoNodeFaults: readonly TwoNodeFault[] = [
     note: 'the BMC of node2 is validated; then node2 runs the resource, is cut off and is powered off',
     busy: 1,
     settings: { BMC: '1' },
+    // With a quorum device, its lease ends before node1 may use the BMC.
+    mayReset: [2],
     course: async (run) => {
       await validateBmc(run, 2);
       await placeOn(run.lab, 2);
