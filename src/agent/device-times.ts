@@ -5,10 +5,13 @@ import type { ClusterPart } from '../core/node/local-node.js';
 import { hasDevice, isQuorum } from '../core/state/electorate.js';
 import type { TimingLine } from './status-report.js';
 
+/** corosync-qnetd drops a silent node after up to this many of the device's timeouts, and only then moves its vote (measured). */
+const dropFactor = 1.2;
+
 /** Returns the time from the loss of a node until corosync has a ring without it, and the vote of the device if there is one. */
 export function newRingMs({ budgetInput }: ClusterPart): number {
   const { tokenMs, consensusMs, deviceTimeoutMs = 0 } = budgetInput;
-  return tokenMs + consensusMs + deviceTimeoutMs;
+  return Math.max(tokenMs + consensusMs, Math.round(dropFactor * deviceTimeoutMs));
 }
 
 /** Returns how long the others then wait before they begin a view; 0 if they have a quorum without the device. */
@@ -28,7 +31,7 @@ export function withDeviceTimes(lines: readonly TimingLine[], cluster: ClusterPa
   if (!hasDevice(cluster.electorate)) return lines;
   const ringMs = newRingMs(cluster);
   const waitMs = deviceWaitMs(cluster);
-  const ring = 'token + consensus + timeout of the quorum device';
+  const ring = `the vote of the quorum device (${ringMs}: token + consensus, or ${dropFactor} × its timeout)`;
   const newView = {
     name: 'new view after a loss',
     valueMs: ringMs + waitMs,
@@ -37,7 +40,7 @@ export function withDeviceTimes(lines: readonly TimingLine[], cluster: ClusterPa
   const failover = {
     name: 'failover',
     valueMs: ringMs + Math.max(waitMs, cluster.budget.takeoverMs),
-    source: `${ring} + takeover wait, which begins only with the device's vote; a witness needs neither`,
+    source: `${ring} + takeover wait`,
   };
   return [...lines.map((line) => (waitMs > 0 && line.name === newView.name ? newView : line)), failover];
 }

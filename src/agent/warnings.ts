@@ -237,7 +237,9 @@ function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): 
   if (stall === null) return null;
   // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
   const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
-  const hint = isUnexplained ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}` : '';
+  const hint = isUnexplained
+    ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
+    : '';
   return `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})${hint}`;
 }
 

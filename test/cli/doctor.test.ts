@@ -410,8 +410,18 @@ t.test('the command', needsRoot, async (t) => {
 });
 
 t.test('a witness is not asked for a watchdog, whether its agent answers or not', async (t) => {
-  const without = { ...choice, device: null, protection: 'UNPROTECTED (no watchdog)', problem: 'there is none' } as const;
-  const server = { ...healthy, watchdogs: { ...healthy.watchdogs, choice: without }, sleepModes: ['suspend'], status: null };
+  const without = {
+    ...choice,
+    device: null,
+    protection: 'UNPROTECTED (no watchdog)',
+    problem: 'there is none',
+  } as const;
+  const server = {
+    ...healthy,
+    watchdogs: { ...healthy.watchdogs, choice: without },
+    sleepModes: ['suspend'],
+    status: null,
+  };
   const faulted = (facts: Facts): string[] =>
     diagnose(facts).flatMap(({ check, level }) => (level === 'warning' || level === 'problem' ? check : []));
   t.strictSame(faulted(server), ['watchdog', 'sleep']);

@@ -185,31 +185,34 @@ t.test('a new cluster can begin without a node that never came', async (t) => {
   t.equal(await ask(world, add('vm:1')), 'done');
 });
 
-t.test('it is refused while the cluster works, while an absent node lives, and for other nodes than the absent ones', async (t) => {
-  const world = await clusterAtHome(1, 3, { ...short, hasPulseDisk: true });
-  const control = () => controlOf(world.node(1));
-  t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /is working/ });
-  world.partition([]);
-  await world.runFor(5_000);
-  t.throws(() => control().forcedQuorumPlan(), { code: 'HF_BUSY' });
-  await world.runFor(20_000);
-  t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /node2 and node3 .* still running/ });
-  world.heal();
-  await powerOutage(world, 1);
-  world.node(2).powerOn();
-  await world.runUntil(() => world.node(2).agent !== null, world.nowMs + 5_000);
-  world.node(2).killAgent();
-  await world.runFor(20_000);
-  t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /^node2 .* still running/ });
-  world.node(2).powerOff();
-  await world.runFor(20_000);
-  t.match(control().forcedQuorumPlan(), { present: ['node1'], off: ['node2', 'node3'] });
-  await t.rejects(control().mutate({ type: 'force-quorum', off: ['node3'] }), { code: 'HF_CONFLICT' });
-  const { warnings } = await control().preview({ type: 'force-quorum', off: ['node3', 'node2'] });
-  t.match(warnings.join('\n'), /run twice.*changes of the configuration are lost.*could form a quorum/s);
-  await world.runFor(20_000);
-  t.equal(world.state.forcedIndex, undefined);
-});
+t.test(
+  'it is refused while the cluster works, while an absent node lives, and for other nodes than the absent ones',
+  async (t) => {
+    const world = await clusterAtHome(1, 3, { ...short, hasPulseDisk: true });
+    const control = () => controlOf(world.node(1));
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /is working/ });
+    world.partition([]);
+    await world.runFor(5_000);
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_BUSY' });
+    await world.runFor(20_000);
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /node2 and node3 .* still running/ });
+    world.heal();
+    await powerOutage(world, 1);
+    world.node(2).powerOn();
+    await world.runUntil(() => world.node(2).agent !== null, world.nowMs + 5_000);
+    world.node(2).killAgent();
+    await world.runFor(20_000);
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /^node2 .* still running/ });
+    world.node(2).powerOff();
+    await world.runFor(20_000);
+    t.match(control().forcedQuorumPlan(), { present: ['node1'], off: ['node2', 'node3'] });
+    await t.rejects(control().mutate({ type: 'force-quorum', off: ['node3'] }), { code: 'HF_CONFLICT' });
+    const { warnings } = await control().preview({ type: 'force-quorum', off: ['node3', 'node2'] });
+    t.match(warnings.join('\n'), /run twice.*changes of the configuration are lost.*could form a quorum/s);
+    await world.runFor(20_000);
+    t.equal(world.state.forcedIndex, undefined);
+  },
+);
 
 t.test('a node that comes between the request and the view is not declared off', async (t) => {
   const world = await clusterAtHome(1, 5, short);

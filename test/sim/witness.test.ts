@@ -18,7 +18,14 @@ async function withWitness(witness: Partial<SimNodeOptions> = {}, more: Partial<
     name: `node${nodeId}`,
     ...(nodeId === witnessId && { isWitness: true, hasNoWatchdog: true, ...witness }),
   }));
-  const world = new World({ seed: 1, nodes, tokenMs: 3_650, consensusMs: 4_380, offAfterResetMs: [20_000, 20_000], ...more });
+  const world = new World({
+    seed: 1,
+    nodes,
+    tokenMs: 3_650,
+    consensusMs: 4_380,
+    offAfterResetMs: [20_000, 20_000],
+    ...more,
+  });
   await world.run(20_000);
   for (const nodeId of [1, 2]) await ask(world, { ...add(`vm:${nodeId}`), nodeId });
   await world.runFor(15_000);
@@ -39,17 +46,20 @@ t.test('a lost server fails over in 62 s, and in 11 s with a BMC', async (t) => 
   }
 });
 
-t.test('nothing is started or probed on a witness, even if it has a watchdog and both servers are in maintenance', async (t) => {
-  const world = await withWitness({ hasNoWatchdog: false });
-  const operatedOn = new Set<number>();
-  world.setBehaviour('vm:9', { fault: ({ nodeId }) => (operatedOn.add(nodeId) ? null : null) });
-  for (const nodeId of [1, 2]) await ask(world, { type: 'node-maintenance', nodeId, enabled: true });
-  await ask(world, { ...add('vm:9'), nodeId: 3 });
-  await world.runFor(120_000);
-  t.equal(world.node(3).running.size, 0);
-  t.strictSame([...operatedOn].sort(), [1, 2]);
-  t.notOk(world.node(3).isWatchdogArmed);
-});
+t.test(
+  'nothing is started or probed on a witness, even if it has a watchdog and both servers are in maintenance',
+  async (t) => {
+    const world = await withWitness({ hasNoWatchdog: false });
+    const operatedOn = new Set<number>();
+    world.setBehaviour('vm:9', { fault: ({ nodeId }) => (operatedOn.add(nodeId) ? null : null) });
+    for (const nodeId of [1, 2]) await ask(world, { type: 'node-maintenance', nodeId, enabled: true });
+    await ask(world, { ...add('vm:9'), nodeId: 3 });
+    await world.runFor(120_000);
+    t.equal(world.node(3).running.size, 0);
+    t.strictSame([...operatedOn].sort(), [1, 2]);
+    t.notOk(world.node(3).isWatchdogArmed);
+  },
+);
 
 t.test('a witness that is lost and returns is neither fenced nor reset, and nothing moves', async (t) => {
   const world = await withWitness({}, { initial: recordWithDevices() });

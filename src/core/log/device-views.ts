@@ -83,11 +83,7 @@ export function excessMs({ log }: Replica, { configured, participants }: ViewCon
 }
 
 /** True if these nodes, the members of this node's ring, leave no quorum for any other ring. */
-export function holdsQuorum(
-  electorate: Electorate,
-  ringIds: readonly number[],
-  context: ViewContext,
-): boolean {
+export function holdsQuorum(electorate: Electorate, ringIds: readonly number[], context: ViewContext): boolean {
   if (context.vote === 'none') return false;
   return isQuorum(electorate, ringIds) || (deviceCounts(electorate, context) && isDeviceQuorum(electorate, ringIds));
 }

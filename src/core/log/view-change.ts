@@ -136,7 +136,8 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
   const peers = livePeers(context.participants, replica.selfId, context.nowMs);
   const live = peers.map((peer) => peer.nodeId);
   if (replica.force === null && isListening(replica, peers, context)) return;
-  const obstacle = replica.force === null ? (whySuperseded(replica, context) ?? whyNotAsk(replica, live, context)) : null;
+  const obstacle =
+    replica.force === null ? (whySuperseded(replica, context) ?? whyNotAsk(replica, live, context)) : null;
   if (obstacle !== null) {
     replica.leadership = null;
     replica.waitingFor = obstacle;

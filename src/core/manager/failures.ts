@@ -113,7 +113,8 @@ function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boo
   // The pause begins again in each view, and an unknown part of it has passed in earlier ones.
   const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
-  const isPausing = ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
+  const isPausing =
+    ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
   if (isPausing || state.disarm !== null) return false;
   if (stopFailed || !isWanted(service)) return true;
   return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;

@@ -105,7 +105,9 @@ export class Conditions {
   }
 
   noteCommit({ epoch }: Entry): void {
-    const storing = [...this.#world.nodes, ...this.#world.replaced].filter(({ disk }) => (disk.record?.viewEpoch ?? 0) >= epoch);
+    const storing = [...this.#world.nodes, ...this.#world.replaced].filter(
+      ({ disk }) => (disk.record?.viewEpoch ?? 0) >= epoch,
+    );
     this.#lastView = epoch >= this.#recordedEpoch ? new Set(storing.map(({ nodeId }) => nodeId)) : null;
   }
 

@@ -254,8 +254,12 @@ export class PowerChecker {
 
   /** True if a fence device has powered the node off, and only an operator can power it on. */
   needsOperator({ nodeId, isHeldOff }: SimNode): boolean {
-    const isForgotten = !this.#world.nodes.some(({ up, disk, hasLostStore }) => up && disk.record?.valid && !hasLostStore);
-    return isHeldOff && this.#verdict.isExcused({ 'operator-powers-on': isForgotten || this.#isLeftToOperator(nodeId) });
+    const isForgotten = !this.#world.nodes.some(
+      ({ up, disk, hasLostStore }) => up && disk.record?.valid && !hasLostStore,
+    );
+    return (
+      isHeldOff && this.#verdict.isExcused({ 'operator-powers-on': isForgotten || this.#isLeftToOperator(nodeId) })
+    );
   }
 
   /** True if the manual says that Holdfast does not power this node on. */

@@ -238,7 +238,10 @@ for (const afterMs of [20_000, 200_000])
 
 for (const steps of [[[1], [1, 3]], [[1, 3]]])
   t.test(`the dead node is replaced by another one, with the node lists ${JSON.stringify(steps)}`, async (t) => {
-    const world = await clusterAtHome(1, 2, { ...real, nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isSpare: nodeId === 3 })) });
+    const world = await clusterAtHome(1, 2, {
+      ...real,
+      nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isSpare: nodeId === 3 })),
+    });
     world.node(2).powerOff();
     await world.runFor(200_000);
     for (const nodeIds of steps) {
@@ -256,14 +259,21 @@ for (const steps of [[[1], [1, 3]], [[1, 3]]])
     t.strictSame([world.violations, world.resets], [[], []]);
   });
 
-t.test('a lost node is powered off as soon as the survivor has a view, within the time that timing prints', async (t) => {
-  for (const count of [2, 4]) {
-    const { world, shots } = await withDevices(1, count, real);
-    const { node } = world.node(1).agent ?? {};
-    const toldMs = node && timingReport(node, '').lines.find(({ name }) => name === 'fence device: takeover')?.valueMs;
-    world.networkOff(2);
-    const tookMs = 1_000 * ((await untilElsewhere(world, 2)) ?? Number.NaN);
-    t.strictSame(shots, ['node2']);
-    t.ok(toldMs !== undefined && tookMs <= toldMs && tookMs > toldMs - 12_000, `${tookMs} ms, and ${toldMs} are printed`);
-  }
-});
+t.test(
+  'a lost node is powered off as soon as the survivor has a view, within the time that timing prints',
+  async (t) => {
+    for (const count of [2, 4]) {
+      const { world, shots } = await withDevices(1, count, real);
+      const { node } = world.node(1).agent ?? {};
+      const toldMs =
+        node && timingReport(node, '').lines.find(({ name }) => name === 'fence device: takeover')?.valueMs;
+      world.networkOff(2);
+      const tookMs = 1_000 * ((await untilElsewhere(world, 2)) ?? Number.NaN);
+      t.strictSame(shots, ['node2']);
+      t.ok(
+        toldMs !== undefined && tookMs <= toldMs && tookMs > toldMs - 12_000,
+        `${tookMs} ms, and ${toldMs} are printed`,
+      );
+    }
+  },
+);

@@ -89,7 +89,10 @@ t.test('a device with as many votes as all nodes is needed from the start, and a
   for (const node of world.nodes.slice(0, 2)) node.powerOn();
   await world.runFor(60_000);
   t.notOk(world.leader(), 'node3 may have a newer log');
-  t.match(world.node(1).agent?.node.cluster?.replica.waitingFor, /waiting for node3, or for you to run 'holdfast force-quorum'$/);
+  t.match(
+    world.node(1).agent?.node.cluster?.replica.waitingFor,
+    /waiting for node3, or for you to run 'holdfast force-quorum'$/,
+  );
   world.node(3).powerOn();
   await world.runFor(30_000);
   t.ok(world.leader());

@@ -73,7 +73,10 @@ t.test('a quorum device that does not vote is reported', async (t) => {
 
 t.test('the advice for two_node does not make it worse', async (t) => {
   const world = await cluster(2, { quorumOptions: ['two_node'] });
-  t.match(partOf(world).part.refusal, /: add a witness, a quorum device or a third node, and remove two_node from corosync.conf$/);
+  t.match(
+    partOf(world).part.refusal,
+    /: add a witness, a quorum device or a third node, and remove two_node from corosync.conf$/,
+  );
 });
 
 t.test('while the votes change, the former ones count as well', async (t) => {
