@@ -26,6 +26,7 @@ export interface PulseSocketOptions {
 const largestBytes = 60_000;
 /** More probes than this do not arrive between two pulses, unless these are lost. */
 const maxProbes = 8;
+const maxStrangers = 64;
 
 /** One link of corosync. */
 interface Link {
@@ -39,6 +40,8 @@ interface Link {
   readonly probes: Map<number, number[]>;
   /** The address of each other node. */
   readonly addresses: ReadonlyMap<number, string>;
+  /** The addresses from which nodes have sent that corosync.conf does not list, such as removed ones. */
+  readonly strangers: Map<number, string>;
 }
 
 export class PulseSocket implements Pulses {
@@ -77,8 +80,8 @@ export class PulseSocket implements Pulses {
   send(toId: number, pulse: Pulse): void {
     if (this.#key === null || this.#configuration === null) return;
     const fromId = this.#configuration.localNodeId;
-    for (const { socket, addresses, largest, headBytes } of this.#links.values()) {
-      const address = addresses.get(toId);
+    for (const { socket, addresses, strangers, largest, headBytes } of this.#links.values()) {
+      const address = addresses.get(toId) ?? strangers.get(toId);
       if (address === undefined) continue;
       // An unreachable network is reported here. The receiver notices that the pulse is missing.
       const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
@@ -138,9 +141,10 @@ export class PulseSocket implements Pulses {
         const found = other === '' ? null : await attempt(this.#resolve(other));
         if (found !== null) addresses.set(nodeId, found);
       }
-      const probes = this.#links.get(address)?.probes ?? new Map<number, number[]>();
+      const { probes = new Map<number, number[]>(), strangers = new Map<number, string>() } =
+        this.#links.get(address) ?? {};
       const headBytes = isIP(address) === 6 ? 48 : 28;
-      links.set(address, { number, socket, headBytes, largest: await mtuOf(address), probes, addresses });
+      links.set(address, { number, socket, headBytes, largest: await mtuOf(address), probes, addresses, strangers });
     }
     this.#use(links);
     return problems;
@@ -187,13 +191,15 @@ export class PulseSocket implements Pulses {
    */
   #receive(data: Buffer, selfId: number, link: Link | undefined, sender: string): void {
     if (this.#key === null || link === undefined) return;
-    const { addresses, probes, headBytes, number } = link;
+    const { addresses, strangers, probes, headBytes, number } = link;
     const isFrom = (nodeId: number): boolean => {
       const address = addresses.get(nodeId);
       return address !== undefined && isSame(address, sender);
     };
     const message = decodePulse(data, this.#key, selfId);
-    if (message !== null && isFrom(message.fromId)) {
+    const isStranger = this.#configuration?.network?.nodes.every(({ nodeId }) => nodeId !== message?.fromId) === true;
+    if (message !== null && isStranger && strangers.size < maxStrangers) strangers.set(message.fromId, sender);
+    if (message !== null && (isStranger || isFrom(message.fromId))) {
       const arrival = { link: number, probes: probes.get(message.fromId) ?? [] };
       probes.delete(message.fromId);
       this.#handler(message.fromId, { ...message.pulse, arrival });

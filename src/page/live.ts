@@ -169,6 +169,7 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
     return lastHeardAgoMs === null ? 'Not heard' : `Not heard for ${Math.round(lastHeardAgoMs / 1_000)} s`;
   }
   const words = [states[state]];
+  if (node.isWitness) words.push('witness');
   if (node.power !== null) words.push(`being switched ${node.power}`);
   if (staying.length > 0) words.push('does not get empty');
   else if (maintenance && empty && quorumLeft !== 'none' && status.disarm === null) words.push('can be switched off');

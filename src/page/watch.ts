@@ -299,7 +299,7 @@ export class Watch {
     // For some seconds after a failure, the others have no leader either.
     if (!isMember) return leader === null ? 'Online' : 'Not in the cluster';
     if (record?.maintenance) return 'In maintenance';
-    return node === leader ? 'Online, leads' : 'Online';
+    return ['Online', node.options.isWitness && 'witness', node === leader && 'leads'].filter(Boolean).join(', ');
   }
 
   // ---- the world ----

@@ -8,7 +8,7 @@ import * as z from 'zod';
 import type { DiskPulse } from '../core/links/disk-pulse.js';
 import { diskHearing } from './disk-hearing.js';
 import { sign, signatureBytes } from './pulse.js';
-import { count, shortText } from './schema.js';
+import { count, forcedIndex, shortText } from './schema.js';
 
 export const slotBytes = 4_096;
 /** Block 0 of the disk is its header. So this is also the highest id of a node that has a slot. */
@@ -33,6 +33,7 @@ const slotSchema = z.object({
   leads: z.object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids) }).nullable(),
   withdrawn: z.object({ epoch: count, commitIndex: count }).nullable(),
   cannotRestart: z.exactOptional(z.literal(true)),
+  forcedIndex,
   hearing: z.exactOptional(diskHearing),
 });
 

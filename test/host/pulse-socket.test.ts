@@ -89,6 +89,25 @@ t.test('a pulse counts only if it comes from the address of the node that it nam
   t.strictSame(problems, []);
 });
 
+t.test('a node that corosync.conf does not list can be answered', async (t) => {
+  const { port, heard, socket } = await receiverOf(t);
+  socket.configure(configurationOf([address(1)]));
+  const removed = new PulseSocket({ port, onProblem: () => undefined, lookMs: 50 });
+  t.teardown(() => removed.close());
+  const answers: number[] = [];
+  removed.start((fromId) => answers.push(fromId));
+  const nodes = [1, 4].map((nodeId) => ({ nodeId, addresses: [address(nodeId)] }));
+  removed.configure({ ...configurationOf([], { nodes }), localNodeId: 4 });
+  await until(
+    () => answers.length > 0,
+    () => {
+      removed.send(1, pulse);
+      socket.send(4, pulse);
+    },
+  );
+  t.strictSame([heard[0], answers[0]], ['4 i', 1]);
+});
+
 t.test('probes as large as the card allows precede some pulses, which tell about them', async (t) => {
   const { port, socket } = await receiverOf(t);
   const other = new PulseSocket({ port, onProblem: () => undefined, lookMs: 50 });

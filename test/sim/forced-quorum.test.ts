@@ -98,6 +98,56 @@ t.test('of two nodes that were forced without knowing of each other, the later o
   assertWhole(t, world);
 });
 
+t.test('the later of two wins also soon after an earlier forced quorum, whose log is longer', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 3);
+  await force(world, 3);
+  for (const node of world.nodes) node.powerOn();
+  await world.runFor(120_000);
+  world.node(2).powerOff();
+  await world.runFor(10_000);
+  await ask(world, { type: 'options-set', changes: {} });
+  for (const nodeId of [1, 2]) {
+    await powerOutage(world, nodeId);
+    await force(world, nodeId);
+  }
+  for (const node of world.nodes) node.powerOn();
+  await world.runFor(150_000);
+  t.strictSame(runningOn(world, 2), ['vm:1', 'vm:2', 'vm:3']);
+  assertWhole(t, world);
+});
+
+const alone = { nodes: [{ nodeId: 3, name: 'node3', votes: 1 }], deviceVotes: 0 };
+for (const [title, hasPulseDisk, prepare] of [
+  ['that was removed meanwhile', false, (world: World) => world.configure(alone, ['node3'])],
+  ['that shares only the heartbeat disk', true, (world: World) => world.partition([[1, 2], [3]])],
+] as const)
+  t.test(`a returning majority ${title} starts nothing`, async (t) => {
+    const world = await clusterAtHome(1, 3, { ...short, hasPulseDisk });
+    await powerOutage(world, 3);
+    await force(world, 3);
+    prepare(world);
+    await world.runFor(100_000);
+    for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+    await world.runFor(120_000);
+    t.strictSame([runningOn(world, 1), runningOn(world, 2), world.violations], [[], [], []]);
+    t.strictSame(runningOn(world, 3), ['vm:1', 'vm:2', 'vm:3']);
+  });
+
+t.test('a returning majority leaves its view when it hears of the forced quorum late', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 3);
+  await force(world, 3);
+  world.node(3).corosync.stop();
+  world.partition([[1, 2], [3]]);
+  for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+  await world.runUntil(() => world.node(1).agent?.node.cluster?.replica.view != null, world.nowMs + 20_000);
+  world.heal();
+  await world.runFor(20_000);
+  t.strictSame([runningOn(world, 1), runningOn(world, 2)], [[], []]);
+  t.ok(namesCommand(world, 1));
+});
+
 /** Only the dead node3 has stored that vm:1 has moved from node1 to node2, where it runs. */
 async function withLostMove(): Promise<World> {
   const world = await clusterAtHome(1, 3, { ...short, deviceVotes: 2 });

@@ -23,6 +23,8 @@ export interface DiskPulse {
   readonly withdrawn: { readonly epoch: number; readonly commitIndex: number } | null;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not keep it. */
   readonly cannotRestart?: true;
+  /** See log/forced-quorum.ts. */
+  readonly forcedIndex?: number;
   /** For the status only. Agents of protocol 2 do not send it, and it is the first thing to go if a slot is too small. */
   readonly hearing?: DiskHearing;
 }

@@ -99,6 +99,8 @@ export interface Links {
   /** The newest report of each node, with the time when it was made, by the clock of this node. */
   readonly reports: Map<number, { readonly report: LinkReport; readonly madeMs: number }>;
   readonly paths: Paths;
+  /** The nodes outside corosync.conf that have missed a forced quorum, and have sent a pulse since the last ones of this node. */
+  readonly outdatedIds: Set<number>;
   /** The present trouble with large packets and its beginning. `told` is the text that was logged last. */
   readonly largeProblem: { text: string; sinceMs: number; told: string };
   /** Number of pulses that were sent to each node. */
@@ -112,6 +114,7 @@ export function newLinks(startedMs: number): Links {
     heard: new Map(),
     reports: new Map(),
     paths: new Map(),
+    outdatedIds: new Set(),
     largeProblem: { text: '', sinceMs: startedMs, told: '' },
     sent: 0,
     sentMs: Number.NEGATIVE_INFINITY,

@@ -19,8 +19,8 @@ import { type Answers, electorateOf, type Force, type Leadership, type Replica, 
 const requestMs = 15_000;
 /** No log grows by this many entries without a node that is asked to continue it. */
 const leap = 2 ** 24;
-/** A wall clock beyond the year 3000 is wrong. */
-const latestWallMs = 2 ** 45;
+/** A wall clock before the year 2004 or beyond 3000 is wrong. */
+const plausibleWallMs = { from: 2 ** 40, to: 2 ** 45 };
 /** Enough for two pulses of every node. */
 const listenMs = 3_000;
 
@@ -36,7 +36,19 @@ export function beginForce(replica: Replica, offIds: readonly number[], origin: 
   replica.leadership = null;
 }
 
-/** Must be called for each heartbeat and pulse. */
+/** Drops a request that has lapsed, with its view change, whose answers were not checked for a quorum. */
+export function expireForce(replica: Replica, nowMs: number): void {
+  if (replica.force === null || nowMs <= replica.force.untilMs) return;
+  replica.force = null;
+  if (replica.leadership?.phase !== 'active') replica.leadership = null;
+}
+
+/** True if this node is in a view that began before it heard of a newer forced quorum. */
+export function isInSupersededView({ view, force, lastForced, log }: Replica): boolean {
+  return view !== null && force === null && lastForced.index > forcedIndexOf(log);
+}
+
+/** Must be called for each heartbeat and pulse, over the network or the heartbeat disk. */
 export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 0): void {
   if (forcedIndex > replica.lastForced.index) replica.lastForced = { index: forcedIndex, nodeId };
 }
@@ -50,8 +62,8 @@ export function isListening(replica: Replica, live: readonly Peer[], context: Vi
   const wasUp = ({ nodeId, heartbeat }: Peer): boolean =>
     heartbeat !== null &&
     (heartbeat.stored !== null || heartbeat.bootId === replica.log.committed.nodes[nodeId]?.bootId);
-  const voters = votersOf(electorateOf(replica, context));
-  return !live.some(wasUp) && voters.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
+  const known = [...votersOf(electorateOf(replica, context)), ...context.configured.nodes];
+  return !live.some(wasUp) && known.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
 }
 
 /** Returns the answers as they count. A log from before the last forced quorum is older than any other, and proves nothing. */
@@ -84,13 +96,10 @@ export type ViewLog = Pick<StartView, 'snapshot' | 'afterIndex' | 'entries' | 'c
 
 /** Returns the log with which the forced view begins. This node has the newest log of its members by now. */
 export function forcedLog(replica: Replica, force: Force, leadership: Leadership, context: ViewContext): ViewLog {
-  const { log, lastForced } = replica;
   const { epoch } = leadership;
   const { wallMs, participants } = context;
-  // Of two nodes that were forced without knowing of each other, the later one runs the resources. Only the clock tells which.
-  const byClock = Math.min(Math.floor(wallMs), latestWallMs);
-  const index = Math.max(Math.max(lastIndex(log.record), lastForced.index, forcedIndexOf(log)) + leap, byClock);
-  const state = withAllEntries(log);
+  const index = nextForcedIndex(replica, context);
+  const state = withAllEntries(replica.log);
   state.forcedIndex = index;
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
@@ -100,7 +109,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   for (const service of Object.values(state.services)) {
     const probed = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
     // A member may be cut off before it reports. It is then waited for, as for a vanished VM (manager/adoption.ts).
-    const isSought = mayRunUnseen && service.requested === 'started' && service.targetBootId === null;
+    const isSought = mayRunUnseen && service.requested === 'started';
     state.services[service.sid] = isSought ? { ...probed, hasVanished: true } : probed;
   }
   const offIds = force.offIds.filter((nodeId) => !leadership.answers.has(nodeId));
@@ -109,6 +118,16 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
     return { index: index + 1 + i, epoch, command, origin: i === 0 ? force.origin : null, wallMs };
   });
   return { snapshot: { index, state }, afterIndex: index, entries, commitIndex: index };
+}
+
+/**
+ * Of two nodes that were forced without knowing of each other, the later one runs the resources, and only the clock tells which.
+ * No log grows by an entry per millisecond. Where the clock is wrong, each node leaps by its own distance, so that one still wins.
+ */
+function nextForcedIndex({ log, lastForced, selfId }: Replica, { wallMs, configured }: ViewContext): number {
+  const known = Math.max(lastIndex(log.record), lastForced.index, forcedIndexOf(log));
+  if (wallMs > Math.max(known + 1, plausibleWallMs.from) && wallMs < plausibleWallMs.to) return Math.floor(wallMs);
+  return known + leap * (1 + configured.nodes.filter(({ nodeId }) => nodeId < selfId).length);
 }
 
 /** The absent nodes may have committed any of them. */

@@ -255,7 +255,7 @@ export function deviceCounts(electorate: Electorate, { vote, configured }: ViewC
   return vote === 'device' || (!electorate.former && sameVoters(electorate, configured));
 }
 
-/** Must be called when this node has certainly lost quorum. A partition without quorum has no view. */
+/** Must be called when this node has certainly lost quorum, or another quorum was forced. */
 export function leaveView(replica: Replica): void {
   replica.view = null;
   replica.leadership = null;

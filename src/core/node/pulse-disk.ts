@@ -6,6 +6,8 @@
 import { grant, noteEcho } from '../fencing/lease.js';
 import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../links/disk-pulse.js';
 import type { Effect } from '../log/effects.js';
+import { noteForcedIndex } from '../log/forced-quorum.js';
+import { forcedIndexField } from '../log/log.js';
 import { isLive } from '../log/membership.js';
 import { leads } from '../log/replica.js';
 import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
@@ -36,6 +38,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
       ...(cannotRestart(cluster) && { cannotRestart: true }),
+      ...forcedIndexField(node.log),
       hearing: disk.hearing,
     },
   });
@@ -73,7 +76,7 @@ function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): 
 /**
  * Handles what is in the slot of another node. It counts for the leases like a heartbeat.
  *
- * A slot keeps its content for years. So what this agent finds there first counts for nothing: its writer may have died
+ * A slot keeps its content for years. So what this agent finds there first is no sign of life: its writer may have died
  * long ago.
  */
 export function onDiskPulse(
@@ -91,6 +94,7 @@ export function onDiskPulse(
   if (number <= (numbers.get(incarnation) ?? 0)) return;
   numbers.set(incarnation, number);
   disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
+  noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
   if (known === undefined) return;
   if (mayGrantOnDisk(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, incarnation, pulse.seq, nowMs);
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);

@@ -30,7 +30,7 @@ import { lostHere } from '../links/paths.js';
 import { isTooOld } from '../log/compatibility.js';
 import { type Effect, notice } from '../log/effects.js';
 import { noteForcedIndex } from '../log/forced-quorum.js';
-import { declaresFenced, forcedIndexField } from '../log/log.js';
+import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
 import { list } from '../names.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
@@ -139,8 +139,8 @@ function sendPulses(
   const seq = stamp(lease, nowMs);
   const version = electorate.version ?? '';
   const told = reportsToSend(reports);
-  for (const toId of otherIds) {
-    const echo = grants.echoes.get(toId) ?? null;
+  for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
+    const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
     const isOdd = oddNodes(reports, electorate, toId).includes(toId);
     effects.push({
       type: 'pulse',
@@ -158,6 +158,7 @@ function sendPulses(
       },
     });
   }
+  links.outdatedIds.clear();
   return seq;
 }
 
@@ -171,7 +172,11 @@ function sendPulses(
  */
 export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, pulse: Pulse, nowMs: number): void {
   const { links, selfId, otherIds, electorate, lease, grants } = cluster;
-  if (!otherIds.includes(fromId)) return;
+  if (!otherIds.includes(fromId)) {
+    // Nodes that were removed after a forced quorum may be a quorum by their own files. They have to hear of it.
+    if ((pulse.forcedIndex ?? 0) < forcedIndexOf(node.log)) links.outdatedIds.add(fromId);
+    return;
+  }
   const isKnown = (id: number): boolean =>
     otherIds.includes(id) || (id !== selfId && electorate.nodes.some(({ nodeId }) => nodeId === id));
   hear(links, fromId, pulse, isKnown, nowMs);

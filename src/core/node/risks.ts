@@ -61,7 +61,7 @@ function forcedRisk({ nodes }: Electorate): string {
   if (absent.length === 0) return 'quorum was forced, and the votes of corosync.conf are not in force again yet';
   return (
     `quorum was forced without ${list(absent)}, and resources can run twice if a node boots that cannot reach this one: ` +
-    "connect each node before you power it on, or run 'holdfast cluster remove' for it"
+    "connect each node before you power it on, or wipe it and run 'holdfast cluster remove' for it"
   );
 }
 

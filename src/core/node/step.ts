@@ -4,7 +4,7 @@ import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
-import { beginForce } from '../log/forced-quorum.js';
+import { beginForce, expireForce, isInSupersededView } from '../log/forced-quorum.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import type { Message } from '../log/messages.js';
@@ -162,7 +162,7 @@ function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
 
 /** Must be called when the ring, the electorate or the request to force quorum may have changed. */
 function noteForce({ membership, log }: LocalNode, { replica }: ClusterPart, nowMs: number): void {
-  if (replica.force !== null && nowMs > replica.force.untilMs) replica.force = null;
+  expireForce(replica, nowMs);
   const { electorate } = log;
   const ringIds = membership.quorum?.members;
   membership.isForced =
@@ -354,7 +354,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
  * results of those before it.
  */
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
-  if (isInquorate(node.membership)) leaveView(cluster.replica);
+  if (isInquorate(node.membership) || isInSupersededView(cluster.replica)) leaveView(cluster.replica);
   cluster.electorate = electorateOf(cluster.replica, context);
   cluster.lease.excessMs = excessMs(cluster.replica, context);
   cluster.lease.echoerIds = echoersOf(cluster, context);

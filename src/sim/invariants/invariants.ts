@@ -28,6 +28,8 @@ export type Rule =
   | 'fenced-alive'
   /** A node knows that its boot was declared fenced, and goes on. */
   | 'fenced-goes-on'
+  /** Quorum is forced although no operator has asked for it. */
+  | 'forced-unasked'
   /** An agent commits an entry that is not the one committed before at the same index. */
   | 'log-changed'
   /** An entry is committed before the one that precedes it. */
@@ -87,7 +89,7 @@ export interface InvariantsInput {
   readonly onDeclared: (nodeId: number, bootId: string, index: number) => void;
 }
 
-const limits = { violations: 1_000, historyPerService: 64 } as const;
+const limits = { violations: 1_000, historyPerService: 64, forceMs: 60_000 } as const;
 /** Service states in which a node may run the service. The core has such a list as well, but that one is under test. */
 const heldStates: ReadonlySet<ServiceRecord['state']> = new Set([
   'started',
@@ -121,6 +123,7 @@ export class Invariants {
   /** For the newest copy of each resource on each node, by `copyKey`: the boots on which it has run at the same time. */
   readonly #overlaps = new Map<string, Set<string>>();
   #observed = 0;
+  #lastForceRequestMs = Number.NEGATIVE_INFINITY;
   /** The entries committed in the last `armingMs`. */
   #newest: { readonly index: number; readonly atMs: number }[] = [];
 
@@ -224,8 +227,15 @@ export class Invariants {
     this.#compare(node, to.commitIndex, state);
   }
 
+  forceRequested(): void {
+    this.#lastForceRequestMs = this.#input.nowMs();
+  }
+
   /** An operator has made this snapshot the truth, whatever was committed before. */
   #forced({ index, state }: Snapshot): void {
+    this.exercised.add('forced-unasked');
+    if (this.#input.nowMs() - this.#lastForceRequestMs > limits.forceMs)
+      this.violate('forced-unasked', `the log begins again at entry ${index}, although no operator has asked for it`);
     this.oracle = structuredClone(state);
     this.baseIndex = index - this.trueLog.length;
     this.#noteServices(index, [...new Set([...this.#history.keys(), ...Object.keys(state.services)])]);

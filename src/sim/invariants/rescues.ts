@@ -149,7 +149,7 @@ export class RescueChecker {
   /** A node may be reset for a service that it cannot stop, but not if the others lose their quorum by that. */
   noteReset({ nodeId, node, why, forSid }: Reset): void {
     if (forSid === null) return;
-    const others = this.#world.nodes.filter((each) => each.nodeId !== nodeId && each.up && !each.options.isWitness);
+    const others = this.#world.nodes.filter((each) => each.nodeId !== nodeId && each.up);
     const [first] = others;
     const ids = others.map((each) => each.nodeId);
     const hasVote = this.#world.quorumDevice.mayVoteFor(others.map(({ corosync }) => corosync));

@@ -23,6 +23,7 @@ export interface AgentWatch {
   /** Called when an event has changed the agent's log. */
   readonly onLog: (agent: HostedAgent, before: DurableRecord) => void;
   readonly onStale: (what: string) => void;
+  readonly onForceRequest: () => void;
   /** Called when promises are settled, or may be soon: their continuations have to run before the next event. */
   readonly settle: () => void;
 }
@@ -149,6 +150,7 @@ export class HostedAgent extends Agent {
   }
 
   override request(command: Command, user: string | null = null): Promise<number> {
+    if (command.type === 'quorum-forced') this.#watch.onForceRequest();
     this.#requests++;
     this.#watch.settle();
     return super.request(command, user).finally(() => {

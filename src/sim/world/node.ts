@@ -411,6 +411,7 @@ export class SimNode implements Machine {
         settle,
         onMember: () => this.#world.onView(),
         onLog: (hosted, before) => this.#onLog(hosted, before),
+        onForceRequest: () => this.#world.invariants.forceRequested(),
         onStale: (what) =>
           this.#world.invariants.violate('derived-stale', `${this.name} relies on ${what}, which is out of date`),
       },
