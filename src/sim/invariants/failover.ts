@@ -206,7 +206,9 @@ export class FailoverChecker {
     if (!needsSupplies(sid) || nodeId === null || !group.includes(nodeId)) return false;
     // A VM is evacuated at most once an hour.
     if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
-    if (this.#world.state.options.uselessNodes === 'tell' || !this.#world.node(nodeId).running.has(sid)) return false;
+    const { running, writesUntilMs } = this.#world.node(nodeId);
+    // A VM that was killed counts as running until its last writes have arrived, but there is nothing to evacuate.
+    if (this.#world.state.options.uselessNodes === 'tell' || !running.has(sid) || writesUntilMs.has(sid)) return false;
     const storage = supplies.storage(nodeId, storageOf(sid)).state;
     return storage === 'fails' || (storage === 'works' && supplies.uplink(nodeId).state === 'unplugged');
   }

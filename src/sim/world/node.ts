@@ -70,7 +70,7 @@ export class SimNode implements Machine {
   #stops = { unstopped: new Set<string>(), obstructed: new Set<string>() };
   /** See `Reset.forSid`. */
   #resetForSid: string | null = null;
-  readonly #writesUntilMs = new Map<string, number>();
+  readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a pulse disk yet. */
   #diskProcess: SimDiskProcess | null = null;
@@ -217,7 +217,7 @@ export class SimNode implements Machine {
     this.clock.wallSkewMs = wallSkewMs;
     this.longestBoundMs = this.fenceBoundMs;
     this.#busyUntilMs.clear();
-    this.#writesUntilMs.clear();
+    this.writesUntilMs.clear();
     this.#diskProcess = null;
     const { boots } = this;
     const agentMs = random.within(bootMs);
@@ -471,7 +471,7 @@ export class SimNode implements Machine {
       node: this.name,
       nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
       busyUntilMs: this.#busyUntilMs,
-      writesUntilMs: this.#writesUntilMs,
+      writesUntilMs: this.writesUntilMs,
       ...this.#stops,
       isRunning: (sid) => this.#running.has(sid),
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
