@@ -103,7 +103,7 @@ export interface Configuration {
   /** Corosync's quorum.device.timeout and quorum.device.sync_timeout. If absent, corosync uses its defaults. */
   readonly deviceTimeoutMs?: number;
   readonly deviceSyncTimeoutMs?: number;
-  /** The quorum device votes for the ring of this node now.  */
+  /** The quorum device votes for the ring of this node now. */
   readonly deviceIsVoting?: boolean;
 }
 
