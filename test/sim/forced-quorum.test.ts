@@ -150,8 +150,8 @@ t.test('a returning majority leaves its view when it hears of the forced quorum 
 
 /** Only the dead node3 has stored that vm:1 has moved from node1 to node2, where it runs. */
 async function withLostMove(): Promise<World> {
-  const world = await clusterAtHome(1, 3, { ...short, deviceVotes: 2 });
-  const forgetful = [world.node(1), world.node(2)];
+  const world = await clusterAtHome(1, 4, { ...short, deviceVotes: 3 });
+  const forgetful = [world.node(1), world.node(2), world.node(4)];
   for (const { disk } of forgetful) disk.full = true;
   await ask(world, { type: 'options-set', changes: {} });
   await world.runFor(20_000);
@@ -184,6 +184,7 @@ t.test('it is not started again if its node is cut off before it has reported', 
   await forced;
   await world.runFor(200_000);
   t.strictSame(world.violations, []);
+  t.equal(world.where('vm:1').length, 1);
 });
 
 t.test('a node that knows of the forced quorum follows no leader that has missed it', async (t) => {
@@ -192,8 +193,12 @@ t.test('a node that knows of the forced quorum follows no leader that has missed
   await force(world, 3);
   world.setLinks([[1, 3]], false);
   world.node(3).corosync.stop();
+  const viewOfNode2 = () => world.node(2).agent?.node.log.record.viewEpoch;
   for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+  await world.runUntil(() => viewOfNode2() !== undefined, world.nowMs + 15_000);
+  const before = viewOfNode2();
   await world.runFor(15_000);
+  t.equal(viewOfNode2(), before);
   t.strictSame([runningOn(world, 1), runningOn(world, 2), world.violations], [[], [], []]);
 });
 

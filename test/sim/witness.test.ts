@@ -58,6 +58,8 @@ t.test(
     t.equal(world.node(3).running.size, 0);
     t.strictSame([...operatedOn].sort(), [1, 2]);
     t.notOk(world.node(3).isWatchdogArmed);
+    const report = world.node(1).agent?.node.cluster?.peers.get(3)?.heartbeat?.lrm;
+    t.equal(report?.canRun, false, 'an older leader, which knows no witnesses, would place nothing there either');
   },
 );
 

@@ -6,6 +6,7 @@ import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
+import { statusOf } from '../../fixtures/simulated-status.js';
 
 const short = { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false };
 
@@ -235,6 +236,26 @@ for (const afterMs of [20_000, 200_000])
     t.match(world.state.electorate, { deviceTimeoutMs: 50_000, former: null });
     t.strictSame([world.violations, world.resets], [[], []]);
   });
+
+t.test('a node with longer timeouts than its log has a lease that is shorter by the difference', async (t) => {
+  const world = await clusterAtHome(1, 2, real);
+  world.node(2).powerOff();
+  await world.runFor(20_000);
+  world.setTimes({ deviceSyncTimeoutMs: 40_000 });
+  await world.runFor(30_000);
+  const { leaseMs, remainingMs } = statusOf(world.node(1)).lease;
+  t.ok(remainingMs > 0 && remainingMs <= leaseMs - 10_000, `${remainingMs} of ${leaseMs} ms`);
+});
+
+t.test('a change of the votes is completed only after an absent node with resources has been fenced', async (t) => {
+  const world = await clusterAtHome(1, 2, real);
+  world.setTimes({ deviceSyncTimeoutMs: 29_000 });
+  await world.runFor(30_000);
+  world.node(2).powerOff();
+  await world.runUntil(() => world.state.electorate?.former === null, world.nowMs + 300_000);
+  t.equal(world.state.electorate?.former, null);
+  t.equal(world.declarations.length, 1);
+});
 
 for (const steps of [[[1], [1, 3]], [[1, 3]]])
   t.test(`the dead node is replaced by another one, with the node lists ${JSON.stringify(steps)}`, async (t) => {
