@@ -10,10 +10,20 @@ import { type ClusterState, type Command, copyState, isFenced, type ServiceRecor
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
 import { forcedQuorumSince } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
+import type { Effect } from './effects.js';
 import { entriesAfter, forcedIndexOf, type Log, lastIndex } from './log.js';
 import type { Peer } from './membership.js';
 import type { DoViewChange, Entry, StartView } from './messages.js';
-import { type Answers, electorateOf, type Force, type Leadership, type Replica, type ViewContext } from './replica.js';
+import {
+  type Answers,
+  electorateOf,
+  type Force,
+  type Leadership,
+  leaveView,
+  type Replica,
+  type ViewContext,
+} from './replica.js';
+import { save } from './saving.js';
 
 /** A request lapses after this time, before its sender stops waiting for the answer. */
 const requestMs = 15_000;
@@ -43,9 +53,20 @@ export function expireForce(replica: Replica, nowMs: number): void {
   if (replica.leadership?.phase !== 'active') replica.leadership = null;
 }
 
-/** True if this node is in a view that began before it heard of a newer forced quorum. */
-export function isInSupersededView({ view, force, lastForced, log }: Replica): boolean {
-  return view !== null && force === null && lastForced.index > forcedIndexOf(log);
+/** True if this node has heard of a forced quorum that its log lacks. It has no view then, and renews no lease. */
+export function isSuperseded({ lastForced, log }: Replica): boolean {
+  return lastForced.index > forcedIndexOf(log);
+}
+
+/** Must be called after every event. The node has to remember it after a reboot, when it may hear nobody. */
+export function yieldIfSuperseded(replica: Replica, effects: Effect[]): void {
+  if (!isSuperseded(replica) || replica.force !== null) return;
+  if (replica.view !== null) leaveView(replica);
+  const { log, lastForced } = replica;
+  // Older agents could not read the store.
+  if (log.committed.clusterVersion === undefined || log.record.lastForced?.index === lastForced.index) return;
+  log.record = { ...log.record, lastForced };
+  save(replica, effects);
 }
 
 /** Must be called for each heartbeat and pulse, over the network or the heartbeat disk. */
@@ -78,11 +99,11 @@ export function sinceLastForce(answers: Answers): Answers {
 }
 
 /** Returns why this node must not lead with its log, as a sentence for people; null if it knows of no newer forced quorum. */
-export function whySuperseded({ lastForced, log }: Replica, context: ViewContext): string | null {
-  const { index, nodeId } = lastForced;
-  if (index <= forcedIndexOf(log)) return null;
-  const name = nodeName(context.configured, nodeId);
-  return `quorum was forced while this node was away, and ${name} has the newer log: ${waitingFor(name)}`;
+export function whySuperseded(replica: Replica, context: ViewContext): string | null {
+  if (!isSuperseded(replica)) return null;
+  const name = nodeName(context.configured, replica.lastForced.nodeId);
+  const remedy = `connect this node to ${name}, or wipe it if it was removed there; only if ${name} is lost for good, ${forceQuorum}`;
+  return `quorum was forced while this node was away, and ${name} has the newer log: ${remedy}`;
 }
 
 /** Returns why quorum cannot be forced yet, as a sentence for people; null if every node has answered or is confirmed to be off. */

@@ -46,6 +46,8 @@ export interface DurableRecord {
    * together they know the newest log, however long they were down (device-views.ts).
    */
   readonly storingIds?: readonly number[];
+  /** A forced quorum that this node has heard of while its log lacked it, and the node that told it (forced-quorum.ts). */
+  readonly lastForced?: { readonly index: number; readonly nodeId: number };
   /** This node still has everything that it ever acknowledged. */
   readonly valid: boolean;
   /**

@@ -76,7 +76,7 @@ export interface Replica {
   /** Not null while an operator's request to force quorum is open. */
   force: Force | null;
   /** The latest forced quorum that any node has told of, and that node. */
-  lastForced: { readonly index: number; readonly nodeId: number };
+  lastForced: NonNullable<DurableRecord['lastForced']>;
 }
 
 export interface Force {
@@ -210,7 +210,7 @@ export function newReplica(
     waitingFor: null,
     quorateSinceMs: 0,
     force: null,
-    lastForced: { index: 0, nodeId: selfId },
+    lastForced: log.record.lastForced ?? { index: 0, nodeId: selfId },
   };
 }
 

@@ -6,6 +6,7 @@
 import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
 import { type Effect, notice } from '../log/effects.js';
+import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
@@ -35,7 +36,7 @@ const nearEndMs = 10_000;
 export function watchLease(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
   const { lease, watchdog } = cluster;
   const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
-  if (!fenced) renew(lease, cluster.electorate);
+  if (!fenced && !isSuperseded(cluster.replica)) renew(lease, cluster.electorate);
   const armed = isEnforced(watchdog);
   const lateMs = node.options.pulseDisk === null ? renewalLateMs : slowRenewalMs(lease);
   const isLate = lease.deadlineMs > 0 && context.nowMs - lease.echoedMs > lateMs;

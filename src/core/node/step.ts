@@ -4,7 +4,7 @@ import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
 import { type Effect, notice } from '../log/effects.js';
-import { beginForce, expireForce, isInSupersededView } from '../log/forced-quorum.js';
+import { beginForce, expireForce, yieldIfSuperseded } from '../log/forced-quorum.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import type { Message } from '../log/messages.js';
@@ -354,7 +354,8 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
  * results of those before it.
  */
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
-  if (isInquorate(node.membership) || isInSupersededView(cluster.replica)) leaveView(cluster.replica);
+  if (isInquorate(node.membership)) leaveView(cluster.replica);
+  yieldIfSuperseded(cluster.replica, effects);
   cluster.electorate = electorateOf(cluster.replica, context);
   cluster.lease.excessMs = excessMs(cluster.replica, context);
   cluster.lease.echoerIds = echoersOf(cluster, context);
