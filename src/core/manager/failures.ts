@@ -80,7 +80,7 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
     return afterReset(service, round);
   }
-  const failedMs = ageMs({ since: round.input.memory.failedSince }, service, round.input.nowMs);
+  const failedMs = failedForMs(service, round);
   if (hostOf(round, service) === undefined || nodeOf(round, service.nodeId)?.state !== 'online') return null;
   // Parts of it may still run, so it is stopped first.
   if (isCleared && !service.stopFailed) {
@@ -103,6 +103,14 @@ function afterReset(service: ServiceRecord, round: Round): Command {
   const nextId = startsElsewhere ? (selectNode(round.placement, query).nodeId ?? nodeId) : nodeId;
   const memo = { failedNodeIds, ...(startsElsewhere && rescueOf(service)) };
   return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
+}
+
+/** A start that failed under another leader may have failed long ago, and one early attempt costs little. */
+function failedForMs(service: ServiceRecord, { input: { memory, nowMs } }: Round): number {
+  const { sid, uid, stopFailed } = service;
+  const isInherited = uid <= memory.baseIndex && memory.failedSince.get(sid)?.uid !== uid;
+  if (isInherited && !stopFailed) memory.failedSince.set(sid, { uid, atMs: nowMs - longestPauseMs });
+  return ageMs({ since: memory.failedSince }, service, nowMs);
 }
 
 /** True if a node could take the service now, and the pause since the last attempt is over. */

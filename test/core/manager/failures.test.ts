@@ -269,3 +269,16 @@ t.test('a resource whose longest pause is over is tried again as soon as its nod
   await world.runFor(15_000);
   t.strictSame(placesOf(world), ['node3']);
 });
+
+t.test('a new leader does not begin the pause of a failed start again', async (t) => {
+  const { world } = await clusterWithService({ seed: 3, nodes: 3 }, 3);
+  await ask(world, { type: 'options-set', changes: { retryErrors: true } });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? missing : null) });
+  world.node(3).setRunning('vm:1', false);
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.state === 'error', world.nowMs + 60_000));
+  world.setBehaviour('vm:1', null);
+  await world.runFor(20_000);
+  world.node(1).killAgent(300);
+  await world.runFor(15_000);
+  t.equal(placesOf(world).length, 1);
+});
