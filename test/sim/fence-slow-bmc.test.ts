@@ -38,6 +38,18 @@ t.test('nor does a shot, after which the machine has reset itself', async (t) =>
   t.equal(world.node(3).up, true);
 });
 
+t.test('nor does a shot that has timed out, after which the reset of the machine looks like its success', async (t) => {
+  const { world, shots } = await withDevices(1, 3, { fenceBoundMs: 36_000, offAfterResetMs: [12_000, 12_000] });
+  world.bmcs.behave('node3', { lagMs: 45_000 });
+  world.networkOff(3);
+  await world.runUntil(() => !world.node(3).up, world.nowMs + 60_000);
+  world.bmcs.behave('node3', { lagMs: 300 });
+  world.networkOn(3);
+  await world.runFor(300_000);
+  t.strictSame(shots, ['node3']);
+  t.equal(world.node(3).up, true);
+});
+
 t.test('nor does a shot that hits the next boot, because the machine came back by itself', async (t) => {
   for (const lagMs of [2_000, 5_000, 20_000]) {
     const { world, shots } = await withDevices(1, 3, { bootMs: [100, 200] });

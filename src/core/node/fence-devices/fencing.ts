@@ -84,11 +84,13 @@ function isFailing({ failures }: PowerOff): boolean {
 }
 
 /** The devices confirm that the node is off. If it was heard just before, it still has to be silent for a while. */
-function awaitSilence(turn: Turn, record: NodeRecord, job: PowerJob, { devices, answeredMs }: PowerOff): Command[] {
+function awaitSilence(turn: Turn, record: NodeRecord, job: PowerJob, attempt: PowerOff): Command[] {
+  const { devices, answeredMs, firstFailed } = attempt;
   const { nodeId, name } = record;
   const { bootId } = job.cycle;
-  // Another power-off command may still land, even after the node is back.
-  const powerOn = enterPhase(nodeId, job.cycle, job.tried > 1 || job.isInherited ? 'undo' : 'on');
+  // Another power-off may still land, even after the node is back. So may this one if it failed: a reset reads as `off` too.
+  const mayLand = job.tried > 1 || job.isInherited || firstFailed !== null;
+  const powerOn = enterPhase(nodeId, job.cycle, mayLand ? 'undo' : 'on');
   const { presence } = look(turn, record, job);
   if (presence === 'silent') return [{ type: 'node-fenced', nodeId, bootId, proof: 'device' }, powerOn];
   const isBack = presentBootId(turn, nodeId) === bootId;
