@@ -96,6 +96,7 @@ export class DecisionChecker {
       'log-may-be-stale': this.#conditions.mayBeStale(group),
       'large-packets': nowMs - network.narrowedMs < adaptMs,
       'ring-disturbed': this.#isDisturbed(group),
+      'lossy-pair': this.#world.state.electorate?.nodes.length === 2 && this.#hasBadLink(group, () => true),
       'blocked-pulses': network.options.blocksPulses && this.#hasBadLink(group, () => true),
     };
   }

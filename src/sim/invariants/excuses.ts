@@ -22,6 +22,8 @@ export const excuses = {
   // Decisions and failover while a fault lasts.
   'log-may-be-stale': 'the quorum needs the quorum device, and an absent node may have a newer log',
   'ring-disturbed': 'a node without a working agent has bad links, and nothing can take it out of the ring',
+  'lossy-pair':
+    'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',
   'large-packets': 'a link has begun to drop large packets, which takes a minute to find and to work around',
   'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',

@@ -86,7 +86,10 @@ export class ResetChecker {
     };
     const isAgentless = (id: number): boolean => {
       const { agent, corosync } = world.node(id);
-      return agent === null && corosync.state === 'running' && !linked.hasHeld(linkOf(id, nodeId), longestBoundMs);
+      // A node on its own needs corosync for its lease, and cannot tell lost large packets from the wait for the device.
+      const isBad =
+        !linked.hasHeld(linkOf(id, nodeId), longestBoundMs) || (own.length === 1 && world.network.isNarrow(id, nodeId));
+      return agent === null && corosync.state === 'running' && isBad;
     };
     const isLossy = world.network.lossOf(nodeId) > harmlessLoss;
     return {

@@ -104,13 +104,13 @@ export class SimNetwork {
     if (isNarrow) this.narrowedMs = this.#world.timeline.nowMs;
   }
 
-  #isNarrow(a: number, b: number): boolean {
+  isNarrow(a: number, b: number): boolean {
     return this.#narrow.has(a) || this.#narrow.has(b);
   }
 
   /** Decides whether one datagram arrives. */
   passes(from: number, to: number, bytes = 0): boolean {
-    if (!this.isLinked(from, to) || (bytes > smallBytes && this.#isNarrow(from, to))) return false;
+    if (!this.isLinked(from, to) || (bytes > smallBytes && this.isNarrow(from, to))) return false;
     if (this.#losses.size === 0) return true;
     const { random } = this.#world;
     return !random.chance(this.lossOf(from)) && !random.chance(this.lossOf(to));
@@ -192,7 +192,7 @@ export class SimNetwork {
 
   #losesLarge(members: readonly SimCorosync[]): boolean {
     if (this.#narrow.size === 0) return false;
-    return members.some((a) => a.sendsLarge && members.some((b) => a !== b && this.#isNarrow(a.nodeId, b.nodeId)));
+    return members.some((a) => a.sendsLarge && members.some((b) => a !== b && this.isNarrow(a.nodeId, b.nodeId)));
   }
 
   /** All that this node reaches, directly or through others. */
