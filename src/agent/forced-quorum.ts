@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { participants } from '../core/log/compatibility.js';
+import { isSuperseded } from '../core/log/forced-quorum.js';
 import { livePeers } from '../core/log/membership.js';
 import { list, sortedUnique } from '../core/names.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -48,6 +49,14 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
   const offIds = [...knownIds].filter((nodeId) => !presentIds.includes(nodeId));
   const ringIds = node.membership.quorum?.members ?? [];
   const alive = offIds.filter((nodeId) => ringIds.includes(nodeId) || livesOutside(cluster, nodeId, nowMs));
+  if (isSuperseded(replica) && alive.includes(replica.lastForced.nodeId)) {
+    const name = list(namesOf(cluster, [replica.lastForced.nodeId]));
+    const text = `quorum was already forced without this node, and ${name} is running`;
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${text}: connect this node to it, or wipe this node if it was removed there`,
+    );
+  }
   if (alive.length > 0) {
     const text = `${list(namesOf(cluster, alive))} takes no part, but is still running and may run resources`;
     throw new HoldfastError('HF_CONFLICT', `${text}: run 'holdfast doctor' there, or power it off`);
@@ -59,8 +68,8 @@ function refuseUnlessStuck(node: LocalNode, cluster: ClusterPart): void {
   if (!cluster.connected)
     throw new HoldfastError('HF_NO_QUORUM', "corosync does not run on this node: run 'systemctl start corosync'");
   if (stallOf(node, cluster) === null) {
-    const text = "the cluster is working, so there is no quorum to force: for a lost node, see 'holdfast confirm-off'";
-    throw new HoldfastError('HF_CONFLICT', text);
+    const remedy = "if nodes have only just failed, try again in 15 s; for a lost node, see 'holdfast confirm-off'";
+    throw new HoldfastError('HF_CONFLICT', `the cluster is working, as far as this node knows: ${remedy}`);
   }
   if (cluster.progress.stalledMs < stalledAfterMs) {
     const text = `the cluster may still be forming: try again in ${Math.ceil((stalledAfterMs - cluster.progress.stalledMs) / 1_000)} s`;

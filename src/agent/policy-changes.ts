@@ -77,9 +77,20 @@ export function planRule(context: ChangeContext, mutation: Of<'rule-add'> | Of<'
   const { id, force } = mutation;
   const adds = mutation.type === 'rule-add';
   const rule = adds ? newRule(context, mutation) : changedRule(context, mutation);
-  const { errors, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
+  const { errors: conflicts, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
+  const errors = [...conflicts, ...onlyWitnesses(context, rule)];
   if (errors.length > 0 && !force) throw new HoldfastError('HF_CONFLICT', saidOnce(errors).join('; '));
   return planned(id, { type: 'rule-set', rule, mode: adds ? 'add' : 'set' }, [...errors, ...warnings]);
+}
+
+function onlyWitnesses({ state, isWitness }: ChangeContext, rule: Rule): string[] {
+  if (rule.type !== 'node-affinity' || !rule.strict || rule.disabled) return [];
+  const named = shownNodes(rule.nodes).map(({ name }) => name);
+  const allowed = Object.values(state.nodes).filter(
+    ({ name, state: nodeState }) => nodeState !== 'gone' && named.includes(name) === (rule.affinity === 'positive'),
+  );
+  if (allowed.length === 0 || !allowed.every(({ nodeId }) => isWitness(nodeId))) return [];
+  return [`rule ${rule.id} allows only a witness, which runs no resources: allow a server`];
 }
 
 export function planRuleRemove(context: ChangeContext, mutation: Of<'rule-remove'>): PlannedChange {

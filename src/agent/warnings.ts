@@ -240,6 +240,8 @@ function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): 
   const hint = isUnexplained
     ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
     : '';
+  if (stall.cause === 'no-view' && replica.waitingFor !== null)
+    return `the cluster cannot decide anything yet: ${replica.waitingFor}`;
   return `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})${hint}`;
 }
 

@@ -229,6 +229,8 @@ function problemsOf(conf: CorosyncConf, ring: Ring | null): readonly string[] {
 /** Warns of a cluster of two nodes. */
 function fragility({ nodes, hasQuorumDevice }: CorosyncConf): readonly string[] {
   if (nodes.length !== 2 || hasQuorumDevice) return [];
+  if (nodes.some(({ isWitness }) => isWitness))
+    return ['with one server and a witness, the loss of either stops all services: add a second server'];
   return [
     "with two nodes, the loss of one stops the services of both: add a witness with 'holdfast cluster add --witness', or a third node",
   ];

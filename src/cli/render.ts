@@ -151,7 +151,10 @@ function leaderLine(report: StatusReport, paint: Paint): string {
   const { scheduler } = report.options;
   const scheduling = scheduler === 'basic' ? '' : ` - ${scheduler} load CRS`;
   if (report.leader === null) {
-    return `leader ${paint('notable', 'none')} (this node is not part of a quorate cluster)${scheduling}`;
+    const why = report.cluster.quorate
+      ? 'no view has begun with this node'
+      : 'this node is not part of a quorate cluster';
+    return `leader ${paint('notable', 'none')} (${why})${scheduling}`;
   }
   const facts = `active, epoch ${report.epoch}, commit ${report.commitIndex}`;
   return `leader ${printable(report.leader)} (${facts})${scheduling}`;

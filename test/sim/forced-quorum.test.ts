@@ -132,6 +132,7 @@ for (const [title, hasPulseDisk, prepare] of [
     await world.runFor(120_000);
     t.strictSame([runningOn(world, 1), runningOn(world, 2), world.violations], [[], [], []]);
     t.strictSame(runningOn(world, 3), ['vm:1', 'vm:2', 'vm:3']);
+    t.throws(() => controlOf(world.node(1)).forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /already forced/ });
   });
 
 t.test('removed nodes that have heard of the forced quorum once remember it after a reboot', async (t) => {

@@ -118,6 +118,11 @@ t.test('requests that treat a witness as a server are refused', async (t) => {
   await t.rejects(server.preview({ type: 'move', sid: 'vm:1', kind: 'migrate', node: 'node3' }), refusal);
   await t.rejects(server.preview({ type: 'add', sid: 'vm:9', options: {}, node: 'node3' }), refusal);
   await t.rejects(server.preview({ type: 'fence-add', node: 'node3', level: 1, agent: 'a', parameters: {} }), refusal);
+  const options = { resources: ['vm:1'], nodes: [{ name: 'node3', priority: 0 }], strict: true };
+  await t.rejects(
+    server.preview({ type: 'rule-add', id: 'r', ruleType: 'node-affinity', options, force: false }),
+    refusal,
+  );
   await t.rejects(controlOf(world.node(3)).preview({ type: 'add', sid: 'vm:9', options: {} }), refusal);
 });
 
