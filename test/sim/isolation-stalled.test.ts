@@ -79,6 +79,19 @@ t.test('with isolated=keep, a node is not kept if its new agent may not start wh
   t.strictSame(world.violations, []);
 });
 
+t.test('with isolated=keep, a node is not kept once its new agent has stopped the resources', async (t) => {
+  const world = await keepingCluster();
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.node(3).killAgent(500);
+  await world.runFor(10_000);
+  world.pulseDisk?.behave(3, { writeMs: 12_000 });
+  await until(world, 'a slow disk makes it stop', () => !isAtHome(world.node(3)));
+  world.pulseDisk?.behave(3, null);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+});
+
 t.test('with isolated=keep, a node hands over when it gives up restarting a resource', async (t) => {
   const world = await keepingCluster();
   world.networkOff(3);

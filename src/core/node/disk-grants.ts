@@ -57,11 +57,15 @@ export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): 
   return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
-/** Outside a view, an agent restarts only what it has seen running (lrm/standing.ts), and only until it gives up. */
-export function cannotRestart({ replica, lrm }: ClusterPart): boolean {
+/**
+ * Outside a view, an agent restarts only what it has seen running (lrm/standing.ts), and only until it gives up or begins to hand
+ * its resources over.
+ */
+export function cannotRestart({ replica, lrm, isolation }: ClusterPart): boolean {
   const isDown = ({ sid, state }: ServiceRecord): boolean => {
     const local = lrm.services.get(sid);
     if (state !== 'started' || local === undefined || local.condition === 'running') return false;
+    if (isolation.phase !== 'none') return true;
     return local.failure !== null || (local.condition === 'stopped' && local.runningSinceMs === 0);
   };
   return !hasCaughtUp(replica) && lrm.mine.some(isDown);
