@@ -24,7 +24,7 @@ async function arrival(world: World): Promise<void> {
 }
 
 function pauseByHand(world: World): void {
-  world.supplies.suspended.set('vm:1', { oldBootId: null, atMs: world.nowMs });
+  world.supplies.suspended.set('vm:1', { isAttended: true });
 }
 
 async function outcome(world: World): Promise<string> {

@@ -124,14 +124,14 @@ t.test('a paused machine goes on although it arrives while its new node looks fo
 
 t.test('a machine that somebody has paused stays paused on a node that once expected it', async (t) => {
   const all = await cluster('move', 2);
-  const { world, host } = all;
+  const { world } = all;
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
   world.supplies.setStorage(1, '/srv/a', 'fails');
   t.ok(await world.runUntil(() => world.state.services['vm:1']?.failedMoves === 1, world.nowMs + 120_000));
   world.supplies.setStorage(1, '/srv/a', 'works');
   await world.runFor(60_000);
   world.setBehaviour('vm:1', null);
-  world.supplies.suspended.set('vm:1', { oldBootId: host.bootId, atMs: world.nowMs });
+  world.supplies.suspended.set('vm:1', { isAttended: true });
   world.supplies.setUplink(1, 'unplugged');
   t.not(await leaves(all, 300), null);
   t.same([...world.supplies.suspended.keys()], ['vm:1']);
@@ -192,7 +192,7 @@ t.test('a stopped machine starts on its old node without a network only if it ma
 });
 
 t.test('the status of every node says that a machine is paused', async (t) => {
-  const { world, host } = await cluster('tell');
+  const { world } = await cluster('tell');
   const shown = async () => {
     await world.runFor(25_000);
     const { services, warnings } = statusOf(world.node(3));
@@ -205,7 +205,7 @@ t.test('the status of every node says that a machine is paused', async (t) => {
   ]);
   world.supplies.setStorage(1, '/srv/a', 'works');
   t.same(await shown(), [null]);
-  world.supplies.suspended.set('vm:1', { oldBootId: host.bootId, atMs: world.nowMs });
+  world.supplies.suspended.set('vm:1', { isAttended: true });
   t.same(await shown(), ['paused']);
 });
 

@@ -152,13 +152,22 @@ function problem(text: string, pleas: Pleas = {}): Problem {
   return { text, pleas };
 }
 
+function stillPaused({ supplies, trueLog }: World, sid: string): Problem {
+  const movedAt = trueLog.findLastIndex(
+    ({ command }) => command.type === 'service-state' && command.sid === sid && command.state === 'migrate',
+  );
+  const couldRecord = trueLog.slice(0, movedAt).some(({ command }) => command.type === 'cluster-version');
+  const isForgotten = !couldRecord && supplies.suspended.get(sid)?.isAttended === false;
+  return problem(`${sid} has moved, and is still paused`, { 'older-log': isForgotten });
+}
+
 function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
   const { state, supplies } = world;
   const rules = rulesInForce(state, world.witnessIds);
   const services = Object.values(state.services).flatMap((service) => {
     const { sid } = service;
     const isPaused = supplies.suspended.has(sid) && world.where(sid).length > 0 && service.state !== 'ignored';
-    const paused = isPaused ? [problem(`${sid} has moved, and is still paused`)] : [];
+    const paused = isPaused ? [stillPaused(world, sid)] : [];
     const own = { ...pleasOf(sid), 'reset-twice': wasResetTwice(world, service) };
     return [...ofService(world, rules, service), ...paused].map(({ text, pleas }) =>
       problem(text, { ...own, ...pleas }),

@@ -38,7 +38,7 @@ export const excuses = {
   'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be taken back',
   'no-network-anywhere': 'the VM has no network on its present node either',
   'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
-  'must-leave': 'an operator, a strict rule or a shutdown makes the resource leave its node',
+  'must-leave': 'an operator, a strict rule, a failed start or a shutdown makes the resource leave its node',
 
   // Settling after the repair.
   'reset-twice': 'two nodes were already reset for a resource that cannot be stopped',
@@ -46,6 +46,7 @@ export const excuses = {
   'move-backs-off': 'a move has failed, and the next attempt is minutes away',
   'supply-on-probation':
     'the better node lost its storage or network, or heard nobody there, within the last ten minutes',
+  'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
   'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
 
   // The repair does what only an operator can.

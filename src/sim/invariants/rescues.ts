@@ -73,10 +73,10 @@ export class RescueChecker {
     const pleas = { 'stale-move': isStale };
     const move = { sid, nodeId, targetId, mates, what, pleas, isLive: command.memo.rescue !== 'kill' };
     if (command.memo.rescue === undefined) {
-      this.#judgeTarget(
-        move,
-        ![before, ...mates.flatMap((mate) => state.services[mate] ?? [])].every((each) => this.#couldStay(each, state)),
-      );
+      const bundle = [before, ...mates.flatMap((mate) => state.services[mate] ?? [])];
+      // The log says `running` all through the restarts on its node.
+      const hasFailedToStart = (command.memo.failedStarts ?? 0) > before.failedStarts;
+      this.#judgeTarget(move, hasFailedToStart || !bundle.every((each) => this.#couldStay(each, state)));
       return;
     }
     this.#verdict.exercised.add('harmful-rescue');

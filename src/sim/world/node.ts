@@ -474,6 +474,7 @@ export class SimNode implements Machine {
       writesUntilMs: this.writesUntilMs,
       ...this.#stops,
       isRunning: (sid) => this.#running.has(sid),
+      hasAgent: (node) => this.#world.nodeByName(node)?.agent != null,
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.up && this.boots === boots ? this.#truth : null),
       onOperation: (operation, sid) => this.#onOperation(operation, sid),

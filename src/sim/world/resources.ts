@@ -106,6 +106,7 @@ export interface DriverSurroundings {
   readonly nodeId: number;
   readonly node: string;
   readonly nodeIdOf: (name: string) => number | null;
+  readonly hasAgent: (node: string) => boolean;
   /**
    * End of the last operation on each resource. An operation outlives its agent, and the next agent has to wait for it.
    */
@@ -269,8 +270,7 @@ class SimDriver implements ResourceDriver {
     if (target !== null) {
       const problem = isRunning(sid) ? machine.migrate(sid, target.node, target.bootId) : `${sid} does not run here`;
       if (problem === null && supplies.isHalted(sid, nodeId)) {
-        const oldBootId = this.#world.bootIdOf(this.#world.node);
-        supplies.suspended.set(sid, { oldBootId, atMs: this.#world.timeline.nowMs });
+        supplies.suspended.set(sid, { isAttended: this.#world.hasAgent(target.node) });
         return { ...said('stopped', ''), paused: 'storage' };
       }
       if (problem !== null) return said(isRunning(sid) ? 'running' : 'failed', problem);

@@ -29,9 +29,8 @@ interface Since<State> {
 const well = { state: 'works', sinceMs: Number.NEGATIVE_INFINITY, badSinceMs: null } as const;
 
 interface Arrival {
-  /** The boot of the node that the machine has left. */
-  readonly oldBootId: string | null;
-  readonly atMs: number;
+  /** An agent ran on the target at that moment. */
+  readonly isAttended: boolean;
 }
 
 /** The part of a machine that its ports need. */
