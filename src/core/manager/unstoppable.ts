@@ -10,7 +10,7 @@ import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
-import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
+import { type Electorate, fingerprint, isDeviceQuorum, isQuorum } from '../state/electorate.js';
 import { resourceSettings } from '../state/settings.js';
 import { lacksStorage } from './supplies.js';
 
@@ -84,6 +84,9 @@ export function nodeToReset(
     return member.lrm.leaving || isFenced(state, nodeId, member.bootId);
   };
   if (electorate.nodes.some(isMissing)) return null;
+  // Corosync counts by its own configuration, which may give the others fewer votes than the log does.
+  const votes = fingerprint(electorate);
+  if ([...members.values()].some(({ configured }) => configured !== votes)) return null;
   // An older agent that leads moves nothing away before the reset, and does not start the service after it.
   if (usableVersion < resourceSettings.onStopFailure.since) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);

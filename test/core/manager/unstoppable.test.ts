@@ -202,3 +202,12 @@ t.test(
     t.same(world.violations, []);
   },
 );
+
+t.test('no node is reset while corosync.conf on the others gives them no quorum without it', async (t) => {
+  const { world } = await unstoppable({}, 5, 1);
+  const nodes = world.nodeList([1, 2, 3]).map((node) => (node.nodeId === 1 ? { ...node, votes: 2 } : node));
+  world.configure({ nodes }, [2, 3]);
+  await world.runFor(limitMs);
+  t.match(world.state.services['vm:1'], { stopFailed: true });
+  t.same(world.resets, []);
+});
