@@ -74,14 +74,12 @@ export function hasCurrentView({ replica: { view }, isolation: { others } }: Clu
 /** Goes on with the isolation of this node. It is called after every event. */
 export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
   const { isolation, replica, watchdog, lrm } = cluster;
-  if (hasCurrentView(cluster)) {
-    // Entering a view is not enough: it may end before this node learns that its resources have failed over.
-    if (hasCaughtUp(replica)) enter(isolation, 'none');
-    if (isolation.phase === 'none') {
-      isolation.others = null;
-      isolation.areMovesOver = false;
-      return;
-    }
+  // Entering a view is not enough: it may end before this node has a lease, or learns that its resources have failed over.
+  if (hasCurrentView(cluster) && hasCaughtUp(replica)) {
+    enter(isolation, 'none');
+    isolation.others = null;
+    isolation.areMovesOver = false;
+    return;
   }
   if (isolation.phase === 'none') {
     if (!mustStop(node, cluster, nowMs)) return;
@@ -132,6 +130,7 @@ function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean
 function stopsWithLeftMs({ log }: LocalNode, cluster: ClusterPart, leaderId: number, nowMs: number): number {
   const { lease, aside, connected, replica } = cluster;
   const lastMs = forcedStopLeadMs(lease.leaseMs);
+  if (hasCurrentView(cluster)) return lastMs;
   // While nothing points to a return, a clean shutdown gets a few seconds.
   const earlierMs = 1.5 * lastMs;
   if (aside.state !== 'in') return isAboutToReturn(aside) ? lastMs : earlierMs;
