@@ -89,7 +89,7 @@ t.test('while the votes change, the former ones count as well', async (t) => {
   await world.runUntil(() => partOf(world).node.membership.quorum?.members.length === 2, world.nowMs + 10_000);
   part.electorate = { ...part.electorate, former };
   t.match(risks(world), [
-    /^nothing can be decided, because the votes were changing when node2 was lost: bring it back$/,
+    /^nothing can be decided, because the votes were changing when node2 was lost: bring it back, or run 'holdfast force-quorum'$/,
   ]);
 });
 
