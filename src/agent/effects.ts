@@ -109,7 +109,13 @@ export class WatchdogCommands {
     if (cluster === null || this.#watchdog.stats().state !== 'armed') return;
     const { budget, budgetInput, lease } = cluster;
     const timeoutS = handOverS(budgetInput, budget, lease.deadlineMs - nowMs);
-    if (timeoutS > budget.timeoutS) await this.#watchdog.handOver(timeoutS).catch(() => undefined);
+    const attempt = async (seconds: number): Promise<void> => {
+      if (seconds > budget.timeoutS) await this.#watchdog.handOver(seconds);
+    };
+    // The keeper checks the lease a moment later, when it may allow a second less.
+    await attempt(timeoutS)
+      .catch(() => attempt(timeoutS - 1))
+      .catch(() => undefined);
   }
 
   carryOut(effect: Effect): void {
