@@ -71,9 +71,10 @@ t.test('a lost node is switched off, its service starts elsewhere, and it is swi
 t.test('the services of a node that has no power start as soon', async (t) => {
   for (const seed of seeds) {
     const { world } = await withDevices(seed);
+    world.setBehaviour('vm:2', { startMs: [100, 100] });
     world.node(2).powerOff();
     const seconds = (await untilElsewhere(world, 2)) ?? Number.POSITIVE_INFINITY;
-    t.ok(seconds <= 9, `seed ${seed}: ${seconds} s`);
+    t.ok(seconds <= 7, `seed ${seed}: ${seconds} s`);
   }
 });
 
