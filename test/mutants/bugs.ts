@@ -49,8 +49,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'withdrawn-node-flaps': {
     flaw: 'A node that has handed over its resources may start them again as soon as it has entered a view.',
     file: 'src/core/node/isolation.ts',
-    code: "if (hasCaughtUp(replica)) enter(isolation, 'none');",
-    replacement: "enter(isolation, 'none');",
+    code: 'if (hasCurrentView(cluster) && hasCaughtUp(replica)) {',
+    replacement: 'if (hasCurrentView(cluster)) {',
     also: {
       file: 'src/core/node/standing.ts',
       code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
