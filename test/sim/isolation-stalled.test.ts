@@ -116,3 +116,15 @@ t.test('with isolated=keep, a node that never hears of a new resource hands over
   t.strictSame(lostIn(world), []);
   t.strictSame(world.violations, []);
 });
+
+t.test('a restarted agent keeps no node before it has caught up in a view', async (t) => {
+  const world = await keepingCluster();
+  const isGranted = (nodeId: number) => world.node(2).agent?.node.cluster?.grants.lastGrantMs.has(nodeId);
+  world.networkOff(3);
+  await world.runFor(30_000);
+  t.ok(isGranted(3));
+  world.networkOff(2);
+  world.node(2).killAgent(300);
+  await world.runFor(10_000);
+  t.strictSame([isGranted(1), isGranted(3)], [true, false], 'its predecessor may have reported the silence of node3');
+});
