@@ -213,29 +213,21 @@ t.test('a node whose lease has lapsed gets one in its next view, while its partn
 
 const real = { ...short, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
 
-for (const afterMs of [20_000, 200_000])
-  t.test(`shorter timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
-    const world = await clusterAtHome(1, 2, real);
-    world.node(2).powerOff();
-    await world.runFor(afterMs);
-    world.setTimes({ deviceSyncTimeoutMs: 10_000 });
-    await world.runFor(400_000);
-    t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
-    t.match(world.state.electorate, { deviceTimeoutMs: 20_000, former: null });
-    t.strictSame([world.violations, world.resets], [[], []]);
-  });
-
-for (const afterMs of [20_000, 200_000])
-  t.test(`longer timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
-    const world = await clusterAtHome(1, 2, real);
-    world.node(2).powerOff();
-    await world.runFor(afterMs);
-    world.setTimes({ deviceSyncTimeoutMs: 40_000 });
-    await world.runFor(500_000);
-    t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
-    t.match(world.state.electorate, { deviceTimeoutMs: 50_000, former: null });
-    t.strictSame([world.violations, world.resets], [[], []]);
-  });
+for (const [kind, deviceSyncTimeoutMs, settleMs, deviceTimeoutMs] of [
+  ['shorter', 10_000, 400_000, 20_000],
+  ['longer', 40_000, 500_000, 50_000],
+] as const)
+  for (const afterMs of [20_000, 200_000])
+    t.test(`${kind} timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
+      const world = await clusterAtHome(1, 2, real);
+      world.node(2).powerOff();
+      await world.runFor(afterMs);
+      world.setTimes({ deviceSyncTimeoutMs });
+      await world.runFor(settleMs);
+      t.strictSame([...world.node(1).running].sort(), ['vm:1', 'vm:2']);
+      t.match(world.state.electorate, { deviceTimeoutMs, former: null });
+      t.strictSame([world.violations, world.resets], [[], []]);
+    });
 
 t.test('a node with longer timeouts than its log has a lease that is shorter by the difference', async (t) => {
   const world = await clusterAtHome(1, 2, real);
