@@ -194,8 +194,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'killed-is-silent': {
     flaw: 'A service that was killed counts as stopped at once, although it may still write.',
     file: 'src/core/lrm/outcome.ts',
-    code: "operation === 'stop' && reported.outcome === 'unable' && condition === 'stopped'",
-    replacement: "reported.outcome === 'unclear' || (reported.outcome === 'unable' && condition !== 'broken')",
+    code: "return isIdle ? { ...reported, outcome: 'stopped' }",
+    replacement: "return isIdle || reported.outcome === 'killed' ? { ...reported, outcome: 'stopped' }",
   },
   'left-service-kept': {
     flaw: 'A node still counts a service as its own after it has left.',
