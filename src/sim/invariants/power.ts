@@ -149,6 +149,8 @@ export class PowerChecker {
     const [rest = []] = conditions.healthyQuorums(calmMs);
     const [nodeId, ...more] = this.#wasCalm.filter((id) => !rest.includes(id));
     if (nodeId === undefined || more.length > 0 || rest.length === 0 || state.disarm !== null) return null;
+    // A cluster is not calm while a validation may power off one of the survivors.
+    if (rest.some((id) => state.nodes[id]?.power?.testedLevel != null)) return null;
     const node = world.node(nodeId);
     const { bootId, name } = node;
     const record = state.nodes[nodeId];
