@@ -5,8 +5,12 @@
   (n[leader].leadership == ACTIVE && !has(n[leader].members, i) && sharesDisk(i, leader) && \
     n[leader].entered > n[i].viewEpoch && n[leader].entered > n[i].others)
 
-/* mustStop. A node that has heard of a view and stops nothing behaves like one that has not heard of it. */
-#define mustStop(i, leader) (n[i].view == NONE && has(armed, i) && n[i].granting == 0 && !has(n[i].ring, leader))
+/*
+ * mustStop. A node that has heard of a view and stops nothing behaves like one that has not heard of it. An idle node may hand
+ * over whatever the leader's log says.
+ */
+#define mustStop(i, leader) \
+  (n[i].view == NONE && (has(armed, i) || !has(running, i)) && n[i].granting == 0 && !has(n[i].ring, leader))
 #define canHear(i, leader) (hearsOfView(i, leader) && (n[i].isolation != NONE || mustStop(i, leader)))
 inline hear(i, leader) {
   n[i].others = n[leader].entered;

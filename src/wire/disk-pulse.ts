@@ -30,7 +30,9 @@ const slotSchema = z.object({
   electorate: shortText,
   // Without the names of the fields, the echoes of 90 nodes fit.
   echoes: z.array(z.tuple([count, shortText, count])).max(highestSlot),
-  leads: z.object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids) }).nullable(),
+  leads: z
+    .object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids), holderIds: z.exactOptional(ids) })
+    .nullable(),
   withdrawn: z.object({ epoch: count, commitIndex: count }).nullable(),
   cannotRestart: z.exactOptional(z.literal(true)),
   forcedIndex,

@@ -3,7 +3,7 @@
 import t from 'tap';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { clusterAtHome, isAtHome, lostIn, until } from '../fixtures/cluster-at-home.js';
+import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/cluster-at-home.js';
 
 async function keepingCluster(): Promise<World> {
   const world = await clusterAtHome(1);
@@ -127,4 +127,21 @@ t.test('a restarted agent keeps no node before it has caught up in a view', asyn
   world.node(2).killAgent(300);
   await world.runFor(10_000);
   t.strictSame([isGranted(1), isGranted(3)], [true, false], 'its predecessor may have reported the silence of node3');
+});
+
+t.test('an idle node that never hears of its new resource hands over', async (t) => {
+  const world = await clusterAtHome(1);
+  const set = (requested: 'started' | 'stopped') =>
+    world.request('node1', { type: 'resource-set', sid: 'vm:3', changes: { requested }, unset: [] });
+  await Promise.all([set('stopped'), world.runFor(30_000)]);
+  set('started').catch(() => undefined);
+  const isAssigning = (): boolean =>
+    world.node(1).disk.record?.entries.at(-1)?.command.type === 'service-state' &&
+    world.state.services['vm:3']?.state === 'request_start' &&
+    world.node(1).agent?.node.log.record.entries.some(({ index }) => index > world.node(1).commitIndex) === true;
+  await until(world, 'vm:3 is being assigned', isAssigning);
+  world.networkOff(3);
+  t.ok(((await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY) < 25, 'without the takeover time');
+  t.match(world.trueLog.find(({ command }) => command.type === 'node-released')?.command, { nodeId: 3 });
+  t.strictSame(world.violations, []);
 });

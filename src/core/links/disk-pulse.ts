@@ -34,6 +34,8 @@ export interface LedView {
   readonly memberIds: readonly number[];
   /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not say. */
   readonly targetIds?: readonly number[];
+  /** The nodes outside the view that hold resources. Agents of protocol 2 do not say. */
+  readonly holderIds?: readonly number[];
 }
 
 /** Whom an agent hears through the disk. Of a node in neither list, it cannot tell. */
@@ -83,6 +85,8 @@ export interface Isolation {
     readonly leaderId: number;
     readonly heardMs: number;
     readonly mayArrive: boolean;
+    /** The leader's log assigns resources to this node, perhaps by entries that this node has never received. */
+    readonly isHolder: boolean;
   } | null;
   /** The migrations to this node that its own log still has are known to have ended, and it has probed again since. */
   areMovesOver: boolean;

@@ -58,7 +58,8 @@ export function hearOfView(
   if (leads === null || leads.memberIds.includes(selfId)) return;
   if (leads.epoch <= node.log.record.viewEpoch || leads.epoch < (isolation.others?.epoch ?? 0)) return;
   const mayArrive = leads.targetIds?.includes(selfId) ?? true;
-  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, mayArrive };
+  const isHolder = leads.holderIds?.includes(selfId) ?? false;
+  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, mayArrive, isHolder };
 }
 
 /** Returns the view that the others have without this node, if its leader has confirmed it lately. */
@@ -119,7 +120,9 @@ const longPatience = 1 / 2;
 function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   const { lease, watchdog } = cluster;
   const others = othersView(cluster, nowMs);
-  if (others === null || !isEnforced(watchdog)) return false;
+  if (others === null) return false;
+  // An idle node has nothing to stop and no reset to fear, but the others would wait for the takeover time.
+  if (!isEnforced(watchdog) && !(others.isHolder && runsNothing(node))) return false;
   return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
 }
 

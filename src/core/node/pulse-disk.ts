@@ -10,6 +10,7 @@ import { noteForcedIndex } from '../log/forced-quorum.js';
 import { forcedIndexField } from '../log/log.js';
 import { isLive } from '../log/membership.js';
 import { leads } from '../log/replica.js';
+import { holdersOf } from '../state/cluster-state.js';
 import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
@@ -53,8 +54,9 @@ function ledView({ log }: LocalNode, cluster: ClusterPart, epoch: number): LedVi
     Object.values(log.committed.services).some(
       ({ targetId, targetBootId }) => targetId === nodeId && targetBootId !== null,
     );
-  const targetIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId) && isTarget(nodeId));
-  return { epoch, memberIds: memberIds(cluster), targetIds };
+  const outsideIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId));
+  const holderIds = outsideIds.filter((nodeId) => holdersOf(log.committed).has(nodeId));
+  return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }
 
 /** Notes which agents are running, and returns which of the nodes this agent hears through the disk. */
