@@ -3,6 +3,7 @@ import type { SimNode } from '../../src/sim/world/node.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
+import { clusterAtHome } from '../fixtures/cluster-at-home.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
 
 /**
@@ -251,6 +252,19 @@ t.test('two nodes with a quorum device: one goes on while the link between them 
     await checkReturn(t, outcome, `seed ${seed}`);
   }
 });
+
+for (const nodeId of [1, 4])
+  t.test(`node${nodeId} does not reach the quorum device, and does not hold up a failover that needs it`, async (t) => {
+    for (const seed of seeds) {
+      const world = await clusterAtHome(seed, 4, { hasPulseDisk: false, deviceVotes: 3 });
+      world.quorumDevice.setReach(nodeId, false);
+      world.node(2).powerOff();
+      await world.runFor(180_000);
+      const hostIds = world.nodes.flatMap((node) => [...node.running].map(() => node.nodeId));
+      t.equal(hostIds.filter((id) => id !== nodeId).length, 4, `seed ${seed}: all run on nodes with quorum`);
+      t.strictSame(world.violations, []);
+    }
+  });
 
 /** Returns in how many of the next seconds a change was committed that node2 asked for. */
 async function committingS(world: World, seconds: number, each: (second: number) => void = () => undefined) {

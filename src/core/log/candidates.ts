@@ -11,7 +11,10 @@ import type { Replica, ViewContext } from './replica.js';
  */
 const surelyLiveMs = silentAfterMs / 2;
 
-/** An agent that missed a forced quorum may not even know that it is in a quorum. A witness may be slow, and reach no BMC. */
+/**
+ * An agent that missed a forced quorum or lacks the quorum device's vote may not know that it is in a quorum. A witness may be
+ * slow, and reach no BMC.
+ */
 function precedes(a: Peer, b: Peer): boolean {
   const byForce = (b.heartbeat?.forcedIndex ?? 0) - (a.heartbeat?.forcedIndex ?? 0);
   const byRole = Number(a.heartbeat?.leadsLast ?? false) - Number(b.heartbeat?.leadsLast ?? false);

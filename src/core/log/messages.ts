@@ -148,7 +148,7 @@ export interface Heartbeat extends Versioned, Forced {
   readonly commitIndex: number;
   /** The sender can store the log. */
   readonly storing: boolean;
-  /** The sender is a witness, and leads only if no other node can. Absent if not, and while older agents may take part. */
+  /** The sender leads only if no other node can, see log/candidates.ts. Absent while older agents may take part. */
   readonly leadsLast?: true;
   /** Version of the electorate in the sender's log; empty if its log has none. */
   readonly electorate: string;

@@ -30,6 +30,7 @@ import { holdersOf, isWaitedFor, limits, provedDead } from '../state/cluster-sta
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { noteWaiver, waiveEchoes } from './device-lease.js';
+import { lacksDeviceVote } from './device-vote.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
@@ -128,14 +129,15 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
 /** May the manager assign services to this node? */
 function canRun(node: LocalNode, cluster: ClusterPart): boolean {
   const { refusal, watchdog, selfId } = cluster;
-  if (isWitness(cluster, selfId)) return false;
+  if (isWitness(cluster, selfId) || lacksDeviceVote(node, cluster)) return false;
   const disarmed = node.log.committed.disarm?.phase === 'disarmed';
   return refusal === null && node.shutdown === null && !disarmed && !watchdog.declaredFenced && isUsable(watchdog);
 }
 
 /** Older agents follow the lowest id, whatever its role. */
-function leadsLast({ log }: LocalNode, cluster: ClusterPart): boolean {
-  return isWitness(cluster, cluster.selfId) && log.committed.clusterVersion !== undefined;
+function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
+  const isUnfit = isWitness(cluster, cluster.selfId) || lacksDeviceVote(node, cluster);
+  return isUnfit && node.log.committed.clusterVersion !== undefined;
 }
 
 /** Returns a description for people of how well the watchdog protects this node now. */

@@ -21,6 +21,7 @@ import { onEnd } from './agent-end.js';
 import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
 import { echoersOf } from './device-lease.js';
+import { followsDeviceVote } from './device-vote.js';
 import { keptBreakMs } from './disk-grants.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
@@ -354,7 +355,7 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
  * results of those before it.
  */
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
-  if (isInquorate(node.membership)) leaveView(cluster.replica);
+  if (isInquorate(node.membership) && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
   cluster.electorate = electorateOf(cluster.replica, context);
   cluster.lease.excessMs = excessMs(cluster.replica, context);
