@@ -496,3 +496,14 @@ t.test('the bound of a node counts from the last grant that its restarted agent 
   );
   t.same(world.violations, []);
 });
+
+t.test('a frozen agent takes a request only when it resumes', async (t) => {
+  const world = await running([]);
+  world.node(2).stopAgent();
+  world.request('node2', add('vm:1')).catch(() => undefined);
+  await world.runFor(1_000);
+  t.strictSame(Object.keys(world.state.services), []);
+  world.node(2).continueAgent();
+  await world.runFor(1_000);
+  t.strictSame(Object.keys(world.state.services), ['vm:1']);
+});

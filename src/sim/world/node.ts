@@ -190,6 +190,11 @@ export class SimNode implements Machine {
     return state !== undefined && (state.stopped || state.stalledUntilMs > this.#world.timeline.nowMs);
   }
 
+  /** The callback never runs if the agent ends first. */
+  whenAgentResumes(run: () => void): void {
+    this.#process?.state.deliver(run);
+  }
+
   /** The record on its disk while its own agent keeps corosync stopped; null at other times. */
   get aside(): AsideMemory | null {
     return this.up && this.corosync.state === 'down' ? this.#aside : null;

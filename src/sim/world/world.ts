@@ -366,9 +366,11 @@ export class World {
    * run meanwhile.
    */
   request(which: string | number, command: Command, user?: string): Promise<number> {
-    const { agent, name } = this.node(which);
+    const node = this.node(which);
+    const { agent, name } = node;
     if (agent === null) return Promise.reject(new HoldfastError('HF_NO_QUORUM', `no agent runs on ${name}`));
-    return agent.request(command, user);
+    if (!node.agentIsStuck) return agent.request(command, user);
+    return new Promise((resolve) => node.whenAgentResumes(() => resolve(agent.request(command, user))));
   }
 
   /** The state that the true log adds up to. No agent knows more than this. */
