@@ -69,3 +69,14 @@ t.test('an ordinary failover waits for no probe', async (t) => {
   const waitedMs = await recoveryMs(world);
   t.ok(waitedMs < 200, `${waitedMs} ms`);
 });
+
+t.test('a restarted agent stays in a view that begins before it has heard of its quorum', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 2 }, 1);
+  const slow: number[] = [];
+  for (let restart = 0; restart < 200; restart++) {
+    world.node(2).killAgent(300);
+    await world.runFor(2_000);
+    if (world.node(2).agent?.node.cluster?.replica.view?.isEstablished !== true) slow.push(restart);
+  }
+  t.strictSame(slow, []);
+});

@@ -345,6 +345,7 @@ function syncPeers(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
 function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, effects: Effect[]): void {
   node.membership = newMembership();
   cluster.connected = false;
+  leaveView(cluster.replica);
   breakHold(cluster.replica.hold);
   cluster.peers.clear();
   notice(effects, 'cluster', 'error', `the connection to corosync is lost (${reason}): reconnecting`);
@@ -355,7 +356,9 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
  * results of those before it.
  */
 function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
-  if (isInquorate(node.membership) && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
+  // A view may begin before a new agent has heard from corosync's quorum service, which has a socket of its own.
+  const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
+  if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
   cluster.electorate = electorateOf(cluster.replica, context);
   cluster.lease.excessMs = excessMs(cluster.replica, context);
