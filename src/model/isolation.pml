@@ -18,13 +18,13 @@ inline hear(i, leader) {
   printf("node%d reads on the disk that view %d runs without it\n", i + 1, epochNumber(n[i].others))
 }
 
-/* considerIsolation, runsNothing */
-#define canWithdraw(i) (n[i].isolation == STOPPING && has(hasKnownAll, i))
+/* considerIsolation, hasStoppedAll */
+#define canWithdraw(i) (n[i].isolation == STOPPING)
 inline withdraw(i) {
   n[i].isolation = WITHDRAWN;
   running = without(running, bit(i));
-  armed = without(armed, bit(i));
-  printf("node%d has stopped the resource, and releases its watchdog\n", i + 1)
+  armed = without(armed, hasKnownAll & bit(i));
+  printf("node%d has stopped the resource\n", i + 1)
 }
 
 #if defined(BUG_HAND_OVER)

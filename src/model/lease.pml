@@ -109,8 +109,10 @@ inline expire(i, from) {
 #else
 #define isKeptByOption(from, to) false
 #endif
+#define isReleasedArmed(from, to) (n[to].isolation == WITHDRAWN && has(armed, to) && ownerOf(committed(from)) != to)
 #define isKept(from, to) \
-  (sharesDisk(from, to) && has(n[to].grants, from) && (n[from].view != CAUGHT_UP || isKeptByOption(from, to)))
+  (sharesDisk(from, to) && \
+    (isReleasedArmed(from, to) || (has(n[to].grants, from) && (n[from].view != CAUGHT_UP || isKeptByOption(from, to)))))
 #define isBarred(from, to) has(fencedIn(newest(from)), to)
 #define grantsNow(from, to) \
   (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \

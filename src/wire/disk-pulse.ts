@@ -33,7 +33,7 @@ const slotSchema = z.object({
   leads: z
     .object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids), holderIds: z.exactOptional(ids) })
     .nullable(),
-  withdrawn: z.object({ epoch: count, commitIndex: count }).nullable(),
+  withdrawn: z.object({ epoch: count, commitIndex: count, isArmed: z.exactOptional(z.literal(true)) }).nullable(),
   cannotRestart: z.exactOptional(z.literal(true)),
   forcedIndex,
   hearing: z.exactOptional(diskHearing),

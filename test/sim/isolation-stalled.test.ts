@@ -145,3 +145,34 @@ t.test('an idle node that never hears of its new resource hands over', async (t)
   t.match(world.trueLog.find(({ command }) => command.type === 'node-released')?.command, { nodeId: 3 });
   t.strictSame(world.violations, []);
 });
+
+t.test('an agent that was restarted during a network outage hands over', async (t) => {
+  const world = await clusterAtHome(1);
+  await restartWhileCutOff(world);
+  await world.runFor(180_000);
+  t.strictSame(lostIn(world), []);
+  t.notOk(isAtHome(world.node(3)));
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(world.violations, []);
+});
+
+t.test('a restarted agent self-fences if its store lacks a resource that runs there', async (t) => {
+  const world = await clusterAtHome(1);
+  world.node(3).disk.full = true;
+  await Promise.all([world.request('node1', { ...add('vm:9'), nodeId: 3 }), world.runFor(10_000)]);
+  t.ok(world.node(3).running.has('vm:9'));
+  await restartWhileCutOff(world);
+  await world.runFor(180_000);
+  t.strictSame(lostIn(world), [3]);
+  t.equal(world.where('vm:9').length, 1);
+  t.strictSame(world.violations, []);
+});
+
+/** The agent of node3 restarts while the switch is off. Then the other nodes get their network back. */
+async function restartWhileCutOff(world: World): Promise<void> {
+  for (const nodeId of [1, 2, 3]) world.networkOff(nodeId);
+  await world.runFor(20_000);
+  world.node(3).killAgent(300);
+  await world.runFor(20_000);
+  for (const nodeId of [1, 2]) world.networkOn(nodeId);
+}

@@ -18,9 +18,9 @@ export interface DiskPulse {
   readonly leads: LedView | null;
   /**
    * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one. It had
-   * committed the log up to this index.
+   * committed the log up to this index. With `isArmed`, it still needs a lease, see node/isolation.ts.
    */
-  readonly withdrawn: { readonly epoch: number; readonly commitIndex: number } | null;
+  readonly withdrawn: { readonly epoch: number; readonly commitIndex: number; readonly isArmed?: true } | null;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not keep it. */
   readonly cannotRestart?: true;
   /** See log/forced-quorum.ts. */

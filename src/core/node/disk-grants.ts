@@ -2,7 +2,7 @@
 
 import { silenceMs, slowRenewalMs } from '../fencing/lease.js';
 import { hasCaughtUp } from '../log/replica.js';
-import type { ServiceRecord } from '../state/cluster-state.js';
+import { holdersOf, type ServiceRecord } from '../state/cluster-state.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isBarred, mayGrant } from './pulses.js';
 
@@ -24,8 +24,17 @@ export function mayGrantOnDisk(
   const known = node.log.committed.nodes[fromId];
   if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
   if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
+  if (isReleasedArmed(node, cluster, fromId)) return true;
   const isKept = isStalled(cluster) || isKeptByOption(node, cluster, fromId);
   return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
+}
+
+/**
+ * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long then,
+ * because silence is reported only towards holders.
+ */
+export function isReleasedArmed({ log }: LocalNode, { disk }: ClusterPart, nodeId: number): boolean {
+  return disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !holdersOf(log.committed).has(nodeId);
 }
 
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */

@@ -5,6 +5,9 @@
  *
  * The word is bound to the view that the node is outside of. Only the leader of that very view may use it. The node starts
  * nothing before it has caught up in a later view, because only then does it know what was committed in the former.
+ *
+ * An agent that was restarted outside a view may not know all that its predecessor has started. Only the leader can judge that,
+ * so the watchdog stays armed, and the others renew the lease once their log has nothing on this node (disk-grants.ts).
  */
 
 import { isEnforced, releaseWatchdog } from '../fencing/watchdog-control.js';
@@ -20,11 +23,11 @@ import { type BadLink, badLinks } from '../links/links.js';
 import { type Effect, notice } from '../log/effects.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { lookForAll } from '../lrm/lrm.js';
-import { isSomethingRunning } from '../lrm/report.js';
+import { allStopped, isSomethingRunning } from '../lrm/report.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView } from './members.js';
 import { linkReports } from './pulses.js';
-import { runsNothing } from './shutdown.js';
+import { hasLooked, runsNothing } from './shutdown.js';
 
 const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> = {
   none: ['stopping'],
@@ -92,17 +95,26 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
     return;
   }
   if (isolation.phase === 'stopping') {
-    if (!isolation.areMovesOver && lrm.incoming.length > 0 && isolation.others?.mayArrive === false) {
+    const mayBeTarget = lrm.incoming.length > 0 || !cluster.hasKnownAll;
+    if (!isolation.areMovesOver && mayBeTarget && isolation.others?.mayArrive === false) {
       isolation.areMovesOver = true;
       lookForAll(lrm);
     }
-    if (lrm.operations.size > 0 || !runsNothing(node)) return;
+    if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
     const text = 'nothing runs here any more: the others may start what ran here, and this node need not be reset';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
   // It may have been armed again meanwhile.
-  if (isolation.phase === 'withdrawn' && isEnforced(watchdog)) releaseWatchdog(watchdog, effects);
+  if (isolation.phase === 'withdrawn' && isEnforced(watchdog) && cluster.hasKnownAll)
+    releaseWatchdog(watchdog, effects);
+}
+
+/** True if none of the resources in this node's log runs here, and none may arrive. */
+function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
+  const { lrm, hasKnownAll, isolation } = cluster;
+  if (lrm.operations.size > 0 || !(hasKnownAll || isolation.areMovesOver)) return false;
+  return hasLooked(node, cluster) && allStopped(lrm, isolation.areMovesOver);
 }
 
 /**
@@ -160,10 +172,10 @@ export function forcedStopMs(cluster: ClusterPart): number | null {
 }
 
 /** Returns what this node says about itself on the disk. */
-export function withdrawal(node: LocalNode, { isolation }: ClusterPart): DiskPulse['withdrawn'] {
+export function withdrawal(node: LocalNode, { isolation, hasKnownAll }: ClusterPart): DiskPulse['withdrawn'] {
   const { phase, others } = isolation;
   if (phase !== 'withdrawn' || others === null) return null;
-  return { epoch: others.epoch, commitIndex: node.log.record.commitIndex };
+  return { epoch: others.epoch, commitIndex: node.log.record.commitIndex, ...(!hasKnownAll && { isArmed: true }) };
 }
 
 /** Returns the boots that have withdrawn from the present view of this node. */

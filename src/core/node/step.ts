@@ -22,7 +22,7 @@ import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
 import { echoersOf } from './device-lease.js';
 import { followsDeviceVote } from './device-vote.js';
-import { keptBreakMs } from './disk-grants.js';
+import { isReleasedArmed, keptBreakMs } from './disk-grants.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
 import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
@@ -365,6 +365,7 @@ function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   cluster.lease.echoerIds = echoersOf(cluster, context);
   considerView(cluster.replica, context, effects);
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
+  for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));
   echoOnlyTo(cluster.grants, grantees, sparedMs, context.nowMs);
   noteProgress(node, cluster, context.nowMs);
