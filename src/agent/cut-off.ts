@@ -15,6 +15,9 @@ import type { CutOff } from './status-report.js';
 export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): CutOff | null {
   const { isolation, aside, watchdog, lease, budget } = cluster;
   if (hasCurrentView(cluster)) return null;
+  // A restarted agent has stopped only what it knows, until the leader confirms that this is all.
+  if (isolation.phase === 'withdrawn' && !cluster.hasKnownAll && isolation.others?.isHolder)
+    return { kind: 'stopping', ms: null };
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
   if (othersView(cluster, nowMs) !== null && aside.state === 'in') {
     if (!isEnforced(watchdog)) return { kind: 'empty', ms: null };

@@ -4,6 +4,7 @@ import t from 'tap';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/cluster-at-home.js';
+import { statusOf } from '../fixtures/simulated-status.js';
 
 async function keepingCluster(): Promise<World> {
   const world = await clusterAtHome(1);
@@ -153,6 +154,9 @@ t.test('an agent that was restarted during a network outage hands over', async (
   t.strictSame(lostIn(world), []);
   t.notOk(isAtHome(world.node(3)));
   t.equal(world.where('vm:3').length, 1);
+  world.node(3).shutDown('poweroff');
+  await world.runFor(60_000);
+  t.strictSame(lostIn(world), [3], 'a shutdown does not hang: the agent ends with the watchdog armed');
   t.strictSame(world.violations, []);
 });
 
@@ -162,6 +166,9 @@ t.test('a restarted agent self-fences if its store lacks a resource that runs th
   await Promise.all([world.request('node1', { ...add('vm:9'), nodeId: 3 }), world.runFor(10_000)]);
   t.ok(world.node(3).running.has('vm:9'));
   await restartWhileCutOff(world);
+  await until(world, 'it has stopped what it knows', () => !isAtHome(world.node(3)));
+  await world.runFor(5_000);
+  t.match(JSON.stringify(statusOf(world.node(3)).warnings), /It stops its services now/);
   await world.runFor(180_000);
   t.strictSame(lostIn(world), [3]);
   t.equal(world.where('vm:9').length, 1);

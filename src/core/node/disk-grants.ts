@@ -31,7 +31,7 @@ export function mayGrantOnDisk(
 
 /**
  * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long then,
- * because silence is reported only towards holders.
+ * because nobody waits for the silence of this boot.
  */
 export function isReleasedArmed({ log }: LocalNode, { disk }: ClusterPart, nodeId: number): boolean {
   return disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !holdersOf(log.committed).has(nodeId);

@@ -102,7 +102,9 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
     }
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
-    const text = 'nothing runs here any more: the others may start what ran here, and this node need not be reset';
+    const text = cluster.hasKnownAll
+      ? 'nothing runs here any more: the others may start what ran here, and this node need not be reset'
+      : 'all resources that this agent knows have stopped: this node self-fences unless the leader confirms that there are no others';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
   // It may have been armed again meanwhile.

@@ -198,14 +198,19 @@ export function prepareShutdown(node: LocalNode, cluster: ClusterPart, context: 
   const stayedMs = shutdown.doneSinceMs === null ? 0 : context.nowMs - shutdown.doneSinceMs;
   const stays = stayedMs < longestStayMs && isNeeded(node, cluster);
   const gone = stopped && (alone || isUnheard || (isKnown && !stays));
-  if (!gone && !isStuck(node, cluster, shutdown, context.nowMs)) return;
+  // A restarted agent that has handed over will never know more, see isolation.ts.
+  const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.hasKnownAll;
+  if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, context.nowMs)) return;
   shutdown.prepared = true;
-  finish(cluster, gone, effects);
+  const doubt = isUnsure ? 'this agent may not know all resources' : 'a service cannot be stopped';
+  finish(cluster, gone ? null : doubt, effects);
 }
 
-function finish({ watchdog }: ClusterPart, clean: boolean, effects: Effect[]): void {
+/** @param doubt why something may still run here; null if nothing does */
+function finish({ watchdog }: ClusterPart, doubt: string | null, effects: Effect[]): void {
+  const clean = doubt === null;
   if (!clean) {
-    const text = 'a service cannot be stopped: the watchdog stays armed, and resets this node if it does not go down';
+    const text = `${doubt}: the watchdog stays armed, and resets this node if it does not go down`;
     notice(effects, 'watchdog', 'error', text);
   } else {
     releaseWatchdog(watchdog, effects);
