@@ -67,7 +67,8 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
 function refuseUnlessStuck(node: LocalNode, cluster: ClusterPart): void {
   if (!cluster.connected)
     throw new HoldfastError('HF_NO_QUORUM', "corosync does not run on this node: run 'systemctl start corosync'");
-  if (stallOf(node, cluster) === null) {
+  const stall = stallOf(node, cluster);
+  if (stall === null || stall.cause === 'no-device-vote') {
     const remedy = "if nodes have only just failed, try again in 15 s; for a lost node, see 'holdfast confirm-off'";
     throw new HoldfastError('HF_CONFLICT', `the cluster is working, as far as this node knows: ${remedy}`);
   }

@@ -4,6 +4,7 @@ import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { badLinks, countedPulses } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
+import { reportsNoDeviceVote } from '../core/node/device-vote.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { memberIds, roleOf } from '../core/node/members.js';
@@ -100,6 +101,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),
     ...each('nodes', 'warning', outOfRing(cluster, nowMs)),
     ...each('nodes', 'warning', othersCutOff(node, cluster, nowMs)),
+    ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
     ...each('times', 'warning', cluster.budget.problems),
     ...each('quorum', 'warning', risksOf(node, cluster)),
     ['quorum', 'problem', cluster.runningOut && cutOff === null && runsOut(cluster, nowMs)],
@@ -122,6 +124,14 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
   ];
+}
+
+function deviceVoteWarnings(cluster: ClusterPart): string[] {
+  const nodeIds = memberIds(cluster).filter((nodeId) => reportsNoDeviceVote(cluster, nodeId));
+  return nodeIds.map(
+    (nodeId) =>
+      `${nodeName(cluster.electorate, nodeId)} does not reach the quorum device, so it can run no resources and may hold up a failover: check corosync-qdevice there`,
+  );
 }
 
 function linkWarnings(cluster: ClusterPart, nowMs: number): string[] {
@@ -234,7 +244,7 @@ const unexplainedMs = 30_000;
 function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): string | null {
   if (stall?.cause === 'no-quorum')
     return `there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes, or ${forceQuorum} if they are off for good`;
-  if (stall === null) return null;
+  if (stall === null || stall.cause === 'no-device-vote') return null;
   // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
   const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
   const hint = isUnexplained

@@ -3,8 +3,9 @@ import type { SimNode } from '../../src/sim/world/node.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
-import { clusterAtHome } from '../fixtures/cluster-at-home.js';
+import { clusterAtHome, untilElsewhere } from '../fixtures/cluster-at-home.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
+import { statusOf } from '../fixtures/simulated-status.js';
 
 /**
  * Broken links, with the default times of corosync and Holdfast: the lease lasts 40 s. Only the nodes with the odd links
@@ -265,6 +266,23 @@ for (const nodeId of [1, 4])
       t.strictSame(world.violations, []);
     }
   });
+
+t.test('the status names a node that does not reach the quorum device, and promises no failover', async (t) => {
+  const world = await clusterAtHome(1, 4, { hasPulseDisk: false, deviceVotes: 1 });
+  world.quorumDevice.setReach(4, false);
+  world.node(2).powerOff();
+  await world.runFor(120_000);
+  world.node(3).powerOff();
+  await world.runFor(120_000);
+  for (const nodeId of [1, 4]) {
+    const warnings = JSON.stringify(statusOf(world.node(nodeId)).warnings);
+    t.match(warnings, /node4 does not reach the quorum device/);
+    t.notMatch(warnings, /force-quorum/);
+  }
+  t.notMatch(JSON.stringify(statusOf(world.node(1))), /"takeoverInMs":\d/);
+  world.quorumDevice.setReach(4, true);
+  t.not(await untilElsewhere(world, 3), null);
+});
 
 /** Returns in how many of the next seconds a change was committed that node2 asked for. */
 async function committingS(world: World, seconds: number, each: (second: number) => void = () => undefined) {

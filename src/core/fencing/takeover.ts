@@ -9,8 +9,11 @@ export interface SilenceReport {
   readonly ageMs?: number;
   /** For how long it has heard nothing of the node in any way. Older agents do not say. */
   readonly unheardMs?: number;
-  /** The sender has not stored the view. Its next agent would grant leases to the members of an earlier one again. */
-  readonly isVolatile?: boolean;
+  /**
+   * The sender lacks the vote of the quorum device, or has not stored the view, so that its next agent would grant leases to the
+   * members of an earlier one again.
+   */
+  readonly isDisregarded?: boolean;
 }
 
 /**
@@ -60,7 +63,7 @@ export function untilTakeoverMs(
 
 /** Do the members that have been silent for at least this long share a node with every possible quorum? */
 function areEnoughSilent(electorate: Electorate, reports: readonly SilenceReport[], forMs: number): boolean {
-  const silent = reports.filter((report) => report.silenceMs >= forMs && !report.isVolatile);
+  const silent = reports.filter((report) => report.silenceMs >= forMs && !report.isDisregarded);
   return meetsEveryQuorum(
     electorate,
     silent.map((report) => report.fromId),

@@ -6,9 +6,15 @@
 import { isInquorate } from '../log/membership.js';
 import { hasDevice } from '../state/electorate.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { isWitness, reportOf } from './members.js';
 
 export function lacksDeviceVote({ membership }: LocalNode, { electorate }: ClusterPart): boolean {
   return hasDevice(electorate) && isInquorate(membership);
+}
+
+/** True if this member says that it lacks the vote. Its silence does not count, because it holds no quorum (fencing/takeover.ts). */
+export function reportsNoDeviceVote(cluster: ClusterPart, nodeId: number): boolean {
+  return reportOf(cluster, nodeId)?.leadsLast === true && !isWitness(cluster, nodeId);
 }
 
 /** True if the leader of this node's view is in its ring, and has the vote. Older agents do not say whether they have it. */

@@ -11,6 +11,7 @@ import { decide } from '../manager/manager.js';
 import { decideNodes } from '../manager/nodes.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
+import { reportsNoDeviceVote } from './device-vote.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { awaitedNodes } from './heartbeats.js';
 import { withdrawnFrom } from './isolation.js';
@@ -93,12 +94,13 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     }
     (roleOf(node, cluster, nodeId) === 'newcomer' ? newcomers : members).set(nodeId, heartbeat);
     const ageMs = nowMs - (cluster.heardMs.get(nodeId) ?? 0);
+    const isDisregarded = heartbeat.stored?.epoch !== heartbeat.epoch || reportsNoDeviceVote(cluster, nodeId);
     for (const report of heartbeat.silences) {
       // Another machine had this node id before. The silence of the new one says nothing about what the old one granted.
       if (report.nodeId === nodeId) continue;
       const reports = silences.get(report.nodeId) ?? [];
       const { nodeId: _, ...silence } = report;
-      reports.push({ fromId: nodeId, ageMs, isVolatile: heartbeat.stored?.epoch !== heartbeat.epoch, ...silence });
+      reports.push({ fromId: nodeId, ageMs, isDisregarded, ...silence });
       silences.set(report.nodeId, reports);
     }
   }

@@ -6,6 +6,7 @@
 import { lastIndex } from '../log/log.js';
 import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
+import { followsDeviceVote, lacksDeviceVote } from './device-vote.js';
 import { hasCurrentView } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { reportOf } from './members.js';
@@ -28,14 +29,16 @@ export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: nu
 }
 
 export interface Stall {
-  readonly cause: 'no-quorum' | 'no-view' | 'no-commit';
+  readonly cause: 'no-quorum' | 'no-device-vote' | 'no-view' | 'no-commit';
   /** A clause for people. */
   readonly text: string;
 }
 
 /** Returns why this node cannot get anything committed now; null if it can, as far as it knows. */
-export function stallOf({ membership }: LocalNode, cluster: ClusterPart): Stall | null {
-  if (!isQuorate(membership)) return { cause: 'no-quorum', text: 'there is no quorum' };
+export function stallOf(node: LocalNode, cluster: ClusterPart): Stall | null {
+  if (lacksDeviceVote(node, cluster) && followsDeviceVote(node, cluster))
+    return { cause: 'no-device-vote', text: 'this node does not reach the quorum device: use another node' };
+  if (!isQuorate(node.membership)) return { cause: 'no-quorum', text: 'there is no quorum' };
   const { replica, progress } = cluster;
   if (!hasCurrentView(cluster))
     return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming, try again' };

@@ -396,13 +396,13 @@ t.test('the manager uses only reports that were sent in this view', async (t) =>
   t.ok(managerInput(world.node, cluster, 1_400).unheard.has(2));
   world.at(1_400, heartbeatOf(2, { seq: 9, silences }));
   t.strictSame(managerInput(world.node, cluster, 1_400).silences.get(3), [
-    { fromId: 2, ageMs: 0, isVolatile: true, silenceMs: 1_000_000 },
+    { fromId: 2, ageMs: 0, isDisregarded: true, silenceMs: 1_000_000 },
   ]);
   const electorate = { nodes, expectedVotes: 3 };
   const own = { fromId: 1, silenceMs: 1_000_000 };
-  for (const isVolatile of [true, false]) {
-    const isFenced = mayDeclareFenced(electorate, [own, { ...own, fromId: 2, isVolatile }], 60_000);
-    t.equal(isFenced, !isVolatile, 'only a member that has stored the view counts');
+  for (const isDisregarded of [true, false]) {
+    const isFenced = mayDeclareFenced(electorate, [own, { ...own, fromId: 2, isDisregarded }], 60_000);
+    t.equal(isFenced, !isDisregarded, 'only a member that has stored the view counts');
   }
 });
 
