@@ -47,6 +47,8 @@ export class PowerChecker {
   readonly #leftOff: Spans<number>;
   /** Its links let it hear a quorum. */
   readonly #connected: Spans<number>;
+  /** By `linkOf`: the corosync.conf of one end lacks the other, so no pulses count. */
+  readonly #unlisted: Spans<string>;
   /** When each node could last hear a quorum again after an outage. */
   readonly #reconnectedMs = new Map<number, number>();
   /** By node: the entry that began its last power cycle, and the one that last began or ended its maintenance. */
@@ -71,6 +73,7 @@ export class PowerChecker {
     this.#bmcWorks = new Spans(world);
     this.#leftOff = new Spans(world);
     this.#connected = new Spans(world);
+    this.#unlisted = new Spans(world);
     this.#on = new Spans(world);
   }
 
@@ -111,6 +114,7 @@ export class PowerChecker {
     for (const node of world.nodes) {
       const { nodeId, name, up } = node;
       this.#noteConnection(nodeId);
+      this.#noteListing(node);
       this.#bmcWorks.note(nodeId, world.bmcs.works(name));
       this.#on.note(nodeId, up && world.bmcs.works(name));
       if (this.#on.hasHeld(nodeId, runEndsMs) && !this.#provenOnMs.has(nodeId))
@@ -140,6 +144,19 @@ export class PowerChecker {
     if (isConnected && !this.#connected.heldWithin(nodeId, outageMs + 2_000))
       this.#reconnectedMs.set(nodeId, this.#world.nowMs);
     this.#connected.note(nodeId, isConnected);
+  }
+
+  #noteListing({ nodeId, corosync }: SimNode): void {
+    for (const other of this.#world.nodes.filter((each) => each.nodeId > nodeId)) {
+      const isListed = corosync.lists(other.nodeId) && other.corosync.lists(nodeId);
+      this.#unlisted.note(linkOf(nodeId, other.nodeId), !isListed);
+    }
+  }
+
+  /** True if corosync.conf has only just come to list the two for each other. The next pulse has yet to be reported. */
+  #isJustListed(a: number, b: number): boolean {
+    const lists = (id: number, otherId: number): boolean => this.#world.node(id).corosync.lists(otherId);
+    return lists(a, b) && lists(b, a) && this.#unlisted.heldWithin(linkOf(a, b), newsMs);
   }
 
   #newLoss(): Loss | null {
@@ -207,7 +224,9 @@ export class PowerChecker {
       this.#verdict.alarm('shot-alive', `${text} ${Math.round(listenedMs)} ms after its own network outage`);
     }
     const listener = by.corosync.ring?.members.find(
-      ({ nodeId }) => this.#couldHear(nodeId, target) || this.#hasHeard(nodeId, target),
+      ({ nodeId }) =>
+        !this.#isJustListed(nodeId, target.nodeId) &&
+        (this.#couldHear(nodeId, target) || this.#hasHeard(nodeId, target)),
     );
     if (listener !== undefined)
       this.#verdict.alarm('shot-alive', `${text}, although node ${listener.nodeId} can hear it`);
