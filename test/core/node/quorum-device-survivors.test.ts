@@ -147,6 +147,18 @@ t.test("the leader's BMC is validated with the default times of a quorum device"
   t.match(deviceOf(world, 'node1/2'), { machine: 'machine1', problem: '' });
 });
 
+t.test('a power-off that meets the reset of its node is repeated at once', async (t) => {
+  const { world } = await withDevices(1, 2, { deviceVotes: 1 });
+  const { bootId } = world.node(2);
+  world.partition([[1], [2]]);
+  world.node(2).powerOff();
+  const hasReadOff = () => world.node(1).agent?.node.cluster?.power.jobs.get(2)?.attempts[0]?.offReadings === 1;
+  t.ok(await world.runUntil(hasReadOff, world.nowMs + 60_000));
+  world.node(2).powerOn();
+  await world.runFor(5_000);
+  t.strictSame(world.state.nodes[2]?.fencedBootIds, [bootId]);
+});
+
 /** Two nodes, of which only the first runs something. */
 async function withIdlePartner(): Promise<World> {
   const world = await clusterAtHome(1, 2, short);

@@ -7,6 +7,7 @@ import { notice } from '../../log/effects.js';
 import { type Presence, presenceOf, shotLimitMs } from '../../manager/shots.js';
 import { list } from '../../names.js';
 import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
+import { hasDevice } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
 import { managerInput } from '../manager-turn.js';
 import { describe, retryPauseMs, type Turn } from './calls.js';
@@ -68,7 +69,10 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   // A validation may power this node off in a moment, and nobody would be left to power the other one on.
   if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power?.testedLevel != null) return [];
   const levels = provingLevels(node.log.committed, nodeId, bootId);
-  if (tried > 0 && tried % levels.length === 0 && waitedMs < retryPauseMs(tried / levels.length)) return [];
+  // With a quorum device, the command may meet the node's own reset, which reads as `off`. The fence device has not failed then.
+  const hasMetReset = tried === 1 && hasDevice(cluster.electorate) && last?.firstFailed?.cameBackOn === true;
+  const pauseMs = tried > 0 && tried % levels.length === 0 && !hasMetReset ? retryPauseMs(tried / levels.length) : 0;
+  if (waitedMs < pauseMs) return [];
   const devices = levels[tried % levels.length] ?? [];
   const earlier = attempts.find((attempt) => attempt.devices[0]?.level === devices[0]?.level);
   if (earlier !== undefined && !isFailing(earlier)) return [];

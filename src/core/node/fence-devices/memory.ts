@@ -25,8 +25,8 @@ export interface PowerOff {
   offReadings: number;
   /** The devices that did not report `off` in the last round. */
   failures: readonly Failure[];
-  /** The first round that failed; null if none has. */
-  firstFailed: { readonly atMs: number; readonly failures: readonly Failure[] } | null;
+  /** The first round that failed; null if none has. With `cameBackOn`, it has read `on` after one that read `off`. */
+  firstFailed: { readonly atMs: number; readonly failures: readonly Failure[]; readonly cameBackOn: boolean } | null;
   /** Null while it is in progress. */
   result: 'off' | 'failed' | null;
 }

@@ -41,8 +41,8 @@ export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
     if (++attempt.offReadings >= neededReadings) attempt.result = 'off';
     return;
   }
-  attempt.firstFailed ??= { atMs: nowMs, failures };
   const isStillOn = failures.some(({ problem }) => problem === null);
+  attempt.firstFailed ??= { atMs: nowMs, failures, cameBackOn: isStillOn && attempt.offReadings > 0 };
   if (isStillOn) attempt.offReadings = 0;
   if (askedAfterMs >= switchLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
 }
