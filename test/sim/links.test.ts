@@ -324,3 +324,12 @@ t.test('a node that loses packets does not wait for the quorum device before it 
     t.ok(await world.runUntil(() => world.node(1).aside !== null, world.nowMs + 42_000), `seed ${seed}`);
   }
 });
+
+t.test('a witness that this node does not know as one is not taken to lack a quorum device', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const cluster = world.node(1).agent?.node.cluster;
+  const peer = cluster?.peers.get(3);
+  if (cluster == null || peer?.heartbeat == null) throw new Error('node1 does not hear node3');
+  cluster.peers.set(3, { ...peer, heartbeat: { ...peer.heartbeat, leadsLast: true } });
+  t.notMatch(JSON.stringify(statusOf(world.node(1)).warnings), /quorum device/);
+});

@@ -14,7 +14,7 @@ export function lacksDeviceVote({ membership }: LocalNode, { electorate }: Clust
 
 /** True if this member says that it lacks the vote. Its silence does not count, because it holds no quorum (fencing/takeover.ts). */
 export function reportsNoDeviceVote(cluster: ClusterPart, nodeId: number): boolean {
-  return reportOf(cluster, nodeId)?.leadsLast === true && !isWitness(cluster, nodeId);
+  return hasDevice(cluster.electorate) && reportOf(cluster, nodeId)?.leadsLast === true && !isWitness(cluster, nodeId);
 }
 
 /** True if the leader of this node's view is in its ring, and has the vote. Older agents do not say whether they have it. */
