@@ -2,8 +2,9 @@
 
 import { silenceMs, slowRenewalMs } from '../fencing/lease.js';
 import { hasCaughtUp } from '../log/replica.js';
-import { holdersOf, type ServiceRecord } from '../state/cluster-state.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import { isHolder } from './members.js';
 import { isBarred, mayGrant } from './pulses.js';
 
 /**
@@ -33,8 +34,8 @@ export function mayGrantOnDisk(
  * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long then,
  * because nobody waits for the silence of this boot.
  */
-export function isReleasedArmed({ log }: LocalNode, { disk }: ClusterPart, nodeId: number): boolean {
-  return disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !holdersOf(log.committed).has(nodeId);
+export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
+  return cluster.disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !isHolder(node, cluster, nodeId);
 }
 
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */

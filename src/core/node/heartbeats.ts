@@ -26,7 +26,7 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
-import { holdersOf, isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
+import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { noteWaiver, waiveEchoes } from './device-lease.js';
@@ -34,7 +34,7 @@ import { lacksDeviceVote } from './device-vote.js';
 import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
-import { isIdleWitness, isInView, isMissing, isWitness } from './members.js';
+import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import { mayGrant } from './pulses.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
 
@@ -112,18 +112,13 @@ function silenceTowards({ grants, electorate, replica }: ClusterPart, nodeId: nu
  */
 export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
   if (cluster.replica.view === null) return [];
-  const { committed, record } = node.log;
+  const { committed } = node.log;
   const lost = Object.values(committed.nodes).filter(({ nodeId, bootId, unprotected }) => {
     if (!isMissing(node, cluster, nodeId) || provedDead(committed, nodeId, bootId)) return false;
     return !unprotected || provingLevels(committed, nodeId, bootId).length > 0;
   });
-  if (lost.length === 0) return [];
-  const { commitIndex } = record;
-  if (cluster.holders.commitIndex !== commitIndex) {
-    cluster.holders = { commitIndex, nodeIds: holdersOf(committed) };
-  }
   const isReplaced = (nodeId: number): boolean => isInView(cluster, nodeId) && isWaitedFor(committed, nodeId);
-  return lost.map(({ nodeId }) => nodeId).filter((nodeId) => cluster.holders.nodeIds.has(nodeId) || isReplaced(nodeId));
+  return lost.map(({ nodeId }) => nodeId).filter((nodeId) => isHolder(node, cluster, nodeId) || isReplaced(nodeId));
 }
 
 /** May the manager assign services to this node? */

@@ -4,7 +4,7 @@
  */
 
 import type { Heartbeat } from '../log/messages.js';
-import { isHeldByOther } from '../state/cluster-state.js';
+import { holdersOf, isHeldByOther } from '../state/cluster-state.js';
 import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
 
 export type Role =
@@ -60,4 +60,11 @@ export function roleOf({ log }: LocalNode, cluster: Known, nodeId: number): Role
 export function isMissing(node: LocalNode, cluster: Known, nodeId: number): boolean {
   const role = roleOf(node, cluster, nodeId);
   return role === 'absent' || role === 'newcomer';
+}
+
+/** True if the committed log has resources on this node. The set is kept until the next commit, because most events ask. */
+export function isHolder({ log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
+  const { commitIndex } = log.record;
+  if (cluster.holders.commitIndex !== commitIndex) cluster.holders = { commitIndex, nodeIds: holdersOf(log.committed) };
+  return cluster.holders.nodeIds.has(nodeId);
 }

@@ -10,11 +10,10 @@ import { noteForcedIndex } from '../log/forced-quorum.js';
 import { forcedIndexField } from '../log/log.js';
 import { isLive } from '../log/membership.js';
 import { leads } from '../log/replica.js';
-import { holdersOf } from '../state/cluster-state.js';
 import { cannotRestart, mayGrantOnDisk } from './disk-grants.js';
 import { hearOfView, withdrawal } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
-import { isInView, memberIds } from './members.js';
+import { isHolder, isInView, memberIds } from './members.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
@@ -49,13 +48,13 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
   }
 }
 
-function ledView({ log }: LocalNode, cluster: ClusterPart, epoch: number): LedView {
+function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView {
   const isTarget = (nodeId: number): boolean =>
-    Object.values(log.committed.services).some(
+    Object.values(node.log.committed.services).some(
       ({ targetId, targetBootId }) => targetId === nodeId && targetBootId !== null,
     );
   const outsideIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId));
-  const holderIds = outsideIds.filter((nodeId) => holdersOf(log.committed).has(nodeId));
+  const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }
 
