@@ -128,6 +128,8 @@ export interface Leadership {
   phaseSinceMs: number;
   /** The nodes that were asked to enter the epoch. */
   readonly asked: readonly number[];
+  /** Their incarnations. An agent that was restarted since may have the epoch on its disk, but will not answer. */
+  readonly askedAgents: readonly string[];
   readonly answers: Map<number, DoViewChange>;
   /** Some node has already entered this epoch or a higher one for another candidate. */
   refused: boolean;

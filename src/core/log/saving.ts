@@ -12,7 +12,7 @@ import type { Replica, ViewContext } from './replica.js';
 
 const saveRetryMs = 5_000;
 /** A disk that has not answered for this long counts as failed until it answers. */
-const saveLimitMs = 5_000;
+export const saveLimitMs = 5_000;
 
 export function save(replica: Replica, effects: Effect[]): void {
   replica.lastSave = replica.log.record;

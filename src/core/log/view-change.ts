@@ -45,7 +45,7 @@ import {
   type Replica,
   type ViewContext,
 } from './replica.js';
-import { doViewChange, retrySave, save, watchSaves } from './saving.js';
+import { doViewChange, retrySave, save, saveLimitMs, watchSaves } from './saving.js';
 
 /** An answer takes some milliseconds and one write to disk. The view starts without agents that take longer. */
 const answerWaitMs = 1_000;
@@ -53,6 +53,8 @@ const answerWaitMs = 1_000;
 const slowAnswerWaitMs = 2_500;
 /** A leadership that stays in one phase for longer, `active` excepted, has lost a message. It begins again. */
 const phaseLimitMs = 3_000;
+/** The same while a disk is writing, perhaps behind an earlier write. Beginning again would only give it another one. */
+const writingLimitMs = 2 * saveLimitMs + 1_000;
 /** A refused candidate asks again at once, and after each further refusal it waits this much longer. */
 const refusedGapMs = 100;
 /** A member may take this long to say that it is in the view. Then it is taken into a new one. */
@@ -107,7 +109,8 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   if (leadership.phase !== 'active') {
     const someoneNew = live.some((peer) => !leadership.asked.includes(peer.nodeId));
     const again = leadership.phase === 'changing' && (someoneNew || leadership.refused);
-    return inPhaseMs > phaseLimitMs || (again && inPhaseMs >= (replica.refusals - 1) * refusedGapMs);
+    const limitMs = live.some((peer) => isWriting(peer, leadership)) ? writingLimitMs : phaseLimitMs;
+    return inPhaseMs > limitMs || (again && inPhaseMs >= (replica.refusals - 1) * refusedGapMs);
   }
   const { undeliveredSinceMs } = leadership;
   if (undeliveredSinceMs > 0 && context.nowMs - undeliveredSinceMs > phaseLimitMs) return true;
@@ -115,6 +118,14 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   if (hasDevice(electorate) && inPhaseMs > adoptWaitMs && hasChangedRole(leadership, electorate, context)) return true;
   const gone = leadership.members.some((member) => !live.some((peer) => peer.nodeId === member.nodeId));
   return gone || leadership.hasLateAnswer || live.some((peer) => belongsInNewView(peer, leadership, inPhaseMs));
+}
+
+/** True if this peer has the message of the phase, and will reply when its disk has confirmed the write. */
+function isWriting({ nodeId, heartbeat }: Peer, leadership: Leadership): boolean {
+  const { phase, epoch, askedAgents, answers, acks, uncounted } = leadership;
+  if (heartbeat?.storing !== true || !askedAgents.includes(heartbeat.incarnation)) return false;
+  if (phase === 'changing') return heartbeat.enteredEpoch === epoch && !answers.has(nodeId);
+  return phase === 'starting' && heartbeat.epoch === epoch && !acks.has(nodeId) && !uncounted.has(nodeId);
 }
 
 /** Is this live peer missing in the view, so that a new one has to take it in? */
@@ -155,6 +166,7 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     sourceId: 0,
     hasLateAnswer: false,
     asked: live,
+    askedAgents: peers.flatMap((peer) => peer.incarnation ?? []),
     members: [],
     baseIndex: 0,
     acks: new Map(),
