@@ -71,7 +71,8 @@ export class DecisionChecker {
     const { frozen } = this.#conditions;
     const waitMs = newViewMs(world) + deviceMs(world);
     const hasJustFrozen = world.nodes.some(({ nodeId }) => frozen.hasHeld(nodeId) && !frozen.hasHeld(nodeId, waitMs));
-    const formedMs = Math.max(...group.map((nodeId) => world.node(nodeId).corosync.ring?.freeMs ?? 0));
+    const rings = group.flatMap((nodeId) => world.node(nodeId).corosync.ring ?? []);
+    const formedMs = Math.max(0, ...rings.flatMap(({ freeMs, regatheredMs }) => [freeMs, regatheredMs]));
     return this.#conditions.needsDevice(group) && (world.nowMs - formedMs < waitMs || hasJustFrozen);
   }
 

@@ -383,6 +383,8 @@ export class Ring {
   brokenMs = 0;
   /** Nothing is ordered before this time. */
   freeMs: number;
+  /** The end of the last break that outlasted the token timeout. Real corosync gathers the same members in a new ring then. */
+  regatheredMs = 0;
   /** The quorum device votes for this ring, or the members have not noticed yet that it no longer does. */
   hasDeviceVotes = false;
   /** The members that do not reach the device. Votequorum counts its vote only on a node to which it was cast. */

@@ -162,11 +162,13 @@ export class SimNetwork {
       ring.members.every((a) => a.ring === ring && ring.members.every((b) => this.reaches(a, b)));
     if (ring.whole === whole) return;
     ring.whole = whole;
+    const { timeline, times } = this.#world;
     if (whole) {
+      if (timeline.nowMs - ring.brokenMs > times.tokenMs) ring.regatheredMs = timeline.nowMs;
       ring.mend();
       for (const member of ring.members) this.outgoing(member);
     } else {
-      ring.brokenMs = this.#world.timeline.nowMs;
+      ring.brokenMs = timeline.nowMs;
       this.#break(ring);
     }
   }
