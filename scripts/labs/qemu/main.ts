@@ -24,7 +24,7 @@ const usage = `usage: npm run watchdog-lab -- [--short] [--part drivers,cluster,
 Runs the real agent on real kernel watchdogs and real corosync in QEMU guests, and measures from outside when they are
 reset. Needs root and Debian 12 on x86-64. Installs QEMU and its tools if they are missing, and keeps the guests' kernel
 and root in /var/cache/holdfast-labs (or $HOLDFAST_LABS_CACHE); remove that directory to get what Debian has now.
-  --short       one driver, three cases and one cut, in about 4 minutes; everything takes 50 minutes
+  --short       one driver, three cases and one cut, in about 8 minutes; everything takes 50 minutes
   --part PART   drivers: every driver goes through every case; cluster: one of three guests is cut off, panics or hangs;
                 validate: the commands 'watchdog validate', interrupted too, and 'why'
   --only NAME   only these drivers, in the parts drivers and validate; DRIVER/CASE: only this case, in the part drivers
@@ -134,9 +134,8 @@ async function measure(): Promise<void> {
       results.validate = await runValidation(options, guests, taking(results.validate, validationLine));
     },
   };
-  // The few guests of the short form mostly wait, so its parts run at the same time.
-  if (options.short) await Promise.all(options.parts.map((part) => run[part]()));
-  else for (const part of options.parts) await run[part]();
+  // One part at a time: five emulated guests on two cores take seconds for each write, and their agents are starved.
+  for (const part of options.parts) await run[part]();
 }
 
 /** Reports everything that was measured, and ends this process. `error`: why the lab did not come to its end. */

@@ -92,7 +92,8 @@ function qemuArguments(machine: Machine, sockets: Sockets): string[] {
     ...['-action', 'reboot=reset,shutdown=pause,panic=none'],
     ...['-kernel', images.vmlinux, '-initrd', machine.initrd, '-append', kernelWords],
     ...drive('root', images.root, 'readonly=on'),
-    ...drive('disk', machine.disk, 'readonly=off'),
+    // QEMU outlives a reset of its guest, so the guest need not wait for the host's disk.
+    ...drive('disk', machine.disk, 'cache=unsafe'),
     ...socket('console', sockets.console),
     ...['-serial', 'chardev:console', '-device', 'virtio-serial-pci'],
     ...(['control', 'observer', 'witness'] as const).flatMap((name) => [
