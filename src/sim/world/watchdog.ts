@@ -326,6 +326,8 @@ export class SimKeeper implements Watchdog {
     this.#petIntervalMs = petIntervalMs;
     this.#effectiveMs = device.effectiveMs;
     this.#reachesDevice = true;
+    // A stall that found no pet before the release is over. It must not strike at some much later time.
+    this.#stallMs = 0;
     if (this.#wake !== null) this.#world.timeline.cancel(this.#wake);
     this.#state = 'armed';
     this.#lastPetMs = nowMs;
