@@ -63,6 +63,17 @@ for (const [title, count, options, survivorId] of [
     assertWhole(t, world);
   });
 
+t.test('a returning node that answers too late for one view still trusts the leader', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 3);
+  await force(world, 3);
+  world.node(1).disk.delayMs = 1_500;
+  world.node(1).powerOn();
+  await world.runFor(30_000);
+  t.strictSame([...(world.node(1).agent?.node.cluster?.replica.distrusted ?? [0])], []);
+  t.equal(world.node(1).commitIndex, world.node(3).commitIndex);
+});
+
 t.test('a returning majority with a newer log starts nothing, although its ring forms first', async (t) => {
   const world = await clusterAtHome(1, 3, short);
   world.node(3).powerOff();

@@ -200,8 +200,9 @@ export function flawOf(record: DurableRecord, { snapshot, afterIndex, entries }:
   if (entries.some((entry, i) => entry.index !== afterIndex + 1 + i)) return `has a gap after entry ${afterIndex}`;
   const end = afterIndex + entries.length;
   if (end < record.commitIndex) return `ends at entry ${end}, but ${record.commitIndex} is committed`;
-  const grownFrom = Math.max(record.commitIndex, snapshot?.state.forcedIndex ?? 0);
-  if (end > grownFrom + furthestAhead) return `ends at entry ${end}, which no log can have reached`;
+  // Entries without a snapshot may follow a forced quorum that this node has missed. `install` does not take those.
+  if (snapshot !== null && end > Math.max(record.commitIndex, snapshot.state.forcedIndex ?? 0) + furthestAhead)
+    return `ends at entry ${end}, which no log can have reached`;
   const replaced = entries.find(({ index, epoch }) => {
     if (index <= record.snapshot.index || index > record.commitIndex) return false;
     return record.entries[index - record.snapshot.index - 1]?.epoch !== epoch;
