@@ -1,6 +1,7 @@
 /** Powering a node back on needs no commit, ends by itself, and leaves alone what an operator has taken over. */
 
 import t from 'tap';
+import { entriesAfter } from '../../src/core/log/log.js';
 import type { World } from '../../src/sim/world/world.js';
 import { ask, beginTest, withDevices } from '../fixtures/cluster-with-devices.js';
 
@@ -59,6 +60,22 @@ t.test('a node that catches up does not take a refused validation for a power cy
   await world.runFor(10_000);
   world.networkOn(1);
   t.notOk(await world.runUntil(() => world.node(2).up, world.nowMs + 60_000));
+});
+
+t.test('a stalled node does not power on for a refused validation that it has only stored', async (t) => {
+  const { world } = await withDevices(1);
+  await ask(world, { type: 'node-maintenance', nodeId: 2, enabled: true });
+  await world.runFor(20_000);
+  const validation = { type: 'node-power', nodeId: 2, bootId: 'earlier', phase: 'off', testedLevel: 2 } as const;
+  t.match(await ask(world, validation), /no longer in boot/);
+  await world.runFor(1_000);
+  // A commit alone is not written to disk, so the restarted agent does not know the outcome.
+  world.node(3).killAgent(500);
+  for (const nodeId of [1, 2]) world.node(nodeId).powerOff();
+  await world.runFor(5_000);
+  const record = world.node(3).agent?.node.log.record;
+  t.match(record && entriesAfter(record, record.commitIndex).at(-1)?.command, validation);
+  t.notOk(await world.runUntil(() => world.node(2).up, world.nowMs + 180_000));
 });
 
 t.test('a node whose power returns is powered on, unless it is in maintenance', async (t) => {

@@ -249,6 +249,19 @@ export function replay(
   }
 }
 
+const acceptedTails = new WeakMap<DurableRecord, readonly Entry[]>();
+
+/** Returns the uncommitted entries, except those that the state machine refuses wherever they are committed. */
+export function acceptedTail({ record, committed }: Log): readonly Entry[] {
+  let tail = acceptedTails.get(record);
+  if (tail === undefined) {
+    const state = copyState(committed);
+    tail = entriesAfter(record, record.commitIndex).filter(({ command, index }) => apply(state, command, index).ok);
+    acceptedTails.set(record, tail);
+  }
+  return tail;
+}
+
 export type OnApplied = (entry: Entry, result: ApplyResult) => void;
 
 /**

@@ -7,7 +7,7 @@
  */
 
 import { notice } from '../../log/effects.js';
-import { entriesAfter } from '../../log/log.js';
+import { acceptedTail, entriesAfter } from '../../log/log.js';
 import { isInquorate } from '../../log/membership.js';
 import { switchLimitMs } from '../../manager/shots.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
@@ -27,7 +27,7 @@ import { absentOther, presentBootId } from './presence.js';
 
 /** After this time without progress, nodes no longer wait for the leader. */
 const stalledMs = 30_000;
-/** A new view commits within this time. Until then, an entry that it has brought may be a request that will be refused. */
+/** A new view commits within this time. Until then, a power cycle that it has brought is left to its leader. */
 const catchUpMs = 2_000;
 /** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
 export const lateMs = 60_000;
@@ -81,7 +81,7 @@ function knownCycles({ node: { log }, cluster, nowMs }: Turn, isStalled: boolean
   const cycles = new Map<number, PowerCycle>();
   for (const { nodeId, power } of Object.values(log.committed.nodes))
     if (power !== undefined) cycles.set(nodeId, power);
-  for (const { command } of isStalled ? entriesAfter(log.record, log.record.commitIndex) : []) {
+  for (const { command } of isStalled ? acceptedTail(log) : []) {
     if (command.type !== 'node-power') continue;
     const { nodeId, bootId, phase, testedLevel } = command;
     if (phase === 'done') cycles.delete(nodeId);
