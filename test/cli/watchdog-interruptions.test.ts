@@ -6,8 +6,6 @@ import type { Step } from '../../src/host/watchdog/validation-record.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { type Command, ValidatedNode } from '../fixtures/validated-node.js';
 
-t.setTimeout(120_000);
-
 /** The characters that the keys send. The terminal turns them into signals. */
 const keys = { 'Ctrl-C': '\u0003', 'Ctrl-Z': '\u001a', 'Ctrl-\\': '\u001c' } as const;
 /** A timeout longer than each of these runs, so that nothing is reset. */

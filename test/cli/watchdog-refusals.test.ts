@@ -12,8 +12,6 @@ import { storeService } from '../fixtures/stored-service.js';
 import { idleReport, ValidatedNode } from '../fixtures/validated-node.js';
 import { softdog } from '../fixtures/watchdog-trees.js';
 
-t.setTimeout(120_000);
-
 const question = /Type the name of this machine to continue: /;
 const unmaintained = {
   ...idleReport,

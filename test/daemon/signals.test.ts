@@ -51,8 +51,6 @@ async function stopped(child: ChildProcess): Promise<unknown> {
   return Promise.race([ended, sleep(endLimitMs, 'still running', { ref: false })]);
 }
 
-t.setTimeout(120_000);
-
 t.test('SIGHUP is ignored and logged', async (t) => {
   const { child, said } = start(t);
   t.ok(await until(startLimitMs, () => said.some((line) => line.includes('holdfastd') && line.includes('starts'))));

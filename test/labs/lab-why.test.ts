@@ -50,7 +50,7 @@ async function isShown(lab: Lab, node: number): Promise<boolean> {
   return warnings.some(({ text }) => text.startsWith('this node was reset'));
 }
 
-t.test('cut off, stopped, switched off and shut down', { ...needsRoot, timeout: 240_000 }, async (t) => {
+t.test('cut off, stopped, switched off and shut down', needsRoot, async (t) => {
   const lab = await busyLab(t);
 
   await lab.run('cut', 3);

@@ -2,8 +2,6 @@ import t from 'tap';
 import { type Configuration, configurations, select } from '../../scripts/labs/model/configurations.js';
 import { check, isExpected } from '../../scripts/labs/model/spin.js';
 
-t.setTimeout(300_000);
-
 function named(name: string): Configuration {
   const [configuration] = select([name]);
   if (configuration === undefined) throw new Error(`there is no configuration ${name}`);

@@ -9,7 +9,6 @@ import type { World } from '../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, untilElsewhere } from '../fixtures/cluster-at-home.js';
 
 const seeds = [1, 2, 3];
-t.setTimeout(300_000);
 
 interface Shooting {
   readonly world: World;

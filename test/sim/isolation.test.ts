@@ -8,8 +8,6 @@ import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../fixtures/clu
 const seeds = [1, 2, 3];
 const cutAll = (world: World): void => world.partition(world.nodes.map(({ nodeId }) => [nodeId]));
 
-t.setTimeout(300_000);
-
 t.test('a node that is cut off hands its services over, and is not reset', async (t) => {
   for (const nodes of [3, 5]) {
     for (const seed of seeds) {

@@ -8,9 +8,6 @@ import { newWorld } from '../fixtures/simulated-cluster.js';
 const defaults = { fenceBoundMs: 60_000, tokenMs: 3_650, consensusMs: 4_380 } satisfies Partial<WorldOptions>;
 const seeds = [1, 2, 3];
 
-// Far more than the seconds that all of this needs, for a machine that is busy.
-t.setTimeout(300_000);
-
 async function cluster(seed: number, nodes: number, options: Partial<WorldOptions> = {}): Promise<World> {
   const world = newWorld({ seed, nodes, options: { ...defaults, ...options } });
   await world.run(15_000);

@@ -18,9 +18,6 @@ const seeds = [1, 2, 3];
 /** Long enough for the odd nodes to be reset, to boot, and to find their links still broken. */
 const brokenMs = 200_000;
 
-// Far more than the ten seconds that all of this needs, for a machine that is busy.
-t.setTimeout(300_000);
-
 interface Outcome {
   readonly world: World;
   /** The nodes that were reset, each as often as it was. */

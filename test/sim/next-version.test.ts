@@ -16,8 +16,6 @@ const { change, clusterOfVersions, install, membersOf } = await import('../fixtu
 const useIt = { type: 'options', changes: { madeUp: true } as object } as const;
 const textOf = (message: Message): string => Buffer.concat(encode(message, 1, 1 << 24)).toString();
 
-t.setTimeout(300_000);
-
 for (const order of [
   [1, 2, 3],
   [3, 2, 1],

@@ -5,8 +5,6 @@ import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../fixtures/clu
 const seeds = [1, 2, 3];
 const cutAll = (world: World): void => world.partition(world.nodes.map(({ nodeId }) => [nodeId]));
 
-t.setTimeout(300_000);
-
 t.test('ten minutes without any network, with restarted agents, cost no healthy node anything', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);

@@ -56,8 +56,6 @@ async function guardedCluster(seed = 1) {
   };
 }
 
-t.setTimeout(300_000);
-
 t.test('only the owner may start a resource, and the others name it', async (t) => {
   const { guards, world } = await guardedCluster();
   t.same(guards.allowedOn(world, 'vm:2'), [2]);

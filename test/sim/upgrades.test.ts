@@ -21,8 +21,6 @@ const ofVersion2 = { type: 'options', changes: { isolated: 'keep' } } as const;
 const violationsBut = ({ violations }: World, name: string) =>
   violations.filter(({ rule, text }) => rule !== 'message-refused' || !text.startsWith(`${name}:`));
 
-t.setTimeout(300_000);
-
 t.test('a new cluster has the newest version at once', async (t) => {
   const world = newWorld({ seed: 1, nodes: 3 });
   await world.run(8_000);

@@ -24,7 +24,7 @@ const usage = `usage: npm run watchdog-lab -- [--short] [--part drivers,cluster,
 Runs the real agent on real kernel watchdogs and real corosync in QEMU guests, and measures from outside when they are
 reset. Needs root and Debian 12 on x86-64. Installs QEMU and its tools if they are missing, and keeps the guests' kernel
 and root in /var/cache/holdfast-labs (or $HOLDFAST_LABS_CACHE); remove that directory to get what Debian has now.
-  --short       one driver, three cases and one cut, in about 8 minutes; everything takes 50 minutes
+  --short       one driver, three cases and one cut, in about 10 minutes; everything takes 50 minutes
   --part PART   drivers: every driver goes through every case; cluster: one of three guests is cut off, panics or hangs;
                 validate: the commands 'watchdog validate', interrupted too, and 'why'
   --only NAME   only these drivers, in the parts drivers and validate; DRIVER/CASE: only this case, in the part drivers

@@ -12,7 +12,6 @@ import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
 const devices = new HostFenceDevices();
 /** A call takes less than a second. */
 const limitMs = 60_000;
-t.setTimeout(300_000);
 
 const needs = (...files: string[]) => {
   const missing = files.filter((file) => !existsSync(file));

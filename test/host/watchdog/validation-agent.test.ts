@@ -13,8 +13,6 @@ import type { Begin } from '../../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../../src/host/watchdog/validation-verdict.js';
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
 
-t.setTimeout(120_000);
-
 const daemon = fileURLToPath(new URL('../../../src/daemon/holdfastd.js', import.meta.url));
 
 const begin: Begin = {

@@ -18,9 +18,6 @@ import { completeValidation, conclude } from '../../../src/host/watchdog/validat
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
 import { fakeRoot } from '../../fixtures/watchdog-trees.js';
 
-/** Enough for four timeouts and the start of Node on a loaded machine. */
-t.setTimeout(120_000);
-
 const program = fileURLToPath(new URL('../../fixtures/validation-process.js', import.meta.url));
 
 interface Running {
