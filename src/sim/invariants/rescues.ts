@@ -169,8 +169,11 @@ export class RescueChecker {
 
   /** Only two nodes that hear each other can tell that the switch forwards nothing for a third one. */
   #seemsWell(targetId: number, name: string): boolean {
-    const { supplies } = this.#world;
-    if (name !== 'uplink' || supplies.uplink(targetId).state !== 'mute') return false;
+    const { supplies, nowMs } = this.#world;
+    const { state, sinceMs, badSinceMs } = supplies.uplink(targetId);
+    // A cable that is pulled from a mute port needs the usual time to be noticed.
+    const wasMute = state === 'unplugged' && badSinceMs !== sinceMs && nowMs - sinceMs < noticedMs;
+    if (name !== 'uplink' || !(state === 'mute' || wasMute)) return false;
     const members = this.#world.node(targetId).corosync.ring?.members ?? [];
     const isHeard = ({ nodeId }: { readonly nodeId: number }): boolean =>
       supplies.uplink(nodeId).state === 'works' && this.#world.node(nodeId).agent !== null;
