@@ -21,6 +21,8 @@ export interface BudgetInput {
   readonly deviceSyncTimeoutMs?: number;
   /** Corosync's quorum.device.timeout. 0 without a device. */
   readonly deviceTimeoutMs?: number;
+  /** Time to detect a bad link, one end of which then leaves the ring (§2.5). 0 with two nodes, where neither does. */
+  readonly detectLinkMs?: number;
   /** Pulses do not reach all nodes, so leases may depend on corosync's ring. */
   readonly lacksPulses?: boolean;
 }
@@ -74,6 +76,8 @@ const echoAgeMs = 2_500;
 const deliveryMs = 500;
 /** Time until the next heartbeat of the others, which brings the echo if no pulse does. */
 const nextHeartbeatMs = 1_000;
+/** A quorum device that works votes for a new ring within this time. */
+const deviceAnswerMs = 1_000;
 
 /** Returns how long a node can live after the end of its lease, whatever fails on it. */
 export function afterLeaseMs(effectiveMs: number): number {
@@ -145,15 +149,29 @@ function ringMs({ tokenMs, consensusMs, deviceSyncTimeoutMs = 0 }: BudgetInput):
  *
  * Usually pulses extend it, and it does not matter how long corosync needs. The echo is at most `echoAgeMs` old then,
  * and the lease may be twice as long, so that some pulses can be lost. There are two exceptions:
- * - Where the vote of a quorum device is needed, the lease has to last until corosync says that it has the vote.
+ * - Where the vote of a quorum device is needed, the lease has to last until corosync says that it has the vote, after
+ *   the loss of a node or of a link.
  * - Where pulses are blocked, heartbeats have to extend the lease. They come through corosync, and so do their echoes.
  *
  * No time for a new view is needed. Until that begins, the members of the last one go on granting each other leases.
  */
 function neededLeaseMs(input: BudgetInput): number {
-  const throughRingMs = echoAgeMs + ringMs(input) + deliveryMs;
+  const throughRingMs = echoAgeMs + Math.max(ringMs(input), badLinkMs(input)) + deliveryMs;
   if (input.lacksPulses) return throughRingMs + nextHeartbeatMs;
   return input.deviceSyncTimeoutMs ? Math.max(throughRingMs, 2 * echoAgeMs) : 2 * echoAgeMs;
+}
+
+/**
+ * Returns how long a bad link keeps a quorum device from voting; 0 if there is none, or no node would leave the ring. One end
+ * of the link waits for a ring in vain and leaves, and then the others form one.
+ */
+function badLinkMs({ tokenMs, consensusMs, deviceSyncTimeoutMs, detectLinkMs }: BudgetInput): number {
+  if (!deviceSyncTimeoutMs || !detectLinkMs) return 0;
+  return detectLinkMs + 2 * (tokenMs + consensusMs) + newViewMs + deviceAnswerMs;
+}
+
+function isBoundByLinks(input: BudgetInput): boolean {
+  return badLinkMs(input) > ringMs(input);
 }
 
 /** Returns the timeout that an armed device has, in seconds. */
@@ -197,10 +215,14 @@ function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): strin
   const late = isStretched
     ? `a lost node counts as dead only after ${seconds(fenceBoundMs)} s instead of ${seconds(input.fenceBoundMs)} s`
     : `services of a lost node start elsewhere only after about ${seconds(rideThroughMs)} s`;
+  const ring =
+    isStretched && isBoundByLinks(input)
+      ? `a bad link may keep the quorum device from voting for ${seconds(badLinkMs(input))} s`
+      : `corosync may need ${seconds(ringMs(input))} s to form a new ring (${ringTerms(input)})`;
   const why =
     isStretched && !needsRing
       ? `the watchdog needs up to ${seconds(budget.effectiveMs)} s to reset this machine`
-      : `corosync may need ${seconds(ringMs(input))} s to form a new ring (${ringTerms(input)})`;
+      : ring;
   problems.push(`${late}, because ${why}: ${remedy(input, budget, isStretched && !needsRing)}`);
   return problems;
 }
@@ -224,7 +246,9 @@ function remedy(input: BudgetInput, budget: Omit<Budget, 'problems'>, byWatchdog
     const consensus = Math.round(token * consensusFactor);
     return `set token to ${token}, token_coefficient to 0 and consensus to ${consensus} in the section totem of corosync.conf on all nodes, then run corosync-cfgtool -R`;
   }
-  return input.deviceSyncTimeoutMs ? `lower quorum.device.sync_timeout, or ${accept}` : accept;
+  return input.deviceSyncTimeoutMs && !isBoundByLinks(input)
+    ? `lower quorum.device.sync_timeout, or ${accept}`
+    : accept;
 }
 
 function seconds(durationMs: number): string {
@@ -293,7 +317,9 @@ export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: str
 
 function neededLeaseSource(input: BudgetInput): string {
   const device = input.deviceSyncTimeoutMs ? ' + sync timeout' : '';
-  const ring = `token + consensus${device} + ${echoAgeMs + deliveryMs}`;
+  const ring = isBoundByLinks(input)
+    ? `${badLinkMs(input)} until one end of a bad link has left the ring + ${echoAgeMs + deliveryMs}`
+    : `token + consensus${device} + ${echoAgeMs + deliveryMs}`;
   if (input.lacksPulses) return `${ring} + ${nextHeartbeatMs}, since pulses do not reach all nodes`;
   return input.deviceSyncTimeoutMs ? `${ring}, until the quorum device has voted` : 'pulses come every second';
 }

@@ -4,7 +4,7 @@
  */
 
 import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';
-import { countedPulses } from '../links/links.js';
+import { badPulses, countedPulses, pulseMs } from '../links/links.js';
 import { type Effect, notice } from '../log/effects.js';
 import { registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
@@ -29,6 +29,7 @@ export function budgetInputOf(
     tokenMs: configuration.tokenMs,
     consensusMs: configuration.consensusMs,
     ...deviceTimesOf(configuration),
+    detectLinkMs: configuration.nodes.length > 2 ? badPulses * pulseMs : 0,
     lacksPulses,
   };
 }
