@@ -304,6 +304,27 @@ t.test('the node that has left the ring changes places with one that cannot stor
   }
 });
 
+t.test('the node that has left the ring changes places with one whose corosync hangs', async (t) => {
+  for (const seed of seeds) {
+    const { world } = await suffer(seed, 3, cut([[1, 3]]), 30_000);
+    t.not(world.node(3).aside, null);
+    world.node(1).corosync.stop();
+    await committingS(world, 100);
+    t.ok((await committingS(world, 60)) > 40, `seed ${seed}`);
+    t.same(world.violations, []);
+  }
+});
+
+t.test('a short lease that needs the quorum device outlasts a bad link', async (t) => {
+  const device = { deviceVotes: 1, deviceTimeoutMs: 2_000, deviceSyncTimeoutMs: 3_000 };
+  for (const seed of seeds) {
+    const tuned = { ...device, fenceBoundMs: 12_000, tokenMs: 1_000, consensusMs: 1_200 };
+    const { world, lost } = await suffer(seed, 3, cut([[2, 3]]), 90_000, tuned);
+    t.same(lost, [3], `seed ${seed}`);
+    t.same(world.violations, []);
+  }
+});
+
 t.test('a link that fails for a few seconds again and again does not keep the others from committing', async (t) => {
   for (const seed of seeds) {
     const { world } = await suffer(seed, 3, () => undefined, 0);

@@ -40,7 +40,7 @@ export interface LinkReport {
    * that has stepped aside counts: that node returns by itself when it may.
    */
   readonly hasLease: boolean;
-  /** Its store is lost or cannot be written, so its vote helps no view. Absent if not, and from older agents. */
+  /** Its store is lost or cannot be written, or its corosync hangs, so its vote helps no view. Absent if not, and from older agents. */
   readonly cannotVote?: true;
   /** Number of services that run there. */
   readonly services: number;

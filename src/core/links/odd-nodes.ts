@@ -15,7 +15,7 @@ const maxSteps = 5_000;
 /**
  * Returns the nodes that should leave; empty if there is no bad link, or if the others would have no quorum.
  *
- * If possible, the nodes that stay are a quorum without those that cannot store the log, because only then can they commit.
+ * If possible, the nodes that stay are a quorum without those whose vote helps no view, because only then can they commit.
  * As few nodes as possible leave. Those without a lease count for nothing, because their services are lost anyway. Among
  * equals, those leave that miss pulses on more links, even if not all of these are bad yet: a node that loses packets does
  * so on all its links. Then a node stays out that has left already. Then those leave that miss more pulses, then those with

@@ -100,21 +100,26 @@ function withoutUnlisted({ selfId, otherIds }: ClusterPart, reports: readonly Li
   });
 }
 
+/** One end of a bad link leaves the ring within this time. A corosync that then stays silent for a whole new ring hangs. */
+const hungAfterMs = 20_000;
+
 /** Returns what is known of the links now, this node's own report first. */
 export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
   const { links, selfId, otherIds, lease, lrm, connected, aside, budget, heardMs, connectedMs, replica } = cluster;
+  // Corosync delivers heartbeats to their sender, too. Where a quorum device votes, perhaps nobody else is left.
+  const stuckMs = connected ? nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) : 0;
+  const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
   const own: LinkReport = {
     nodeId: selfId,
     ageMs: 0,
     inRing: connected,
     hasLease: isHeld(lease, nowMs) && (connected || aside.state !== 'in'),
-    ...(!(replica.storing && replica.log.record.valid) && { cannotVote: true }),
+    ...((isHung || !(replica.storing && replica.log.record.valid)) && { cannotVote: true }),
     services: lrm.mine.length,
     missing: missingHere(links, otherIds, nowMs),
     large: {
       lost: lostHere(links.paths, otherIds),
-      // Corosync delivers heartbeats to their sender, too. Where a quorum device votes, perhaps nobody else is left.
-      isStuck: connected && nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) > lateMs,
+      isStuck: stuckMs > lateMs,
       restarts: recentRestarts(aside, nowMs),
       mayRestart: lrm.mine.length === 0 || lease.leaseMs >= restartTakesMs(budget.rideThroughMs),
     },
