@@ -14,3 +14,9 @@ t.test('a node that is cut off again just as it rejoins hands over before its le
   const { violation } = await runPlan(swarmPlan(5_266_030));
   t.equal(violation, null);
 });
+
+t.test('a node keeps a short lease when a booting node with a bad link takes its place in the ring', async (t) => {
+  // Corosync has to form that ring before the agent of the booting node runs.
+  const { violation } = await runPlan(swarmPlan(5_436_895));
+  t.equal(violation, null);
+});

@@ -177,6 +177,8 @@ export interface Grants {
   readonly startedMs: number;
   /** Time of the last grant to each other node. Entries are never removed, since fencing rests on them. */
   readonly lastGrantMs: Map<number, number>;
+  /** The agent that got that grant. */
+  readonly lastIncarnations: Map<number, string>;
   /** The newest heartbeat granted to each member of the view. Our heartbeats echo these. */
   readonly echoes: Map<number, { readonly incarnation: string; readonly seq: number }>;
   /** When each node may last have renewed its lease without an echo from this one, see node/device-lease.ts. */
@@ -184,7 +186,7 @@ export interface Grants {
 }
 
 export function newGrants(startedMs: number): Grants {
-  return { startedMs, lastGrantMs: new Map(), echoes: new Map(), waivedMs: new Map() };
+  return { startedMs, lastGrantMs: new Map(), lastIncarnations: new Map(), echoes: new Map(), waivedMs: new Map() };
 }
 
 /** Grants a lease for a heartbeat that was delivered now. The caller decides whether its sender may be granted one. */
@@ -192,6 +194,7 @@ export function grant(grants: Grants, nodeId: number, incarnation: string, seq: 
   const known = grants.echoes.get(nodeId);
   if (known !== undefined && known.incarnation === incarnation && known.seq >= seq) return;
   grants.lastGrantMs.set(nodeId, nowMs);
+  grants.lastIncarnations.set(nodeId, incarnation);
   grants.echoes.set(nodeId, { incarnation, seq });
 }
 
@@ -206,7 +209,7 @@ export const lastingMs = 5_000;
  * it. So no report of that silence can be overtaken by a grant.
  */
 export function isGranting(grants: Grants, nodeId: number, incarnation: string, nowMs: number): boolean {
-  return grants.echoes.get(nodeId)?.incarnation === incarnation && hasGrantedWithin(lastingMs, grants, nodeId, nowMs);
+  return grants.lastIncarnations.get(nodeId) === incarnation && hasGrantedWithin(lastingMs, grants, nodeId, nowMs);
 }
 
 function hasGrantedWithin(periodMs: number, grants: Grants, nodeId: number, nowMs: number): boolean {
