@@ -115,22 +115,26 @@ export class ResetChecker {
       onDisk.hasHeld(id, longestBoundMs) &&
       healthy.hasHeld(id, longestBoundMs) &&
       conditions.knows(id, this.#world.node(nodeId));
-    const [group] = conditions.quorums(
-      hasDisk,
-      () => true,
-      () => false,
-    );
+    const quorumOf = (counts: (id: number) => boolean): Group | undefined =>
+      conditions.quorums(
+        counts,
+        () => true,
+        () => false,
+      )[0];
+    const group = quorumOf(hasDisk);
     if (group === undefined || !group.includes(nodeId)) return;
     const lowestId = Math.min(...group.filter((id) => id !== nodeId));
     const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#reachesAll(lowestId, nodeId);
     const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
       present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
+    // As on the network, a node that corosync.conf no longer lists is no part of the cluster.
+    const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
       unstoppable: unstopped.length + obstructed.length > 0,
-      'conf-differs': !conditions.isConfigured(group) || !corosync.lists(nodeId),
+      'conf-differs': !conditions.isConfigured(group) || listed === undefined,
     });
   }
 
