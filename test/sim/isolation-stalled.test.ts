@@ -1,6 +1,7 @@
 /** A node is cut off, and something else goes wrong before it has handed over. With a heartbeat disk, it is never reset. */
 
 import t from 'tap';
+import { stallOf } from '../../src/core/node/progress.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/cluster-at-home.js';
@@ -33,6 +34,16 @@ for (const [name, strike] of Object.entries(secondFaults))
     t.ok(world.nodes.every(isAtHome));
     t.strictSame(world.violations, []);
   });
+
+t.test('a leader that has lost its partner and waits for the quorum device sees no progress', async (t) => {
+  const world = await clusterAtHome(1, 2, { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 });
+  world.node(2).powerOff();
+  await world.runFor(45_000);
+  const node = world.node(1).agent?.node;
+  t.equal(node?.cluster && stallOf(node, node.cluster)?.cause, 'no-commit');
+  await world.runFor(90_000);
+  t.equal(node?.cluster && stallOf(node, node.cluster), null);
+});
 
 t.test('a resource whose start has failed is stopped for the hand-over', async (t) => {
   const world = await clusterAtHome(1);

@@ -20,3 +20,8 @@ t.test('a node keeps a short lease when a booting node with a bad link takes its
   const { violation } = await runPlan(swarmPlan(5_436_895));
   t.equal(violation, null);
 });
+
+t.test('a node that is outside the view keeps its lease while the next view waits for the quorum device', async (t) => {
+  const { violation } = await runPlan(swarmPlan(5_418_992));
+  t.equal(violation, null);
+});

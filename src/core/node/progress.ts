@@ -6,6 +6,7 @@
 import { lastIndex } from '../log/log.js';
 import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
+import { hasDevice } from '../state/electorate.js';
 import { followsDeviceVote, lacksDeviceVote } from './device-vote.js';
 import { hasCurrentView } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
@@ -16,11 +17,13 @@ export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
 export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {
-  const { replica, heardMs, progress } = cluster;
+  const { replica, heardMs, progress, electorate, peers } = cluster;
   const { view, leadership } = replica;
   const { record } = log;
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
-  const isWorking = hasCaughtUp(replica) && (isIdle || record.commitIndex !== progress.commitIndex);
+  // Without a quorum device, a new epoch is entered as soon as a member leaves. With one, that may have to wait for minutes.
+  const hasLostMember = hasDevice(electorate) && view?.members.some(({ nodeId }) => !peers.has(nodeId)) === true;
+  const isWorking = hasCaughtUp(replica) && !hasLostMember && (isIdle || record.commitIndex !== progress.commitIndex);
   // A view shows nothing beyond the last heartbeat of its leader.
   if (isWorking && view?.epoch === record.enteredEpoch && reportOf(cluster, view.leaderId) !== null)
     progress.atMs = Math.max(progress.atMs, heardMs.get(view.leaderId) ?? 0);
