@@ -37,6 +37,8 @@ interface Loss {
   readonly node: SimNode;
   readonly bootId: string;
   readonly byMs: number;
+  /** The survivors, if they need the vote of the quorum device. */
+  readonly votedIds: readonly number[];
 }
 
 export class PowerChecker {
@@ -191,14 +193,16 @@ export class PowerChecker {
     // Near the end of the lease, the node is left to its watchdog, unless no view could begin before that.
     const isTooLate = !needsDevice && sentMs + newsMs > leaseMs(record.fenceBoundMs);
     if (isTooLate || provedMs >= takeoverMs(world)) return null;
-    return { node, bootId, byMs: nowMs + provedMs };
+    return { node, bootId, byMs: nowMs + provedMs, votedIds: needsDevice ? rest : [] };
   }
 
   #checkLoss(): void {
     const { state, nowMs } = this.#world;
     if (this.#loss === null || nowMs < this.#loss.byMs) return;
-    const { node, bootId } = this.#loss;
+    const { node, bootId, votedIds } = this.#loss;
     this.#loss = null;
+    // The device may give its vote to a node that boots in another partition. The survivors are no quorum then.
+    if (!votedIds.every((nodeId) => this.#conditions.voted.hasHeld(nodeId))) return;
     this.#verdict.exercised.add('no-power-off');
     const isHolder = Object.values(state.services).some((each) => each.bootId === bootId && each.state !== 'ignored');
     if (provedDead(state, node.nodeId, bootId) || !isHolder) return;
