@@ -31,6 +31,14 @@ t.test('a node is powered on although the others have quorum and cannot commit',
   }
 });
 
+t.test('a survivor waits for its view before it powers on a node that could take the quorum device', async (t) => {
+  const { world } = await withDevices(1, 4, { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 });
+  await cutUntilOff(world, 1);
+  world.node(4).powerOff();
+  t.notOk(await world.runUntil(() => world.node(1).up, world.nowMs + 70_000));
+  t.ok(await world.runUntil(() => world.node(1).up, world.nowMs + 90_000));
+});
+
 t.test('a node that was cut off during a power cycle stops powering on', async (t) => {
   const { world } = await withDevices(1, 5, { offAfterResetMs: [200, 1_000] });
   await ask(world, { type: 'node-maintenance', nodeId: 4, enabled: true });

@@ -17,18 +17,22 @@ export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
 export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {
-  const { replica, heardMs, progress, electorate, peers } = cluster;
+  const { replica, heardMs, progress } = cluster;
   const { view, leadership } = replica;
   const { record } = log;
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
-  // Without a quorum device, a new epoch is entered as soon as a member leaves. With one, that may have to wait for minutes.
-  const hasLostMember = hasDevice(electorate) && view?.members.some(({ nodeId }) => !peers.has(nodeId)) === true;
-  const isWorking = hasCaughtUp(replica) && !hasLostMember && (isIdle || record.commitIndex !== progress.commitIndex);
+  const isWorking =
+    hasCaughtUp(replica) && !awaitsDeviceView(cluster) && (isIdle || record.commitIndex !== progress.commitIndex);
   // A view shows nothing beyond the last heartbeat of its leader.
   if (isWorking && view?.epoch === record.enteredEpoch && reportOf(cluster, view.leaderId) !== null)
     progress.atMs = Math.max(progress.atMs, heardMs.get(view.leaderId) ?? 0);
   progress.commitIndex = record.commitIndex;
   progress.stalledMs = nowMs - progress.atMs;
+}
+
+/** True if the view has lost a member and there is a quorum device. The next view may then have to wait for minutes (§3). */
+export function awaitsDeviceView({ replica: { view }, electorate, peers }: ClusterPart): boolean {
+  return hasDevice(electorate) && view?.members.some(({ nodeId }) => !peers.has(nodeId)) === true;
 }
 
 export interface Stall {

@@ -20,6 +20,7 @@ import {
   provingLevels,
   switchesTheSame,
 } from '../../state/fence-devices.js';
+import { awaitsDeviceView } from '../progress.js';
 import { describe, failuresOf, linkOutageMs, retryPauseMs, send, type Turn } from './calls.js';
 import { noteFailures } from './checks.js';
 import type { Failure, PowerOn, PowerOnRun } from './memory.js';
@@ -51,7 +52,7 @@ export function continuePowerOns(turn: Turn): void {
     if (record === undefined || (isStalled && nodeId === cluster.selfId)) continue;
     const powerOn = powerOnOf(turn, nodeId, cycle);
     const { phase } = cycle;
-    const isOverdue = isStalled && cluster.progress.stalledMs >= stalledMs + validationWaitMs(turn, cycle);
+    const isOverdue = isStalled && cluster.progress.stalledMs >= stalledMs + viewWaitMs(turn, cycle);
     const duty = isOverdue ? 'stalled' : replica.leadership !== null && phase !== 'off' ? 'leader' : null;
     if (duty === null) {
       powerOn.run = null;
@@ -67,9 +68,14 @@ export function continuePowerOns(turn: Turn): void {
   }
 }
 
-/** A validation fails if its node returns before a view has seen it off, and a view that needs a quorum device takes long. */
-function validationWaitMs({ node, cluster: { electorate, budget } }: Turn, { testedLevel }: PowerCycle): number {
-  const isViewComing = testedLevel !== null && hasDevice(electorate) && !isInquorate(node.membership);
+/**
+ * Returns how long to wait for a view that needs a quorum device. A node that returns before it may take the device's vote from
+ * the survivor, and a validation fails unless a view has seen its node off.
+ */
+function viewWaitMs({ node, cluster }: Turn, { testedLevel }: PowerCycle): number {
+  const { electorate, budget } = cluster;
+  const needsView = testedLevel === null ? awaitsDeviceView(cluster) : hasDevice(electorate);
+  const isViewComing = needsView && !isInquorate(node.membership);
   return isViewComing ? 2 * budget.rideThroughMs + deviceTimeoutMs(electorate) : 0;
 }
 
