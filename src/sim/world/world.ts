@@ -1,6 +1,8 @@
 /** A simulated cluster: puts machines, network and invariants together, and lets time pass. */
 
 import { HoldfastError } from '../../core/errors.js';
+import { lastingMs } from '../../core/fencing/lease.js';
+import { pulseMs } from '../../core/links/links.js';
 import type { Entry } from '../../core/log/messages.js';
 import { mayGrantOnDisk } from '../../core/node/disk-grants.js';
 import { linkReports, mayGrant } from '../../core/node/pulses.js';
@@ -444,10 +446,14 @@ export class World {
     return mayGrant(agent, agent.cluster, node.nodeId, { ...receiver.options, reports }, nowMs);
   }
 
-  #noteCut(node: SimNode): void {
-    const inReach = (this.replaced.includes(node) ? [node, ...this.nodes] : this.nodes)
+  #reachable(node: SimNode): SimCorosync[] {
+    return (this.replaced.includes(node) ? [node, ...this.nodes] : this.nodes)
       .filter((other) => this.network.reaches(node.corosync, other.corosync) || this.#grants(other, node))
       .map((other) => other.corosync);
+  }
+
+  #noteCut(node: SimNode): void {
+    const inReach = this.#reachable(node);
     const lastGrantMs = this.#noteGrants(node, new Set(inReach.map(({ nodeId }) => nodeId)));
     if (!node.up || this.#isQuorate(node, inReach)) {
       node.cutSinceMs = null;
@@ -459,6 +465,15 @@ export class World {
     if (sinceMs === node.cutSinceMs) return;
     node.cutSinceMs = sinceMs;
     this.#watchBound(node, sinceMs);
+    this.#watchResumption(node);
+  }
+
+  /** Grants resume if a bad link is detected soon after they have stopped. No event of the world marks that moment. */
+  #watchResumption(node: SimNode): void {
+    for (let afterMs = pulseMs; afterMs <= lastingMs; afterMs += pulseMs)
+      this.#timeline.after(afterMs, () => {
+        if (node.cutSinceMs !== null && this.#isQuorate(node, this.#reachable(node))) this.#noteCut(node);
+      });
   }
 
   /**
