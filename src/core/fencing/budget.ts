@@ -238,8 +238,11 @@ function remedy(input: BudgetInput, budget: Omit<Budget, 'problems'>, byWatchdog
   const accept = `set fenceBoundMs to ${budget.fenceBoundMs}`;
   if (byWatchdog) return `use another watchdog, or ${accept}`;
   const leaseMs = configuredMs - afterLeaseMs(budget.effectiveMs);
-  const forLeaseMs = budget.neededLeaseMs > 2 * echoAgeMs ? leaseMs - budget.neededLeaseMs : Number.POSITIVE_INFINITY;
-  const spareMs = Math.min(forLeaseMs, takeoverMs(configuredMs) - budget.rideThroughMs);
+  const neededMs = neededLeaseMs({ ...input, detectLinkMs: 0 });
+  const forLeaseMs = neededMs > 2 * echoAgeMs ? leaseMs - neededMs : Number.POSITIVE_INFINITY;
+  // Token and consensus count twice in the time that a bad link costs.
+  const forLinkMs = badLinkMs(input) > 0 ? (forLeaseMs + ringMs(input) - badLinkMs(input)) / 2 : forLeaseMs;
+  const spareMs = Math.min(forLeaseMs, forLinkMs, takeoverMs(configuredMs) - budget.rideThroughMs);
   const fittingMs = tokenMs + consensusMs + spareMs;
   const token = Math.floor(fittingMs / (1 + consensusFactor) / 100) * 100;
   if (token >= shortestTokenMs) {

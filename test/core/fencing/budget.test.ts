@@ -132,3 +132,11 @@ t.test('a lost node has been reset before the others stop waiting, whatever the 
   );
   t.pass();
 });
+
+t.test('the advised token is the longest with which a lease that needs the device outlasts a bad link', async (t) => {
+  const withToken = (tokenMs: number) =>
+    deriveBudget({ ...usual, tokenMs, consensusMs: 1.2 * tokenMs, deviceSyncTimeoutMs: 10_000, detectLinkMs: 5_000 });
+  t.match(withToken(12_000).problems, [/set token to 6100,/]);
+  t.same(withToken(6_100).problems, []);
+  t.equal(withToken(6_200).problems.length, 1);
+});
