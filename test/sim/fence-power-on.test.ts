@@ -32,11 +32,15 @@ t.test('a node is powered on although the others have quorum and cannot commit',
 });
 
 t.test('a survivor waits for its view before it powers on a node that could take the quorum device', async (t) => {
-  const { world } = await withDevices(1, 4, { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 });
-  await cutUntilOff(world, 1);
-  world.node(4).powerOff();
-  t.notOk(await world.runUntil(() => world.node(1).up, world.nowMs + 70_000));
-  t.ok(await world.runUntil(() => world.node(1).up, world.nowMs + 90_000));
+  const device = { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
+  for (const restarts of [false, true]) {
+    const { world } = await withDevices(1, 4, device);
+    await cutUntilOff(world, 1);
+    world.node(4).powerOff();
+    if (restarts) world.node(3).endAgent(500);
+    t.notOk(await world.runUntil(() => world.node(1).up, world.nowMs + 70_000), `an agent restarts: ${restarts}`);
+    t.ok(await world.runUntil(() => world.node(1).up, world.nowMs + 90_000));
+  }
 });
 
 t.test('a node that was cut off during a power cycle stops powering on', async (t) => {

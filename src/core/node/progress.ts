@@ -30,9 +30,12 @@ export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: nu
   progress.stalledMs = nowMs - progress.atMs;
 }
 
-/** True if the view has lost a member and there is a quorum device. The next view may then have to wait for minutes (§3). */
+/**
+ * True if there is a quorum device and a member of the view is missing, or any voter while there is no view. The next view may
+ * then have to wait for minutes (§3).
+ */
 export function awaitsDeviceView({ replica: { view }, electorate, peers }: ClusterPart): boolean {
-  return hasDevice(electorate) && view?.members.some(({ nodeId }) => !peers.has(nodeId)) === true;
+  return hasDevice(electorate) && (view?.members ?? electorate.nodes).some(({ nodeId }) => !peers.has(nodeId));
 }
 
 export interface Stall {
