@@ -6,8 +6,8 @@
  * answer that does not come are no evidence, because a resource keeps running without them.
  */
 export type Outcome =
-  /** It was seen to run. */
-  | { readonly outcome: 'running' }
+  /** It was seen to run. `awaitsProbe`: it has a health probe, which has not succeeded yet and still has time to. */
+  | { readonly outcome: 'running'; readonly awaitsProbe?: true }
   /**
    * It was seen that nothing of it runs here. `hasVanished`: it ran here, and nobody saw it end, so it may have been migrated
    * to any node. It must not be started again before the other nodes have looked for it.
