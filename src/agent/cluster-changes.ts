@@ -11,6 +11,7 @@ import type { Mutation } from './control.js';
 import { serviceNamed } from './known-names.js';
 import { knownNode, nameById } from './known-nodes.js';
 import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
+import { movedFor } from './stacks.js';
 
 type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 
@@ -58,7 +59,7 @@ function isOff({ services }: ClusterState, { nodeId, bootId, fencedBootIds }: No
 }
 
 export function planMove(context: ChangeContext, { sid, kind, node }: Of<'move'>): PlannedChange {
-  const service = serviceNamed(context.state, sid);
+  const service = serviceNamed(context.state, movedFor(context.state, sid));
   const target = knownNode(context.state, node);
   if (context.state.disarm !== null) {
     const text = `${service.sid} cannot be moved while the cluster is disarmed: run 'holdfast arm' first`;

@@ -72,7 +72,7 @@ export class LossForecast {
 
 function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node'> {
   return {
-    nowhere: displaced.flatMap(({ sid, nodeId }) => (nodeId === null ? sid : [])),
+    nowhere: displaced.flatMap(({ sid, nodeId, lacksMemory }) => (nodeId === null && !lacksMemory ? sid : [])),
     lackingMemory: displaced.flatMap(({ sid, lacksMemory }) => (lacksMemory ? sid : [])),
   };
 }

@@ -13,6 +13,7 @@ import { knownNode } from './known-nodes.js';
 import { mendFindings, mendFlaw, type Wish } from './mending.js';
 import { type ChangeContext, type PlannedChange, planned, ruleWarnings, tryOut } from './planned-change.js';
 import { firstRecord, sharingRemarks } from './shared-disks.js';
+import { stackedRequires } from './stacks.js';
 
 type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 
@@ -24,8 +25,8 @@ const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
 
 export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Promise<PlannedChange> {
   const { sid, options } = mutation;
-  const { agent: given = '', parameters = {}, state: requested = 'started', ...rest } = options;
-  if (given === '' && typeOf(sid) === 'ocf') {
+  const { agent: typed = '', parameters = {}, state: requested = 'started', ...rest } = options;
+  if (typed === '' && typeOf(sid) === 'ocf') {
     throw new HoldfastError(
       'HF_ARGUMENT',
       `${sid} needs a resource agent: name one, for example with --agent ocf:heartbeat:IPaddr2`,
@@ -43,14 +44,15 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   if (place !== null && context.isWitness(place.nodeId))
     throw new HoldfastError('HF_CONFLICT', `${place.name} is a witness, and runs no resources: choose another node`);
   const driver = driverOf(context, sid);
-  const agent = await agentNamed(driver, given);
+  const agent = await agentNamed(driver, typed);
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
   // A definition needs an owner. A resource that is to run gets one when it is placed.
   const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
   const nodeId = place?.nodeId ?? owner;
-  const settings = { ...settingDefaults, ...found, ...rest, ...dependenciesOf(context, options) };
+  const given = { ...rest, ...dependenciesOf(context, options) };
+  const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
   const { result } = tryOut(context.state, command);
   // Nothing is mended for a resource that is refused anyway.
@@ -130,9 +132,10 @@ export async function planSet(context: ChangeContext, mutation: Of<'set'>): Prom
   const { state, agent: _typed, ...rest } = options;
   const requested = state === undefined ? {} : { requested: state };
   const named = agent === undefined ? {} : { agent };
-  const changes = { ...defaults, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
+  const given = { ...defaults, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
+  const changes = { ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-set', sid, changes, unset: parametersToUnset } as const;
-  const moves = changes.group !== undefined || changes.failback !== undefined;
+  const moves = changes.group !== undefined || changes.failback !== undefined || changes.stack !== undefined;
   return planned(sid, command, moves ? ruleWarnings(context, command) : []);
 }
 

@@ -160,6 +160,8 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
       return `${name(command.nodeId)} is not protected any more: its watchdog does not reset it`;
     case 'node-forget':
       return `${name(command.nodeId)} is forgotten`;
+    case 'node-stable':
+      return `${name(command.nodeId)} has been up for long enough, so its earlier crashes no longer count`;
     case 'node-power':
       return `${name(command.nodeId)} ${powerStep(command)}`;
     case 'node-maintenance':

@@ -64,6 +64,8 @@ export interface ServiceStatus {
   readonly state: string;
   readonly requested: RequestedState;
   readonly group: string | null;
+  /** Absent if it is in none. The lowest part has level 0. */
+  readonly stack?: { readonly name: string; readonly level: number };
   readonly node: string | null;
   /** It was seen running on that node. */
   readonly running: boolean;

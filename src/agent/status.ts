@@ -9,7 +9,7 @@ import { largePacketProblems } from '../core/links/large-packets.js';
 import { protocolOf } from '../core/log/compatibility.js';
 import { isQuorate } from '../core/log/membership.js';
 import { isMine, type LocalService } from '../core/lrm/lrm.js';
-import { whyWaiting } from '../core/manager/explanation.js';
+import { whyHeld, whyWaiting } from '../core/manager/explanation.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -27,6 +27,7 @@ import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-status.js';
 import { lossStatus } from './losses.js';
 import { pulseDiskTimes } from './pulse-disk.js';
+import { levelInStack } from './stacks.js';
 import type {
   LeaseStatus,
   NodeStatus,
@@ -224,6 +225,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     state,
     requested: service.requested,
     group: service.group,
+    ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),
     running: service.running && !isUnknown && reported(cluster, service, 'down') === undefined,
     ...(isUnknown && { isUnknown }),
@@ -259,6 +261,8 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
     const why = service.state === 'started' ? whyWaits(service) : null;
     return `it is not clear whether it runs: ${why ?? hidden}`;
   }
+  const held = mayRun(service.state) ? lrm?.held?.find(({ sid }) => sid === service.sid) : undefined;
+  if (held !== undefined) return `waiting: ${whyHeld(held)}`;
   switch (service.state) {
     case 'error':
       return [service.reason, whyWaits(service) ?? []].flat().join('; ');
@@ -269,7 +273,8 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
       const ended = reported(cluster, service, 'down');
       if (ended !== undefined) return `restarting: ${ended}`;
-      const facts = [pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
+      const warming = lrm?.warmingUp?.includes(service.sid) && 'its health probe or start delay is pending';
+      const facts = [warming, pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
       return facts.join('; ') || (service.running ? null : 'starting');
     }
     case 'migrate': {

@@ -4,10 +4,12 @@ import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { badLinks, countedPulses } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
+import { overdueMs } from '../core/lrm/queue.js';
+import { instabilityOf } from '../core/manager/round.js';
 import { reportsNoDeviceVote } from '../core/node/device-vote.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { memberIds, roleOf } from '../core/node/members.js';
+import { memberIds, reportOf, roleOf } from '../core/node/members.js';
 import { type Stall, stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
 import { risksOf } from '../core/node/risks.js';
@@ -112,6 +114,8 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
     ...each('services', 'problem', haltWarnings(node.log.committed, cluster, nowMs)),
     ['services', 'warning', input.unwatched],
+    ...each('services', 'warning', overdueWarnings(cluster)),
+    ...each('nodes', 'warning', crashWarnings(node)),
     ...each('services', 'warning', lossWarnings(node, input.losses ?? new Map())),
     ...each(
       'nodes',
@@ -124,6 +128,24 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
   ];
+}
+
+function overdueWarnings(cluster: ClusterPart): string[] {
+  return memberIds(cluster).flatMap((nodeId) => {
+    const overdue = reportOf(cluster, nodeId)?.lrm.overdue;
+    if (overdue === undefined) return [];
+    const what = overdue === 1 ? '1 monitor is' : `${overdue} monitors are`;
+    return `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late: raise the option max_workers, or the resources' --monitor-interval`;
+  });
+}
+
+function crashWarnings({ log }: LocalNode): string[] {
+  return Object.values(log.committed.nodes).flatMap((record) => {
+    const why = record.state === 'online' ? instabilityOf(record) : null;
+    return why === null
+      ? []
+      : `${why}, so nothing fails back to it: run 'holdfast why' there, and repair it in a maintenance`;
+  });
 }
 
 function deviceVoteWarnings(cluster: ClusterPart): string[] {

@@ -1,6 +1,7 @@
 /** The commands that ask the agent: they send a request and print the answer. */
 
 import type { RuleReport } from '../agent/control.js';
+import { stackNamed } from '../agent/stacks.js';
 import type { ChangeAnswer, Reads } from '../api/answers.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/manager/explanation.js';
@@ -35,6 +36,7 @@ import {
   renderTiming,
   ruleLine,
 } from './render.js';
+import { withStacks } from './service-names.js';
 
 export interface ChangeOptions extends CommonOptions {
   readonly timeoutMs: number;
@@ -76,7 +78,16 @@ export async function timing(options: CommonOptions): Promise<ExitCode> {
 
 export async function explain(sid: string, options: CommonOptions): Promise<ExitCode> {
   const render = (explanation: Explanation) => renderExplanation(explanation, paintFor());
-  await show(options, '/v1/resources/{sid}/explanation', render, { name: sid });
+  const path = '/v1/resources/{sid}/explanation';
+  if (stackNamed(sid) === null) {
+    await show(options, path, render, { name: sid });
+    return exitCodes.done;
+  }
+  const { services } = await ask(options.socket, '/v1/status');
+  const parts = await Promise.all(withStacks([sid], services).map((name) => ask(options.socket, path, { name })));
+  await printAnswer({ stack: stackNamed(sid), parts }, options.json, () =>
+    parts.flatMap((part, at) => [...(at === 0 ? [] : ['']), ...render(part)]),
+  );
   return exitCodes.done;
 }
 

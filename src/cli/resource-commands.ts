@@ -111,7 +111,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
         body,
         done: (name) => `changed ${name}`,
       });
-      finish(await runSeveral(command, { names, verb: 'Change', changeOf }));
+      finish(await runSeveral(command, { names, verb: 'Change', changeOf, isOrdered: given.stack !== undefined }));
     },
   );
   addRemoveCommand(program, finish);
@@ -283,7 +283,7 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
         body: { node },
         done: (name) => `${name} will move to ${node}`,
       });
-      finish(await runSeveral(command, { names: words.slice(0, -1), verb: 'Move', changeOf }));
+      finish(await runSeveral(command, { names: words.slice(0, -1), verb: 'Move', changeOf, isMove: true }));
     });
   }
 }

@@ -1,8 +1,23 @@
 /** Finds the resources that are meant by the names and patterns of a command. */
 
 import { sidNamed } from '../agent/known-names.js';
+import { noSuchStack, stackNamed } from '../agent/stacks.js';
+import type { ServiceStatus } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
+
+type Known = readonly Pick<ServiceStatus, 'sid' | 'stack'>[];
+
+/** Replaces each `stack:NAME` with its parts, the lowest first. @throws HF_NOT_FOUND */
+export function withStacks(names: readonly string[], services: Known): string[] {
+  return names.flatMap((name) => {
+    const meant = stackNamed(name);
+    if (meant === null) return name;
+    const parts = services.filter(({ stack }) => stack?.name === meant);
+    if (parts.length === 0) throw noSuchStack(meant);
+    return parts.sort((a, b) => (a.stack?.level ?? 0) - (b.stack?.level ?? 0)).map(({ sid }) => sid);
+  });
+}
 
 export function isPattern(name: string): boolean {
   return /[*?]/.test(name);

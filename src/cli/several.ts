@@ -4,6 +4,7 @@
  */
 
 import type { ListPreview } from '../agent/control.js';
+import { stackNamed } from '../agent/stacks.js';
 import type { ChangeAnswer } from '../api/answers.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { type ChangeOptions, change, made } from './actions.js';
@@ -22,7 +23,7 @@ import {
 } from './output.js';
 import { canAsk, isConfirmed } from './question.js';
 import { renderListPreview } from './render.js';
-import { isPattern, sidsNamed } from './service-names.js';
+import { isPattern, sidsNamed, withStacks } from './service-names.js';
 
 export interface SeveralOptions extends ChangeOptions {
   /** Do not ask. */
@@ -37,6 +38,10 @@ export interface Several {
   readonly changeOf: (sid: string) => Change;
   /** A pattern means only the resources in this state. */
   readonly state?: string;
+  /** The change takes a whole stack along, so the agent gets the name of the stack. */
+  readonly isMove?: boolean;
+  /** The changes are made in the order in which the names were typed. */
+  readonly isOrdered?: boolean;
 }
 
 /** Changes one resource as any command does, or several after a question. */
@@ -44,18 +49,25 @@ export async function changeSeveral(several: Several, options: SeveralOptions): 
   const { names, changeOf } = several;
   const [only] = names;
   const isOne = options.asHaManager === true || (names.length === 1 && !isPattern(only ?? ''));
-  if (only !== undefined && isOne) return change(changeOf(only), options);
-  const sids = await sidsOf(several, options);
-  return changeAll({ verb: several.verb, changes: sids.map((sid) => ({ sid, change: changeOf(sid) })) }, options);
+  const isStack = stackNamed(only ?? '') !== null && several.isMove !== true;
+  if (only !== undefined && isOne && !isStack) return change(changeOf(only), options);
+  const changes = (await sidsOf(several, options)).map((sid) => ({ sid, change: changeOf(sid) }));
+  // A stack is one thing, so it needs no question.
+  return changeAll({ verb: several.verb, changes }, { ...options, yes: options.yes || isOne });
 }
 
-async function sidsOf({ names, state }: Several, { socket }: ChangeOptions): Promise<readonly string[]> {
+async function sidsOf(
+  { names, state, isMove, isOrdered }: Several,
+  { socket }: ChangeOptions,
+): Promise<readonly string[]> {
   const { services } = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
-  const sids = sidsNamed(
-    names,
-    services.map(({ sid }) => sid),
-  );
-  if (state === undefined || !names.every(isPattern)) return sids;
+  const known = services.map(({ sid }) => sid);
+  const stacks = names.filter((name) => stackNamed(name) !== null);
+  const others = names.filter((name) => !stacks.includes(name));
+  const named = isOrdered ? others.flatMap((name) => sidsNamed([name], known)) : sidsNamed(others, known);
+  // The highest part comes first, because the lower ones cannot be removed before it.
+  const sids = [...new Set([...(isMove ? stacks : withStacks(stacks, services).reverse()), ...named])];
+  if (state === undefined || !others.every(isPattern)) return sids;
   const inState = sids.filter((sid) => services.some((service) => service.sid === sid && service.state === state));
   if (inState.length > 0) return inState;
   throw new HoldfastError('HF_NOT_FOUND', `no resource that fits is in the state ${state}: nothing was changed`);

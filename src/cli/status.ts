@@ -9,7 +9,7 @@ import { AgentClient, type CommonOptions } from './agent-client.js';
 import { renderManagerStatus } from './ha-manager.js';
 import { type ExitCode, exitCodes, paintFor, print, printJson, warn, withProgress } from './output.js';
 import { renderServices, renderStatus } from './render.js';
-import { sidsNamed } from './service-names.js';
+import { sidsNamed, withStacks } from './service-names.js';
 
 export const orders = ['name', 'node', 'state'] as const;
 
@@ -46,7 +46,7 @@ export async function status(filter: ServiceFilter, options: StatusOptions): Pro
 function chosen({ services, nodes }: StatusReport, filter: ServiceFilter): readonly ServiceStatus[] {
   const { names, nodes: on, states = serviceStates, sort } = filter;
   const known = services.map(({ sid }) => sid);
-  const sids = new Set(names.length === 0 ? known : sidsNamed(names, known));
+  const sids = new Set(names.length === 0 ? known : sidsNamed(withStacks(names, services), known));
   const nodeNames = [...nodes.map(({ name }) => name), ...services.flatMap((service) => service.node ?? [])];
   const noNode = on?.find((name) => !nodeNames.includes(name));
   if (noNode !== undefined) throw unknown('HF_NOT_FOUND', 'node', noNode, nodeNames);

@@ -64,7 +64,15 @@ const lrmReport = z.object({
   strays: z.array(sid).max(limits.services),
   remains: z.exactOptional(z.array(sid).max(limits.services)),
   unseen: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
-  down: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
+  down: z.exactOptional(
+    z.array(z.object({ sid, detail: z.string().max(16_384), crashes: z.exactOptional(count) })).max(limits.services),
+  ),
+  held: z.exactOptional(
+    z.array(z.object({ sid, by: sid, role: z.enum(['requirement', 'dependant']) })).max(limits.services),
+  ),
+  warmingUp: z.exactOptional(z.array(sid).max(limits.services)),
+  outOfTime: z.exactOptional(z.array(sid).max(limits.services)),
+  overdue: z.exactOptional(count),
   copies: z.exactOptional(z.array(foreignCopy).max(limits.services)),
   confirmed: z.exactOptional(z.array(z.object({ sid, nodeId: count, sighting: count })).max(limits.services)),
   probedThrough: z.int(),

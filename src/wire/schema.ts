@@ -229,6 +229,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     isEnded: z.exactOptional(z.literal(true)),
   }),
   z.strictObject({ type: z.literal('node-forget'), nodeId: count }),
+  z.strictObject({ type: z.literal('node-stable'), nodeId: count }),
   z.strictObject({ type: z.literal('node-power'), nodeId: count, phase: z.enum([...powerPhases, 'done']), ...power }),
   z.strictObject({
     type: z.literal('fence-device-set'),
@@ -282,6 +283,7 @@ const nodeRecord = z.strictObject({
   unprotected: z.boolean(),
   isEnded: z.exactOptional(z.literal(true)),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),
+  crashes: z.exactOptional(count),
 });
 
 const serviceRecord = z.strictObject({

@@ -80,6 +80,20 @@ export interface ForeignCopy {
   readonly failure?: string;
 }
 
+export interface DownService {
+  readonly sid: string;
+  readonly detail: string;
+  /** How often it has crashed here in quick succession. Absent if this node has stopped it, and from older agents. */
+  readonly crashes?: number;
+}
+
+export interface HeldService {
+  readonly sid: string;
+  /** The service that it waits for, and what that is to it. */
+  readonly by: string;
+  readonly role: 'requirement' | 'dependant';
+}
+
 /** The report of a node's LRM to the manager. */
 export interface LrmReport {
   readonly results: readonly LrmResult[];
@@ -93,7 +107,15 @@ export interface LrmReport {
   /** Services of this node that nobody can look at or stop now, with the reason. Absent if there are none. */
   readonly unseen?: readonly { readonly sid: string; readonly detail: string }[];
   /** Services that run here by the log, but have ended and wait for their restart. Absent if there are none. */
-  readonly down?: readonly { readonly sid: string; readonly detail: string }[];
+  readonly down?: readonly DownService[];
+  /** Services whose start or stop waits for another one (lrm/order.ts). Absent if there are none, as are the next ones. */
+  readonly held?: readonly HeldService[];
+  /** Services that run, but whose health probe has not succeeded yet or whose start delay is not over. */
+  readonly warmingUp?: readonly string[];
+  /** Services whose migrate timeout is over. */
+  readonly outOfTime?: readonly string[];
+  /** The number of services whose monitor is overdue (lrm/queue.ts). */
+  readonly overdue?: number;
   /** Absent if there are none. */
   readonly copies?: readonly ForeignCopy[];
   /** Sightings by other nodes after which this node has seen its own copy run. Absent if there are none. */

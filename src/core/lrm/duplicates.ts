@@ -18,7 +18,8 @@ import { typeOf } from '../names.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
 import type { Sighting, Stray } from './duplicate-memory.js';
 import type { OperationOutcome } from './evidence.js';
-import { begin, isIncoming, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
+import { isIncoming, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
+import { begin } from './reconcile.js';
 import { strays } from './report.js';
 import { rightsOf } from './standing.js';
 

@@ -1,14 +1,6 @@
-import { assert } from '../errors.js';
-import { type Effect, notice, type Operation } from '../log/effects.js';
+import type { Operation } from '../log/effects.js';
 import type { Entry } from '../log/messages.js';
-import { typeOf } from '../names.js';
-import {
-  type ClusterState,
-  type Command,
-  isCalledBack,
-  isToBeKilled,
-  type ServiceRecord,
-} from '../state/cluster-state.js';
+import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
 import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js';
 import { rightsOf, type Standing } from './standing.js';
@@ -17,7 +9,7 @@ import { rightsOf, type Standing } from './standing.js';
  * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a service
  * only while this node is protected by a lease and an armed watchdog.
  *
- * `follow` adopts a new committed state, and `reconcile` begins the operations that are due: monitor, start, stop or
+ * `follow` adopts a new committed state, and reconcile.ts begins the operations that are due: monitor, start, stop or
  * migrate. The agent has the driver of the resource's type run them, and outcome.ts says what their results mean. So
  * the LRM knows no types of resources: a new one is a new driver (ports/resource-driver.ts), which daemon/holdfastd.ts
  * lists.
@@ -44,6 +36,10 @@ export interface Lrm {
   mine: ServiceRecord[];
   /** Services that are being moved here, or were when their node was lost. */
   incoming: ServiceRecord[];
+  /** For each required service, those that require it. It may list some that no longer do. */
+  readonly dependants: Map<string, Set<string>>;
+  /** The number of services here whose monitor is overdue, see queue.ts. */
+  overdue: number;
   /** Services that this node has not checked yet. They may run here. */
   readonly unknown: Set<string>;
   /** Services that are not known to be stopped here: the unknown ones, and those that run or are broken. */
@@ -96,6 +92,21 @@ export interface LocalService {
   /** Times that it stopped by itself and was started again, since it last ran for ten minutes. */
   restarts: number;
   runningSinceMs: number;
+  /** When its last start here ended, and when it was last found to have crashed; null if that has not happened. */
+  startedMs: number | null;
+  crashedMs: number | null;
+  /** Its health probe has not succeeded yet. */
+  awaitsProbe: boolean;
+  /** It runs, but its dependants still wait for its health probe or its start delay. */
+  isWarmingUp: boolean;
+  /** What its next operation waits for, see order.ts; null if nothing. */
+  hold: (Hold & { readonly sinceMs: number }) | null;
+  /** Since when its next operation has waited for a worker; null if it does not. */
+  queuedSinceMs: number | null;
+  /** When its live migration is cancelled; null if there is none. While the node is drained, all attempts share this time. */
+  moveDeadlineMs: number | null;
+  /** That time has passed. */
+  isOutOfTime: boolean;
   /** The reason why this node has given up on the request; null if it has not. */
   failure: string | null;
   /** `failure` and `retryMs` are about a failed start or a crash, so they do not hold up a node that stops everything. */
@@ -131,6 +142,13 @@ export interface LocalService {
   retryMs: number;
 }
 
+/** Another service that an operation has to wait for. */
+export interface Hold {
+  readonly sid: string;
+  /** A requirement has to be ready, and a dependant has to be stopped. */
+  readonly role: 'requirement' | 'dependant';
+}
+
 /** What this node may do now. */
 export interface Permission {
   readonly standing: Standing;
@@ -139,6 +157,10 @@ export interface Permission {
   /** The target of the service's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (service: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
+  /** The manager stops dependants on other nodes if this node waits for them. */
+  readonly isOrderManaged: boolean;
+  /** This node is in maintenance, or shuts down. */
+  readonly isDraining: boolean;
 }
 
 /**
@@ -146,13 +168,6 @@ export interface Permission {
  * together.
  */
 export const monitorGapMs = 500;
-
-/** A stopped service is looked at this often, or less often if there are many: one look at a time costs next to nothing. */
-const offIntervalMs = 60_000;
-const offGapMs = 1_000;
-
-/** The target of a move has this long to arm its watchdog and report that it is ready. */
-const awaitMs = 30_000;
 
 export function newLrm(selfId: number, bootId: string): Lrm {
   return {
@@ -168,6 +183,8 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     newestStartIndex: 0,
     mine: [],
     incoming: [],
+    dependants: new Map(),
+    overdue: 0,
     unknown: new Set(),
     present: new Set(),
     off: new Set(),
@@ -290,6 +307,7 @@ function keep(list: ServiceRecord[], service: ServiceRecord, belongs: boolean): 
 function followAll(lrm: Lrm, state: ClusterState, since: readonly Entry[] | null): void {
   lrm.mine = [];
   lrm.incoming = [];
+  lrm.dependants.clear();
   let managed = 0;
   for (const service of Object.values(state.services)) {
     if (service.state === 'ignored') continue;
@@ -315,6 +333,8 @@ function forgetUnmanaged(lrm: Lrm, { services }: ClusterState): void {
 function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[] | null): void {
   lrm.newestIndex = Math.max(lrm.newestIndex, service.addedIndex);
   if (service.state === 'request_start') lrm.newestStartIndex = Math.max(lrm.newestStartIndex, service.uid);
+  for (const sid of service.requires)
+    lrm.dependants.set(sid, (lrm.dependants.get(sid) ?? new Set<string>()).add(service.sid));
   if (lrm.isWitness && !lrm.services.has(service.sid) && !mayBeHere(lrm, service)) return;
   const isOff = service.state === 'stopped';
   if (isOff !== lrm.off.has(service.sid)) {
@@ -329,7 +349,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
     return;
   }
   if (!isArriving(lrm, service)) known.arrivesHalted = false;
-  if (!isMine(lrm, service)) known.hasVanished = false;
+  if (!isMine(lrm, service)) forgetRun(known);
   if (known.service === service) return;
   if (!sameResource(known.service, service)) {
     if (known.operationId === null) addLocalService(lrm, service);
@@ -358,7 +378,7 @@ function isArriving(lrm: Lrm, service: ServiceRecord): boolean {
 }
 
 /** The next probe resumes it. That waits until the service is assigned here, because the source may still correct the log. */
-function isDueToResume(lrm: Lrm, service: ServiceRecord): boolean {
+export function isDueToResume(lrm: Lrm, service: ServiceRecord): boolean {
   return service.isToResume === true && service.state === 'started' && isMine(lrm, service);
 }
 
@@ -410,6 +430,14 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     attempts: 0,
     restarts: 0,
     runningSinceMs: 0,
+    startedMs: null,
+    crashedMs: null,
+    awaitsProbe: false,
+    isWarmingUp: false,
+    hold: null,
+    queuedSinceMs: null,
+    moveDeadlineMs: null,
+    isOutOfTime: false,
     failure: null,
     hasFailedToRun: false,
     isUnable: false,
@@ -445,6 +473,15 @@ function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
   );
 }
 
+/** If the service returns to this node, its earlier stay does not count. */
+function forgetRun(local: LocalService): void {
+  local.hasVanished = false;
+  local.restarts = 0;
+  local.startedMs = null;
+  local.moveDeadlineMs = null;
+  local.isOutOfTime = false;
+}
+
 function newRequest(local: LocalService, uid: number): void {
   local.uid = uid;
   // It may have been stopped and the watchdog released since it last ran here, so that run gives no right to restart it.
@@ -457,219 +494,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.isSpared = false;
   local.retryMs = 0;
   local.giveUpMs = 0;
+  local.hold = null;
   local.heldUpSinceMs = null;
   local.isUnanswered = false;
-}
-
-/** Begins the operations that are due. To be called after every event, and as time passes. */
-export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
-  const { state, idle } = lrm;
-  const { standing } = permission;
-  if (state === null || (idle?.standing === standing && nowMs < idle.untilMs)) return;
-  const isCutOff = standing === 'isolated';
-  let untilMs = Number.POSITIVE_INFINITY;
-  let isHeldBack = false;
-  // Each type has workers of its own. So if libvirt hangs, the operations of units and containers go on.
-  const busy = new Map<string, number>();
-  for (const { sid } of lrm.operations.values()) busy.set(typeOf(sid), (busy.get(typeOf(sid)) ?? 0) + 1);
-  const look = (sid: string): void => {
-    const local = lrm.services.get(sid);
-    const service = state.services[sid];
-    if (local === undefined || service === undefined) return;
-    if (local.operationId !== null) {
-      // A node that shuts down stops the service after it has cancelled the move. The stop goes on.
-      const isCancelled = isCalledBack(service) || isCutOff;
-      if (!isCancelled || lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
-      effects.push({ type: 'cancel', operationId: local.operationId });
-      untilMs = nowMs;
-      return;
-    }
-    const operation = nextOperation(lrm, local, service, permission, nowMs);
-    if (operation === null) {
-      untilMs = Math.min(untilMs, nextLookMs(local, service, isCutOff, nowMs));
-      return;
-    }
-    const workers = busy.get(typeOf(sid)) ?? 0;
-    // A node that is cut off has no time to stop one after the other.
-    if (workers >= state.options.maxWorkers && !(isCutOff && operation === 'stop')) {
-      isHeldBack = true;
-      return;
-    }
-    begin(lrm, local, service, operation, effects, stopLimitMs(permission, sid, nowMs));
-    busy.set(typeOf(sid), workers + 1);
-    if (operation !== 'monitor') announce(local, service, operation, permission, effects);
-  };
-  for (const { sid } of lrm.mine) look(sid);
-  for (const { sid } of lrm.incoming) look(sid);
-  // A failover waits for these probes, and only for a while.
-  for (const sid of lrm.unknown) if (state.services[sid]?.state === 'recovery') look(sid);
-  for (const sid of isCutOff ? lrm.services.keys() : lrm.unknown) look(sid);
-  untilMs = Math.min(untilMs, lookAtOff(lrm, state, nowMs, effects));
-  lrm.idle = { standing, untilMs, isHeldBack };
-}
-
-/**
- * Returns how long a stop may take before it is forced; null: as long as usual. A resource agent cannot be forced: it would be
- * killed, and nobody would know whether the service runs.
- */
-function stopLimitMs({ forcedStopMs }: Permission, sid: string, nowMs: number): number | null {
-  return forcedStopMs === null || typeOf(sid) === 'ocf' ? null : Math.max(0, forcedStopMs - nowMs);
-}
-
-/** Begins a look at the stopped service that is due for one, and returns when the next one is due. */
-function lookAtOff(lrm: Lrm, { services }: ClusterState, nowMs: number, effects: Effect[]): number {
-  const [sid] = lrm.off;
-  const local = sid === undefined ? undefined : lrm.services.get(sid);
-  const service = sid === undefined ? undefined : services[sid];
-  if (sid === undefined || local === undefined || service === undefined) return Number.POSITIVE_INFINITY;
-  const dueMs = Math.max(lrm.lookedAtOffMs + offGapMs, local.lookedMs + offIntervalMs);
-  if (nowMs < dueMs) return dueMs;
-  lrm.lookedAtOffMs = nowMs;
-  // It goes to the end of the queue.
-  lrm.off.delete(sid);
-  lrm.off.add(sid);
-  if (local.operationId === null && local.condition === 'stopped') begin(lrm, local, service, 'monitor', effects);
-  return nowMs + offGapMs;
-}
-
-/** Returns when a service for which nothing is due now has to be looked at again, if nothing changes until then. */
-function nextLookMs(local: LocalService, service: ServiceRecord, isCutOff: boolean, nowMs: number): number {
-  if (nowMs < local.retryMs) return local.retryMs;
-  if (isCutOff) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
-  // The target of a move says in its heartbeats when it is ready.
-  if (service.state === 'migrate') return nowMs;
-  const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
-  return isMonitored ? Math.max(local.nextMonitorMs, nowMs + monitorGapMs) : Number.POSITIVE_INFINITY;
-}
-
-function nextOperation(
-  lrm: Lrm,
-  local: LocalService,
-  service: ServiceRecord,
-  permission: Permission,
-  nowMs: number,
-): Operation | null {
-  const { stopsAll, isCurrent } = rightsOf[permission.standing];
-  if (stopsAll && local.hasFailedToRun && local.condition === 'broken') return 'stop';
-  if (nowMs < local.retryMs) return local.isToBeProbed ? 'monitor' : null;
-  // Monitoring changes nothing, so it needs no permission.
-  if (local.condition === 'unknown') return 'monitor';
-  const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
-  if (permission.standing === 'isolated') {
-    // Nothing may run here from now on, whoever has started it. So this node also goes on looking.
-    if (mayNeedStop) return local.failure === null ? 'stop' : null;
-    return nowMs >= local.nextMonitorMs ? 'monitor' : null;
-  }
-  if (!isMine(lrm, service)) return null;
-  if (stopsAll) return (mayNeedStop || isAskedToStop(local, service)) && local.failure === null ? 'stop' : null;
-  if (!isCurrent && !(service.state === 'started' && mayStart(permission, local))) return null;
-  switch (service.state) {
-    case 'request_stop':
-    case 'relocate':
-      return isAskedToStop(local, service) && local.failure === null ? 'stop' : null;
-    case 'migrate':
-      if (local.condition === 'broken') return local.failure === null ? 'stop' : null;
-      return local.condition === 'running' && !local.done ? nextOfMove(lrm, local, service, permission, nowMs) : null;
-    case 'fence':
-      // This node was back before it was fenced. The manager waits until it says whether the service runs here.
-      return local.condition === 'broken' && local.failure === null ? 'stop' : null;
-    case 'started':
-      return keepStarted(lrm, local, permission, nowMs);
-    default:
-      return null;
-  }
-}
-
-function mayStart({ standing }: Permission, { runningSinceMs }: LocalService): boolean {
-  const { starts } = rightsOf[standing];
-  return starts === 'all' || (starts === 'seen-running' && runningSinceMs > 0);
-}
-
-/**
- * True if the manager waits for a stop. It is carried out even if the service does not run, since its result is the
- * proof.
- */
-function isAskedToStop({ done }: LocalService, { state }: ServiceRecord): boolean {
-  return !done && (state === 'request_stop' || state === 'relocate');
-}
-
-/**
- * Begins the move when the target is ready. Only this node knows whether the move has begun, so only it can give it up.
- */
-function nextOfMove(
-  lrm: Lrm,
-  local: LocalService,
-  service: ServiceRecord,
-  permission: Permission,
-  nowMs: number,
-): Operation | null {
-  if (!isCalledBack(service)) {
-    if (permission.isAwaited(service)) return 'migrate';
-    if (local.giveUpMs === 0) local.giveUpMs = nowMs + awaitMs;
-    if (permission.isInView(service.targetId) && nowMs < local.giveUpMs) return null;
-    local.detail = 'the target was not ready in time';
-  }
-  local.done = true;
-  noteChange(lrm);
-  return null;
-}
-
-function keepStarted(lrm: Lrm, local: LocalService, permission: Permission, nowMs: number): Operation | null {
-  if (local.condition === 'running' || local.hasVanished) return nowMs >= local.nextMonitorMs ? 'monitor' : null;
-  if (local.failure !== null) return null;
-  if (local.condition === 'broken') return 'stop';
-  if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
-    return mayStart(permission, local) ? 'start' : null;
-  }
-  // A start would make a second copy. After this failure, the manager assigns the service to the node that runs it.
-  local.failure = 'it was not started, because it already runs on another node';
-  noteChange(lrm);
-  return null;
-}
-
-/** @param limitMs a stop is forced after this time; null: after the usual one */
-export function begin(
-  lrm: Lrm,
-  local: LocalService,
-  service: ServiceRecord,
-  operation: Operation,
-  effects: Effect[],
-  limitMs: number | null = null,
-): void {
-  assert(
-    operation === 'monitor' || operation === 'stop' || isMine(lrm, service),
-    `${operation} of ${service.sid}, which is not assigned to this node`,
-  );
-  const operationId = lrm.nextOperationId++;
-  local.operationId = operationId;
-  local.isToBeProbed = false;
-  if (operation !== 'monitor') local.hasFailedToRun = false;
-  if (operation === 'start') local.attempts++;
-  lrm.operations.set(operationId, { sid: local.sid, operation });
-  noteChange(lrm, isHere(lrm, local) && !isSettled(local, service));
-  // A guest whose storage hangs cannot shut down.
-  const ownLimitMs = isToBeKilled(service) ? 0 : service.stopTimeoutS === null ? null : service.stopTimeoutS * 1_000;
-  const shortestMs = Math.min(ownLimitMs ?? Number.POSITIVE_INFINITY, limitMs ?? Number.POSITIVE_INFINITY);
-  const timeoutMs = operation === 'stop' && Number.isFinite(shortestMs) ? shortestMs : null;
-  const targetId = operation === 'migrate' ? service.targetId : null;
-  const isToResume = local.arrivesHalted || isDueToResume(lrm, service);
-  effects.push({ type: 'operate', operationId, operation, service, timeoutMs, targetId, isToResume });
-}
-
-const announcements = { start: 'starting', stop: 'stopping', migrate: 'moving' } as const;
-
-function announce(
-  local: LocalService,
-  service: ServiceRecord,
-  operation: Exclude<Operation, 'monitor'>,
-  { standing }: Permission,
-  effects: Effect[],
-): void {
-  const { sid, attempts } = local;
-  const attempt = operation === 'start' && attempts > 1 ? ` (attempt ${attempts})` : '';
-  const isRequested = operation !== 'stop' || service.state === 'request_stop' || service.state === 'relocate';
-  const reasonToStopAll = standing === 'leaving' ? 'this node shuts down' : 'this node is cut off';
-  const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : 'it is not in a clean state';
-  const reason = isRequested ? service.reason : ownReason;
-  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${attempt}: ${reason}`, { sid, operation });
 }

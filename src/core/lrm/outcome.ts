@@ -60,10 +60,12 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   local.progress = null;
   const isNews = local.detail !== outcome.detail;
   local.detail = outcome.detail;
-  local.nextMonitorMs = nowMs + (local.isChanged ? changeGapMs : outcome.monitorIntervalMs);
+  const service = lrm.state?.services[local.sid];
+  local.nextMonitorMs = nowMs + (local.isChanged ? changeGapMs : intervalOf(service, outcome));
   local.lookedMs = nowMs;
   local.isChanged = false;
-  const service = lrm.state?.services[local.sid];
+  const wasAwaitingProbe = local.awaitsProbe;
+  if (outcome.outcome === 'running') local.awaitsProbe = outcome.awaitsProbe === true;
   const wasSettled = service !== undefined && isSettled(local, service);
   const since = local.service;
   const wasHeldUp = local.heldUpSinceMs !== null;
@@ -102,9 +104,16 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   // The service has changed during the operation. This makes `follow` adopt the change.
   if (service === undefined || service !== since) lrm.index = -1;
   const isRoutine = running.operation === 'monitor' && wasSettled && isSettled(local, service);
-  const wasInDoubt = wasHeldUp || hadVanished;
-  if (isRoutine && !wasInDoubt && !isInDoubt(local)) noteRoutine(lrm, local);
+  const isAsBefore = !wasHeldUp && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
+  if (isRoutine && isAsBefore && !isInDoubt(local)) noteRoutine(lrm, local);
   else noteChange(lrm, wasHere || isHere(lrm, local));
+}
+
+/** A health probe begins with a monitor, so the resource's own interval must not make it rarer. */
+function intervalOf(service: ServiceRecord | undefined, { monitorIntervalMs }: OperationOutcome): number {
+  if (service === undefined || service.monitorIntervalS === 0) return monitorIntervalMs;
+  const { monitorIntervalS, probe, probeIntervalS } = service;
+  return (probe === '' ? monitorIntervalS : Math.min(monitorIntervalS, probeIntervalS)) * 1_000;
 }
 
 /** The driver has told of a change. The service is monitored at once, but not more than once a second. */
@@ -239,6 +248,12 @@ function afterMonitor(
   if (before !== 'running' || local.condition === 'running' || local.hasVanished) return;
   if (nowMs - local.runningSinceMs >= stableMs) local.restarts = 0;
   local.restarts++;
+  local.crashedMs = nowMs;
+  // It is restarted after these monitors, see order.ts.
+  for (const sid of service?.requires ?? []) {
+    const required = lrm.services.get(sid);
+    if (required !== undefined) required.nextMonitorMs = nowMs;
+  }
   local.hasFailedToRun = true;
   const pauseMs = restartPause(local.restarts);
   local.retryMs = nowMs + pauseMs;
@@ -287,6 +302,7 @@ function afterStart(
     local.condition = 'running';
     local.attempts = 0;
     local.runningSinceMs = nowMs;
+    local.startedMs = nowMs;
     notice(effects, 'service', 'info', `${local.sid} has started`, { sid: local.sid });
     return;
   }
@@ -332,6 +348,9 @@ function afterStop(
   // A service that was only to be moved may go on here. A monitor operation finds out whether it still runs.
   local.condition = asked && service.state === 'relocate' ? 'unknown' : 'broken';
   local.failure = `stop failed: ${outcome.detail}`;
+  // The manager would otherwise ask for the next stop without a pause.
+  local.moveDeadlineMs = null;
+  local.isOutOfTime = false;
   const text = `${local.sid} failed to stop (${outcome.detail}): it may still run here`;
   notice(effects, 'service', 'error', text, { sid: local.sid });
 }
@@ -357,5 +376,6 @@ function afterMigrate(
     notice(effects, 'service', 'info', `${local.sid} stays here, because its move was cancelled`, { sid: local.sid });
     return;
   }
-  notice(effects, 'service', 'error', `${local.sid} failed to move (${outcome.detail})`, { sid: local.sid });
+  if (local.isOutOfTime) local.detail = `it was cancelled after the migrate timeout of ${service?.timeoutMigrateS} s`;
+  notice(effects, 'service', 'error', `${local.sid} failed to move (${local.detail})`, { sid: local.sid });
 }

@@ -1,6 +1,6 @@
 /** The report of the LRM to the leader, which goes out with each heartbeat, and what this node itself asks of it. */
 
-import type { Looking, LrmReport, LrmResult } from '../log/messages.js';
+import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../log/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
 import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 import { rightsOf, type Standing } from './standing.js';
@@ -88,8 +88,27 @@ export function answersOf(lrm: Lrm): string {
   });
   const left = remains(lrm).map((sid) => `remains ${sid}`);
   const hidden = unseen(lrm).map(({ sid, detail }) => `unseen ${sid} ${detail}`);
-  const ended = down(lrm).map(({ sid, detail }) => `down ${sid} ${detail}`);
-  return [...strays(lrm), ...left, ...hidden, ...ended, ...all, JSON.stringify(duplicatesOf(lrm))].join('\n');
+  const ended = down(lrm).map(({ sid, crashes, detail }) => `down ${sid} ${crashes} ${detail}`);
+  const rest = JSON.stringify([duplicatesOf(lrm), delaysOf(lrm)]);
+  return [...strays(lrm), ...left, ...hidden, ...ended, ...all, rest].join('\n');
+}
+
+/** Returns the services here that wait for others, that others wait for, and that have had their time to migrate. */
+export function delaysOf(lrm: Lrm): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime'> {
+  const held: HeldService[] = [];
+  const warmingUp: string[] = [];
+  const outOfTime: string[] = [];
+  for (const { sid } of lrm.mine) {
+    const local = lrm.services.get(sid);
+    if (local?.hold != null) held.push({ sid, by: local.hold.sid, role: local.hold.role });
+    if (local?.isWarmingUp) warmingUp.push(sid);
+    if (local?.isOutOfTime) outOfTime.push(sid);
+  }
+  return {
+    ...(held.length > 0 && { held }),
+    ...(warmingUp.length > 0 && { warmingUp }),
+    ...(outOfTime.length > 0 && { outOfTime }),
+  };
 }
 
 /** Returns this node's part in the search for second copies (duplicates.ts). */
@@ -200,11 +219,13 @@ export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: strin
 }
 
 /** Returns the services that run here by the log, but have ended and are not restarted yet, with the cause. */
-export function down(lrm: Lrm): { readonly sid: string; readonly detail: string }[] {
+export function down(lrm: Lrm): DownService[] {
   return lrm.mine.flatMap(({ sid, state, running }) => {
     const local = state === 'started' && running ? lrm.services.get(sid) : undefined;
     const isDown = local?.condition === 'stopped' || local?.condition === 'broken';
-    return isDown && !local.hasVanished ? [{ sid, detail: local.detail }] : [];
+    return isDown && !local.hasVanished
+      ? [{ sid, detail: local.detail, ...(local.hasFailedToRun && { crashes: local.restarts }) }]
+      : [];
   });
 }
 

@@ -1,15 +1,17 @@
 /** Explains to people why a service is where it is, and what it waits for. */
 
 import { untilTakeoverMs } from '../fencing/takeover.js';
+import type { HeldService } from '../log/messages.js';
 import { list } from '../names.js';
 import { type NodeSelection, selectNode } from '../placement/placement.js';
 import type { ConsideredNode } from '../placement/reasons.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { lostRequirement, waitsFor } from '../state/dependencies.js';
+import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { whyNotFound } from './adoption.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { hasLookedFor } from './looks.js';
+import { whyStartWaits } from './requirements.js';
 import {
   asRequested,
   hasJustLeft,
@@ -22,6 +24,7 @@ import {
   newRound,
   type Round,
 } from './round.js';
+import { selectStart } from './starts.js';
 import { sentenceOn, whyStaying } from './staying.js';
 import { asksForReset, hadItsResets } from './unstoppable.js';
 import { whatItLacks } from './useless-nodes.js';
@@ -71,7 +74,7 @@ function present(service: ServiceRecord, round: Round): string[] {
     isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
     staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId))}.`,
     `Log entry ${uid} says why: ${reason}.`,
-    waiting === null || isMoving(state) ? null : `It waits because ${waiting}.`,
+    waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It waits because ${waiting}.`,
     lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
     requested === 'started' || reason.includes(asRequested(service)) ? null : `The requested state is ${requested}.`,
   ];
@@ -152,6 +155,7 @@ function future(service: ServiceRecord, round: Round, selection: NodeSelection):
     lack === null && service.running && hasJustLeft(service)
       ? 'It stays on its new node for an hour after that move.'
       : null,
+    service.stack === '' ? null : `It is part of stack:${service.stack}.`,
     requires.length === 0 ? null : `It only runs while these services run: ${list(requires)}.`,
     after.length === 0 ? null : `When it starts together with ${list(after)}, it starts last.`,
   ];
@@ -179,6 +183,8 @@ export function whyWaiting(service: ServiceRecord, round: Round): string | null 
   if (service.removing && !mayRun(service.state)) return whyUnknown(service, round);
   const notFound = whyNotFound(service, round);
   if (notFound !== null) return notFound;
+  const held = mayRun(service.state) ? round.held.get(service.sid) : undefined;
+  if (held !== undefined) return whyHeld(held);
   switch (service.state) {
     case 'request_start':
     case 'request_start_balance':
@@ -201,6 +207,12 @@ export function whyWaiting(service: ServiceRecord, round: Round): string | null 
   }
 }
 
+export function whyHeld({ by, role }: HeldService): string {
+  return role === 'dependant'
+    ? `${by}, which requires it, has to stop first`
+    : `it requires ${by}, which is not ready yet`;
+}
+
 function whyNotStarted(service: ServiceRecord, round: Round): string | null {
   const { state, members, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
@@ -214,9 +226,9 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
   if (unknown !== null) return unknown;
   const strayOn = round.strays.get(service.sid);
   if (strayOn !== undefined) return `it already runs on ${nameOf(round, strayOn)}, which is not protected yet`;
-  const dependency = waitsFor(state, service);
+  const dependency = whyStartWaits(service, round);
   if (dependency !== null) return dependency;
-  const { nodeId: best, reason } = selectNode(round.placement, {
+  const { nodeId: best, reason } = selectStart(service, round, {
     sid: service.sid,
     preference: 'best-score',
     failedNodeIds: service.failedNodeIds,

@@ -4,16 +4,18 @@
  * act on a command only when it is committed.
  *
  * A round decides first about nodes (nodes.ts), then about disarming (below), then about services (services.ts) and those whose
- * node is of no use to them (useless-nodes.ts). It balances the load (moves.ts) when there is nothing else to do.
+ * node is of no use to them (useless-nodes.ts). It relieves overfull nodes (shedding.ts) and balances the load (moves.ts) when there is nothing else to do.
  */
 
 import { selectNode } from '../placement/placement.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
+import { noteStableNodes } from './crashes.js';
 import { balance } from './moves.js';
 import { decideNodes } from './nodes.js';
 import { answerOfHost, compareSids, type ManagerInput, newRound, nodeOf, type Round, transition } from './round.js';
 import { nextStep } from './services.js';
+import { shedLoad } from './shedding.js';
 import { leaveUselessNodes } from './useless-nodes.js';
 
 /** The commands of a round must fit into one message. What is left over is decided in the next round. */
@@ -28,7 +30,9 @@ export function decide(input: ManagerInput): Command[] {
   if (disarming !== null) return disarming.slice(0, commandsPerRound);
   const round = decideServices(first);
   leaveUselessNodes(round);
+  if (round.commands.length === 0) shedLoad(round);
   if (round.commands.length === 0) balance(round);
+  noteStableNodes(round);
   return round.commands.slice(0, commandsPerRound);
 }
 
@@ -40,10 +44,13 @@ export function decide(input: ManagerInput): Command[] {
 function decideServices(round: Round): Round {
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
   decideInOrder(round, false);
-  if (round.placement.usage.lackingMemoryBytes() <= lackBeforeBytes) return round;
+  const isShort = (each: Round): boolean =>
+    each.placement.usage.lackingMemoryBytes() > lackBeforeBytes ||
+    (each.commands.length > 0 && each.withoutRoom.size > 0);
+  if (!isShort(round)) return round;
   const other = newRound(round.input);
   decideInOrder(other, true);
-  return other.placement.usage.lackingMemoryBytes() <= lackBeforeBytes ? other : round;
+  return isShort(other) ? round : other;
 }
 
 /**

@@ -4,13 +4,15 @@
  */
 
 import { findMove, imbalance } from '../placement/balancing.js';
-import type { PlacementNode } from '../placement/context.js';
+import { headingFor, type PlacementNode } from '../placement/context.js';
 import { type NodeSelection, selectNode } from '../placement/placement.js';
+import { whyTooSmall } from '../placement/reasons.js';
 import { findRoom, needsNode, type RoomMoves } from '../placement/room.js';
 import type { Command, ServiceMemo, ServiceRecord } from '../state/cluster-state.js';
 import { waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
 import { resumeAtDeparture } from './pauses.js';
+import { basesOf } from './requirements.js';
 import { ageMs, hasJustLeft, hostOf, isWanted, movesLive, nameOf, nodeOf, type Round, transition } from './round.js';
 import { lacksStorage } from './supplies.js';
 
@@ -18,9 +20,9 @@ import { lacksStorage } from './supplies.js';
 const failedMovePauseMs = 10_000;
 const longestMovePauseMs = 900_000;
 /**
- * A node that has to become empty tries this often to move a service while it runs. Then it stops it, and another node starts
- * it. That takes about two minutes if the node is about to go down, and about twenty in maintenance: people have time to mend
- * what keeps the service from moving, such as missing ssh keys.
+ * A node that has to become empty tries to migrate a service live until its migrate timeout is over, or this often. Then it stops
+ * it, and another node starts it. Quick failures take about two minutes if the node is about to go down. In a maintenance,
+ * operators have more time to fix the cause, such as missing ssh keys.
  */
 const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
 
@@ -38,7 +40,9 @@ export function moveTo(
   more: { readonly kind?: 'migrate' | 'relocate'; readonly memo?: Partial<ServiceMemo> } = {},
 ): Command {
   round.placement.move(service.sid, targetId);
-  const live = more.kind !== 'relocate' && movesLive(service, hostOf(round, service));
+  const host = hostOf(round, service);
+  const basesHere = basesOf(service, round).filter(({ nodeId }) => nodeId === service.nodeId);
+  const live = more.kind !== 'relocate' && [service, ...basesHere].every((each) => movesLive(each, host));
   const memo = { ...more.memo, ...(live && resumeAtDeparture(service, round)) };
   return transition(service, live ? 'migrate' : 'relocate', service.nodeId, reason, { targetId, memo });
 }
@@ -128,11 +132,18 @@ export function obstacleOn(service: ServiceRecord, round: Round, nodeId: number)
   if (service.nodeId === nodeId) return `it is already on ${target.name}`;
   if (round.input.state.disarm !== null) return `the cluster is ${round.input.state.disarm.phase}`;
   if (target.unavailable !== null) return `${target.name} ${target.unavailable}`;
-  const bundle = round.placement.bundle(service.sid);
-  if (round.placement.isKeptApart(bundle, nodeId)) {
+  return obstacleToPlace(service, round, target);
+}
+
+/** Returns how the rules or the memory limit keep the service off that node, as a clause; null if they do not. */
+export function obstacleToPlace(service: ServiceRecord, round: Round, target: PlacementNode): string | null {
+  const { placement: context } = round;
+  const bundle = context.bundle(service.sid);
+  if (context.isKeptApart(bundle, target.nodeId)) {
     return `a rule keeps it apart from a service that is on ${target.name} or on its way there or away`;
   }
-  return obstacleByRule(service, round, target);
+  const query = { sid: service.sid, preference: 'none', failedNodeIds: [] } as const;
+  return obstacleByRule(service, round, target) ?? whyTooSmall({ context, query, bundle }, target);
 }
 
 function obstacleByRule({ sid }: ServiceRecord, round: Round, { name }: PlacementNode): string | null {
@@ -146,23 +157,32 @@ function obstacleByRule({ sid }: ServiceRecord, round: Round, { name }: Placemen
 /** Moves the service if it should be on another node by now. */
 export function settle(service: ServiceRecord, round: Round): Command | null {
   const { sid, nodeId } = service;
-  if (!isWanted(service) || nodeId === null || isPausing(service, round)) return null;
+  if (!isWanted(service) || nodeId === null) return null;
+  if (isPausing(service, round) && !isOutOfTime(service, round)) return null;
   if (round.input.state.disarm !== null) return null;
   const selection = destination(service, round);
   const host = round.placement.node(nodeId);
   const roomTargetId = host?.unavailable === null ? roomOf(round).moves.get(sid) : undefined;
   // Another service may have been sent there since the moves were planned.
-  if (roomTargetId !== undefined && !round.placement.isKeptApart(round.placement.bundle(sid), roomTargetId)) {
+  if (roomTargetId !== undefined && obstacleOn(service, round, roomTargetId) === null) {
     return moveTo(service, round, roomTargetId, 'it makes room for a service that finds no other node');
   }
   // A node that takes no new services keeps those that it runs, unless it has to become empty.
   if (selection.nodeId === nodeId || (!isToBeEmptied(service, round) && host?.unavailable != null)) return null;
   if (selection.nodeId === null) return host?.unavailable == null ? null : waitForNode(service, round);
+  // It only follows what it requires on its own node.
+  const base = basesOf(service, round).find((each) => headingOf(each, round) !== selection.nodeId);
+  if (base !== undefined) return base.state === 'freeze' ? waitForNode(service, round) : null;
   if (host?.unavailable === null && returnsLater(service, round, selection.nodeId)) return null;
   return moveTo(service, round, selection.nodeId, reasonToMove(service, round, host, selection.reason), {
     kind: cannotWait(service, round) ? 'relocate' : 'migrate',
     memo: { maintenanceNodeId: originOf(service, round) },
   });
+}
+
+function headingOf({ sid }: ServiceRecord, { placement }: Round): number | null {
+  const placed = placement.service(sid);
+  return placed && headingFor(placed);
 }
 
 /**
@@ -276,9 +296,14 @@ function reasonToMove(service: ServiceRecord, round: Round, host: PlacementNode 
 /** True if its node has to become empty, and has tried often enough to move the service while it runs. */
 function cannotWait(service: ServiceRecord, round: Round): boolean {
   const { failedMoves, nodeId } = service;
+  if (isOutOfTime(service, round)) return true;
   if (hostOf(round, service)?.lrm.leaving === true || round.toReset?.nodeId === nodeId)
     return failedMoves >= movesTriedBeforeStop.leaving;
   return nodeOf(round, nodeId)?.maintenance === true && failedMoves >= movesTriedBeforeStop.maintenance;
+}
+
+function isOutOfTime(service: ServiceRecord, round: Round): boolean {
+  return isToBeEmptied(service, round) && hostOf(round, service)?.lrm.outOfTime?.includes(service.sid) === true;
 }
 
 function isToBeEmptied(service: ServiceRecord, round: Round): boolean {
@@ -296,7 +321,7 @@ function waitForNode(service: ServiceRecord, round: Round): Command | null {
 }
 
 /** Returns the node to which the service returns after a maintenance: the first one that it had to leave. */
-function originOf(service: ServiceRecord, round: Round): number | null {
+export function originOf(service: ServiceRecord, round: Round): number | null {
   return service.maintenanceNodeId ?? (isToBeEmptied(service, round) ? service.nodeId : null);
 }
 

@@ -2,6 +2,7 @@
 
 import { list } from '../names.js';
 import { headingFor, type PlacementNode } from '../placement/context.js';
+import { whyTooSmall } from '../placement/reasons.js';
 import type { Bundle } from '../placement/rules.js';
 import { barredBy, situationOf } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
@@ -65,7 +66,11 @@ function limitOf({ sid, group }: ServiceRecord, { choice, sids }: Bundle, round:
 function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle, round: Round): Cause | null {
   const { name, nodeId, unavailable } = node;
   if (unavailable !== null) return absence(node, unavailable, round);
-  const barred = barredBy(situationOf(round.placement, { sid, preference: 'none', failedNodeIds: [] }), node);
+  const situation = situationOf(round.placement, { sid, preference: 'none', failedNodeIds: [] });
+  const tooSmall = whyTooSmall(situation, node);
+  if (tooSmall !== null)
+    return { reason: tooSmall, remedy: "free memory there, or run 'holdfast options overcommit=1'" };
+  const barred = barredBy(situation, node);
   if (barred !== null) {
     const at = barred.lastIndexOf(': ');
     if (at < 0) return { reason: `${name} cannot run it (${barred})`, remedy: `mend that on ${name}` };

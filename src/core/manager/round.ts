@@ -4,7 +4,7 @@
  */
 
 import type { SilenceReport } from '../fencing/takeover.js';
-import type { Heartbeat, LoadReport, LrmReport, LrmResult } from '../log/messages.js';
+import type { DownService, Heartbeat, HeldService, LoadReport, LrmReport, LrmResult } from '../log/messages.js';
 import { typeOf } from '../names.js';
 import { type PlacedService, PlacementContext, type PlacementNode } from '../placement/context.js';
 import type { CompiledRules } from '../placement/rules.js';
@@ -20,6 +20,7 @@ import {
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
+import { bytesPerMiB, limitsMemory, usableBytes } from './memory.js';
 import type { SupplyTrouble } from './supplies.js';
 import { supplyBars, supplyDoubts } from './supply-bars.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
@@ -83,6 +84,8 @@ export interface ManagerMemory {
   readonly rescuedSince: Sightings;
   /** The same for services in error, whose pause a new view must not prolong beyond the longest one. */
   readonly failedSince: Sightings;
+  /** When each node with crashes was first seen in its present boot. It outlasts the view. */
+  readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
   /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
   triedRescues: number;
 }
@@ -100,6 +103,7 @@ export function newManagerMemory(): ManagerMemory {
     recentFaults: new Map(),
     rescuedSince: new Map(),
     failedSince: new Map(),
+    upSince: new Map(),
     triedRescues: 0,
   };
 }
@@ -141,6 +145,8 @@ export interface Round {
   readonly isFencing: boolean;
   /** Services about which this round has already decided. */
   readonly decided: Set<string>;
+  /** Services for which this round has found no node with enough memory. */
+  readonly withoutRoom: Set<string>;
   /** The strays, each with the node on which it runs. */
   readonly strays: ReadonlyMap<string, number>;
   /** Services of which parts were left on a node that does not have them, each with that node. */
@@ -155,6 +161,12 @@ export interface Round {
   readonly answers: ReadonlyMap<number, ReadonlyMap<string, LrmResult>>;
   /** For each required service, the services that require it and may still run. */
   readonly dependants: ReadonlyMap<string, readonly string[]>;
+  /** What the nodes report about the services that are assigned to them, by sid. See `LrmReport`. */
+  readonly down: ReadonlyMap<string, DownService>;
+  readonly held: ReadonlyMap<string, HeldService>;
+  readonly warmingUp: ReadonlyMap<string, string>;
+  /** The VMs that count towards `maxBooting`, with those that this round starts. Empty if there is no such limit. */
+  readonly booting: Set<string>;
 }
 
 export function newRound(input: ManagerInput): Round {
@@ -164,6 +176,7 @@ export function newRound(input: ManagerInput): Round {
   const toReset = nodeToReset(input, services, placement);
   const calmBoots = calmBootsOf(input);
   if (toReset !== null) calmBoots.delete(toReset.nodeId);
+  const warmingUp = reportedByHosts(input, (lrm) => lrm.warmingUp);
   return {
     input,
     services,
@@ -173,6 +186,7 @@ export function newRound(input: ManagerInput): Round {
     calmBoots,
     isFencing: services.some(({ state }) => state === 'fence'),
     decided: new Set(),
+    withoutRoom: new Set(),
     strays: placesOf(input, ({ strays }) => strays),
     remains: placesOf(input, ({ remains }) => remains ?? []),
     reports,
@@ -185,7 +199,37 @@ export function newRound(input: ManagerInput): Round {
       ]),
     ),
     dependants: dependantsOf(services),
+    down: reportedByHosts(input, ({ down }) => down),
+    held: reportedByHosts(input, ({ held }) => held),
+    warmingUp,
+    booting: bootingOf(input, services, warmingUp),
   };
+}
+
+/** A report about a service that its node no longer has is out of date. */
+function reportedByHosts<Item extends string | { readonly sid: string }>(
+  { members, state }: ManagerInput,
+  listed: (lrm: LrmReport) => readonly Item[] | undefined,
+): Map<string, Item> {
+  const items = new Map<string, Item>();
+  for (const [nodeId, { lrm }] of members) {
+    for (const item of listed(lrm) ?? []) {
+      const sid = typeof item === 'string' ? item : item.sid;
+      if (state.services[sid]?.nodeId === nodeId) items.set(sid, item);
+    }
+  }
+  return items;
+}
+
+function bootingOf(
+  { state, members }: ManagerInput,
+  services: readonly ServiceRecord[],
+  warmingUp: Round['warmingUp'],
+): Set<string> {
+  if (state.options.maxBooting === 0) return new Set();
+  const isBooting = ({ sid, state, running, nodeId }: ServiceRecord): boolean =>
+    state === 'started' && (!running || warmingUp.has(sid)) && typeOf(sid) === 'vm' && members.has(nodeId ?? 0);
+  return new Set(services.filter(isBooting).map(({ sid }) => sid));
 }
 
 /** With thousands of services, this is ten times faster than `Object.values`. */
@@ -257,8 +301,6 @@ export function spreadsStarts({ options }: ClusterState): boolean {
   return options.rebalanceOnStart && options.scheduler !== 'basic';
 }
 
-const bytesPerMiB = 1024 * 1024;
-
 function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLoad | undefined): PlacedService {
   const { sid, nodeId, state, running, cpus, memoryMiB } = service;
   const stated = cpus > 0 || memoryMiB > 0;
@@ -313,12 +355,15 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     const stuckSid = stuck.get(record.nodeId);
+    let usable: number | undefined;
+    const isLimited = report !== undefined && report.node.memoryBytes > 0 && limitsMemory(input.state);
     const lastResort = stuckSid === undefined || mayReset ? [] : services;
     return {
       nodeId: record.nodeId,
       name: record.name,
       unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
       load: report?.node ?? null,
+      ...(isLimited && { usableBytes: () => (usable ??= usableBytes(record.nodeId, report, services)) }),
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
@@ -328,9 +373,14 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
         ...lastResort.map(({ sid }) => [sid, `that node cannot stop ${stuckSid}`] as const),
         ...(bars.get(record.nodeId)?.lacking ?? []),
       ]),
-      doubtAbout: (sid) => doubtAbout(record.nodeId, sid),
+      doubtAbout: (sid) => instabilityOf(record) ?? doubtAbout(record.nodeId, sid),
     };
   });
+}
+
+/** One crash may be an accident. crashes.ts forgets them. */
+export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null {
+  return crashes < 2 ? null : `${name} has crashed ${crashes} times, and has not been up for two hours since`;
 }
 
 /** Returns the load reports of the nodes in reach. */

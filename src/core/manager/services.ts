@@ -1,3 +1,4 @@
+import { typeOf } from '../names.js';
 import { selectNode } from '../placement/placement.js';
 import {
   type Command,
@@ -6,14 +7,16 @@ import {
   type ServiceMemo,
   type ServiceRecord,
 } from '../state/cluster-state.js';
-import { lostRequirement, waitsFor } from '../state/dependencies.js';
+import { lostRequirement } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
 import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
+import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
-import { hasLookedFor } from './looks.js';
-import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, settle } from './moves.js';
+import { hasLookedFor, isKnownToBeStopped } from './looks.js';
+import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, originOf, settle } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
+import { basesOf, interruptedRequirement, whyStartWaits } from './requirements.js';
 import {
   ageMs,
   answerOfHost,
@@ -26,7 +29,6 @@ import {
   isProtected,
   isToBeIgnored,
   isWanted,
-  mayRunOutOfReach,
   nameOf,
   nodeOf,
   type Round,
@@ -34,6 +36,7 @@ import {
   spreadsStarts,
   transition,
 } from './round.js';
+import { selectStart } from './starts.js';
 
 /**
  * Decides what happens next to one service. core/state/service-states.ts lists all transitions and when they happen;
@@ -66,12 +69,12 @@ export function decideInFull(service: ServiceRecord, round: Round): Command | nu
  * True if the service runs as requested, and nothing calls for a change. That holds for most services at most times, and
  * `decideInFull` would need much longer to say the same.
  */
-export function goesOn(service: ServiceRecord, { calmBoots, answers, placement }: Round): boolean {
+export function goesOn(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
   const { sid, state, running, nodeId, bootId, order, requires, maintenanceNodeId, failedMoves } = service;
   if (state !== 'started' || !running || nodeId === null || bootId === null || calmBoots.get(nodeId) !== bootId)
     return false;
   // After a failed move, `decideInFull` has to note since when the service has stayed.
-  if (failedMoves > 0) return false;
+  if (failedMoves > 0 || down.has(sid)) return false;
   const isBusy = order !== null || requires.length > 0 || maintenanceNodeId !== null || !isWanted(service);
   return !isBusy && answers.get(nodeId)?.has(sid) !== true && placement.mayStay(sid, nodeId);
 }
@@ -122,12 +125,12 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
-  if (waitsFor(round.input.state, service) !== null || whyNotFound(service, round) !== null) return null;
+  if (whyStartWaits(service, round) !== null || whyNotFound(service, round) !== null) return null;
   const hasFailed = service.failedNodeIds.length > 0;
   const spreads = spreadsStarts(round.input.state) && service.state === 'request_start' && !hasFailed;
   const preference = spreads ? 'best-score' : 'none';
   const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
-  const selection = selectNode(round.placement, query);
+  const selection = selectStart(service, round, query);
   if (selection.nodeId === null) return null;
   if (spreads && service.nodeId !== null && selection.nodeId !== service.nodeId) {
     round.placement.assign(service.sid, selection.nodeId);
@@ -138,6 +141,7 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
 
 function start(service: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
   round.placement.assign(service.sid, nodeId);
+  if (typeOf(service.sid) === 'vm') round.booting.add(service.sid);
   const memo = { ...forgetOrigin(service, nodeId), ...rescueOf(service) };
   return transition(service, 'started', nodeId, reason, { memo });
 }
@@ -145,19 +149,6 @@ function start(service: ServiceRecord, round: Round, nodeId: number, reason: str
 /** Forgets the node that the service left because of maintenance, if the service is back there. */
 function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
   return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
-}
-
-/**
- * True if every member has looked for the service, and it cannot have been left running on a node out of reach. Somebody may
- * have started it by hand while it was not to run, so the nodes look again each time.
- */
-function isKnownToBeStopped(service: ServiceRecord, round: Round): boolean {
-  const { input, probedThrough, lookedThrough, reports } = round;
-  if (input.unheard.size > 0) return false;
-  const isSeen =
-    probedThrough >= service.addedIndex && (service.state !== 'request_start' || lookedThrough >= service.uid);
-  if (!isSeen && !reports.every((report) => hasLookedFor(report, service))) return false;
-  return !mayRunOutOfReach(service, round);
 }
 
 /**
@@ -196,23 +187,33 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
   const host = hostOf(round, service);
   if (host === undefined) return null;
   if (isToBeIgnored(service)) return ignore(service);
-  const stop = reasonToStop(service, round);
-  if (stop !== null) return stop === 'wait' ? null : transition(service, 'request_stop', service.nodeId, stop);
+  const stop = stopIfNeeded(service, round);
+  if (stop !== undefined) return stop;
   if (host.lrm.mode === 'restart') {
     return transition(service, 'freeze', service.nodeId, `${nameOf(round, service.nodeId)} restarts`);
   }
   if (isEnding) return handOver(service, round);
   if (service.order !== null) return carryOutOrder(service, round);
   if (!service.running) return giveUpOnNode(service, round);
-  return settle(service, round);
+  return leaveAfterCrashes(service, round) ?? settle(service, round);
 }
 
-/** Returns null if the service is to go on, and `wait` if services that require it have to be stopped first. */
-function reasonToStop(service: ServiceRecord, round: Round): string | null {
-  const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
-  if (isWanted(service) && lost === null) return null;
-  if ((round.dependants.get(service.sid) ?? []).length > 0) return 'wait';
-  return lost ?? asRequested(service);
+/** Returns undefined if the service is to keep running, and null if its dependants have to be stopped first. */
+function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | undefined {
+  const { sid, nodeId } = service;
+  const lasting = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
+  // An agent before cluster version 3 stops in any order.
+  if (lasting !== null) return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
+  const reason = interruptedRequirement(service, round);
+  if (reason === null) return undefined;
+  const base = basesOf(service, round).find((each) => each.state === 'relocate' && each.nodeId === nodeId);
+  if (base?.targetId != null && obstacleOn(service, round, base.targetId) === null) {
+    return moveTo(service, round, base.targetId, reason, {
+      kind: 'relocate',
+      memo: { maintenanceNodeId: base.maintenanceNodeId },
+    });
+  }
+  return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
 }
 
 /** True if its node shuts down. What cannot be stopped there ends with the machine, and is recovered after that. */
@@ -375,7 +376,8 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
     const reason = `its move to ${nameOf(round, targetId)} failed: that node can no longer take it`;
     return transition(service, 'request_start', service.nodeId, reason, { memo });
   }
-  const waits = waitsFor(round.input.state, service);
+  const isApart = basesOf(service, round).some(({ nodeId }) => nodeId !== targetId);
+  const waits = whyStartWaits(service, round) ?? (isApart ? `what it requires is not on ${target.name}` : null);
   if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });
   return start(service, round, target.nodeId, service.reason);
 }
@@ -435,9 +437,9 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   if (found !== undefined) return found;
   // Only `request_start` has all nodes look for it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
-  if (waitsFor(round.input.state, service) !== null || round.input.unheard.size > 0) return null;
+  if (whyStartWaits(service, round) !== null || round.input.unheard.size > 0) return null;
   if (awaitsProbe(service, round)) return null;
-  const { nodeId, reason } = selectNode(round.placement, query);
+  const { nodeId, reason } = selectStart(service, round, query);
   return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);
 }
 

@@ -93,7 +93,9 @@ export function nodeToReset(
   for (const nodeId of nodeIds) {
     if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
-      const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId] }).nodeId;
+      // The reset also ends those of its mates that could not leave.
+      const withBundle = placement.mates(sid, placement.bundle(sid)).has(nodeId);
+      const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId], withBundle }).nodeId;
       return place !== null && place !== nodeId;
     };
     const found = stuck.find(

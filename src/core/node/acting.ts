@@ -10,14 +10,17 @@ import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
-import { follow, lookForForeign, noteHalted, type Permission, reconcile } from '../lrm/lrm.js';
+import { follow, lookForForeign, noteHalted, type Permission } from '../lrm/lrm.js';
+import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
+import { managesWorkloads } from '../state/needed-version.js';
 import { prepareEnd } from './agent-end.js';
 import { forcedStopMs } from './isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView, reportOf } from './members.js';
-import { hasLooked, isEnding, prepareShutdown } from './shutdown.js';
+import { stalledAfterMs } from './progress.js';
+import { hasLooked, isEnding, isLeaving, prepareShutdown } from './shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 
 /** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
@@ -102,6 +105,12 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
     forcedStopMs: forcedStopMs(cluster),
     isAwaited: (service) => isAwaited(cluster, service, context.nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
+    isOrderManaged:
+      caughtUp &&
+      cluster.standing !== 'isolated' &&
+      cluster.progress.stalledMs < stalledAfterMs &&
+      managesWorkloads(state),
+    isDraining: isLeaving(node) || state.nodes[cluster.selfId]?.maintenance === true,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
   hearOfDuplicates(lrm, duplicateReports(cluster), permission);

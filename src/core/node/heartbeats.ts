@@ -15,6 +15,7 @@ import { proveHold } from '../log/quorum-hold.js';
 import type { ViewContext } from '../log/replica.js';
 import { onRepeated } from '../log/replication.js';
 import {
+  delaysOf,
   down,
   duplicatesOf,
   lookedThroughOf,
@@ -197,6 +198,8 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     ...(hidden.length > 0 ? { unseen: hidden } : {}),
     ...(ended.length > 0 ? { down: ended } : {}),
     ...duplicatesOf(lrm),
+    ...delaysOf(lrm),
+    ...(lrm.overdue > 0 && { overdue: lrm.overdue }),
     probedThrough: probedThroughOf(lrm),
     lookedThrough: lookedThroughOf(lrm),
     ...(looking === null ? {} : { looking }),

@@ -16,6 +16,8 @@ export interface PlacementNode {
   readonly unavailable: string | null;
   /** Null if unknown. */
   readonly load: NodeLoad | null;
+  /** Returns the memory that managed resources may have here. Absent if they may have any amount. */
+  readonly usableBytes?: () => number;
   /** Guests on the node that Holdfast does not manage. */
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
@@ -93,6 +95,9 @@ export class PlacementContext {
   private readonly present = new Map<Bundle | Separation, Counts>();
   /** The number of services of a bundle or separation that are expected to start on each node. */
   private readonly expected = new Map<Bundle | Separation, Counts>();
+
+  /** The sum of the sizes of the services on each node, in bytes. One that is moving counts on both nodes. */
+  private readonly reserved: Counts = new Map();
 
   constructor({ rules, nodes, services, scheduling }: PlacementInput) {
     this.rules = rules;
@@ -190,6 +195,15 @@ export class PlacementContext {
     return bytes;
   }
 
+  reservedBytes(nodeId: number): number {
+    return this.reserved.get(nodeId) ?? 0;
+  }
+
+  /** Returns how much memory further services may have on the node. Infinite if memory is no limit, or unknown. */
+  spareBytes(nodeId: number): number {
+    return (this.byId.get(nodeId)?.usableBytes?.() ?? Number.POSITIVE_INFINITY) - this.reservedBytes(nodeId);
+  }
+
   /** The service will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
     this.change(sid, { nodeId, occupies: true, ...atRest });
@@ -219,6 +233,8 @@ export class PlacementContext {
     const countsAt = occupies ? nodeId : awaited;
     if (countsAt !== null) this.usage.change(countsAt, load, measured ? 'measured' : 'starting', sign);
     if (targetNodeId !== null) this.usage.change(targetNodeId, load, running ? 'arriving' : 'starting', sign);
+    if (load !== null && occupies && nodeId !== null) add(this.reserved, nodeId, sign * load.maxMemoryBytes);
+    if (load !== null && targetNodeId !== null) add(this.reserved, targetNodeId, sign * load.maxMemoryBytes);
     const bundle = this.rules.bundles.get(service.sid);
     if (bundle === undefined || (bundle.sids.length === 1 && bundle.separations.length === 0)) return;
     const heading = headingFor(service);

@@ -2,19 +2,20 @@
  * Decides on which node a service should run, and says why: see `selectNode`.
  *
  * Strict rules are never broken. If no preferred node can take the service, the next class of nodes is tried. A node
- * without enough free memory is chosen only if there is no other. Ties are broken by name, so that equal input gives
+ * without enough memory is chosen only with `overcommit`, and if there is no other. Ties are broken by name, so that equal input gives
  * equal answers.
  */
 
 import { compareText } from '../names.js';
 import type { PlacementContext, PlacementNode } from './context.js';
-import { type ConsideredNode, considerNodes, lackOfRoom, rulesKeep, whyNone } from './reasons.js';
+import { type ConsideredNode, considerNodes, lackOfRoom, rulesKeep, whyNone, whyNoRoom } from './reasons.js';
 import { sparingNodes } from './room.js';
 import {
   hasRoom,
   holdingMate,
   homeAmong,
   isOpen,
+  lackOfMemory,
   type PlacementQuery,
   returnsTogether,
   type Situation,
@@ -26,7 +27,7 @@ export interface NodeSelection {
   readonly nodeId: number | null;
   /** The reason for this node, or for none, as a clause that could follow "because". */
   readonly reason: string;
-  /** No node that it may use has enough free memory, so this one has too little as well. */
+  /** No node that it may use has enough free memory, so this one has too little as well, or there is none. */
   readonly lacksMemory: boolean;
   /** Every node of the cluster, by name; empty unless asked for. */
   readonly considered: readonly ConsideredNode[];
@@ -42,10 +43,11 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
   const situation = situationOf(context, query);
   // Some nodes are avoided at first (`isChoosy`), and used if there is no other.
   const choice = choose(situationOf(context, query, true)) ?? choose(situation) ?? whereItFailed(context, query);
+  const noRoom = choice === null ? whyNoRoom(situation) : null;
   return {
     nodeId: choice?.node.nodeId ?? null,
-    reason: choice?.reason ?? whyNone(situation),
-    lacksMemory: choice?.lacksMemory ?? false,
+    reason: choice?.reason ?? noRoom ?? whyNone(situation),
+    lacksMemory: choice?.lacksMemory ?? noRoom !== null,
     considered: query.explain ? considerNodes(situation, choice?.node ?? null) : [],
   };
 }
@@ -53,6 +55,7 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
 function choose(situation: Situation): Choice | null {
   if (holdingMate(situation) !== null) return null;
   const choice = unmoved(situation) ?? settled(situation) ?? inBestClass(situation) ?? asLastResort(situation);
+  if (choice !== null && lackOfMemory(situation, choice.node) !== null) return null;
   if (choice === null || choice.node === situation.current || hasRoom(situation, choice.node)) return choice;
   return {
     node: choice.node,

@@ -3,7 +3,17 @@
 import { list } from '../names.js';
 import { headingFor, type PlacedService, type PlacementNode } from './context.js';
 import type { Separation } from './rules.js';
-import { barredBy, hasRoom, holdingMate, homeAmong, isFailed, isOpen, room, type Situation } from './situation.js';
+import {
+  barredBy,
+  hasRoom,
+  holdingMate,
+  homeAmong,
+  isFailed,
+  isOpen,
+  lackOfMemory,
+  room,
+  type Situation,
+} from './situation.js';
 
 export interface ConsideredNode {
   readonly nodeId: number;
@@ -41,6 +51,8 @@ function obstaclesOn(
   obstacles.push(...bundle.separations.flatMap((separation) => rivals(situation, separation, node)));
   const bar = barredBy(situation, node);
   if (bar !== null) obstacles.push(`${query.sid} cannot start on ${node.name}, because ${bar}.`);
+  const tooSmall = node.unavailable === null ? whyTooSmall(situation, node) : null;
+  if (tooSmall !== null) obstacles.push(`${capitalized(tooSmall)}.`);
   if (isFailed(situation, node)) obstacles.push(`${query.sid} failed to start on ${node.name}.`);
   const home = homeAmong(
     situation,
@@ -91,7 +103,8 @@ function remarksOn(situation: Situation, node: PlacementNode): string[] {
   if (context.service(query.sid)?.nodeId === node.nodeId) remarks.push(`${query.sid} is on ${node.name} now.`);
   if (situation.originNodeId === node.nodeId) remarks.push(`It returns to ${node.name} after maintenance.`);
   if (node.unavailable !== null) return remarks;
-  if (!hasRoom(situation, node)) remarks.push(`It ${lackOfRoom(situation, node)}.`);
+  if (!hasRoom(situation, node) && lackOfMemory(situation, node) === null)
+    remarks.push(`It ${lackOfRoom(situation, node)}.`);
   remarks.push(`${node.name} runs ${services(context.usage.services(node.nodeId))}.`);
   return remarks;
 }
@@ -101,6 +114,35 @@ export function lackOfRoom(situation: Situation, node: PlacementNode): string {
   const { neededBytes, freeBytes } = room(situation, node);
   const left = gibibytes(Math.max(0, freeBytes ?? 0));
   return `may need ${gibibytes(neededBytes)} of memory, and ${node.name} has ${left} free`;
+}
+
+/** Returns how the memory limit keeps the service off the node, as a clause; null if it does not. */
+export function whyTooSmall(
+  situation: Pick<Situation, 'context' | 'query' | 'bundle'>,
+  node: PlacementNode,
+): string | null {
+  const lack = lackOfMemory(situation, node);
+  return (
+    lack &&
+    `it needs ${gibibytes(lack.neededBytes)} of memory, and ${node.name} has ${gibibytes(Math.max(0, lack.freeBytes))} left`
+  );
+}
+
+/** Returns a clause if only the memory limit keeps the service from starting on some node; null if not. */
+export function whyNoRoom(situation: Situation): string | null {
+  const { context, bundle, classes, mates } = situation;
+  const isTooSmall = (node: PlacementNode): boolean =>
+    lackOfMemory(situation, node) !== null &&
+    barredBy(situation, node) === null &&
+    !isFailed(situation, node) &&
+    !context.isKeptApart(bundle, node.nodeId);
+  const rank = ({ nodeId }: PlacementNode): number =>
+    mates.has(nodeId) ? Number.MAX_VALUE : context.spareBytes(nodeId);
+  const [best] = classes
+    .flat()
+    .filter(isTooSmall)
+    .sort((a, b) => rank(b) - rank(a));
+  return best === undefined ? null : `no node that it may use has enough memory (${whyTooSmall(situation, best)})`;
 }
 
 /** Returns why no node can take the service, as a clause that could follow "because". */

@@ -20,6 +20,8 @@ export interface RuledService {
   readonly sid: string;
   readonly group: string | null;
   readonly failback: boolean;
+  /** Absent or empty if it is in none. */
+  readonly stack?: string;
 }
 
 export interface CompiledRules {
@@ -72,13 +74,13 @@ export interface SortedRules {
   readonly apart: readonly ResourceAffinityRule[];
 }
 
-/** Returns the enabled rules, and the groups as rules, sorted by id. They name only resources that exist. */
+/** Returns the enabled rules, and the groups and stacks as rules, sorted by id. They name only resources that exist. */
 export function enabledRules({ rules, groups, services }: RuleInput): SortedRules {
   const exists = new Set(services.map((service) => service.sid));
   const enabled = rules.filter((rule) => !rule.disabled);
   const named = new Set(enabled.filter(isNodeAffinity).flatMap((rule) => rule.resources));
   const ofGroups = groups.map((group) => ruleOfGroup(group, services, named));
-  const all = [...enabled, ...ofGroups.filter((rule) => rule.resources.length > 0)]
+  const all = [...enabled, ...ofGroups.filter((rule) => rule.resources.length > 0), ...rulesOfStacks(services)]
     .map((rule): Rule => ({ ...rule, resources: sortedUnique(rule.resources.filter((sid) => exists.has(sid))) }))
     .sort((a, b) => compareText(a.id, b.id));
   const resourceAffinity = all.filter(isResourceAffinity);
@@ -102,6 +104,16 @@ function ruleOfGroup(group: Group, services: RuleInput['services'], named: Reado
     disabled: false,
     comment: group.comment,
   };
+}
+
+/** A stack counts as a rule that keeps its parts together. */
+function rulesOfStacks(services: RuleInput['services']): ResourceAffinityRule[] {
+  const stacks = new Map<string, string[]>();
+  for (const { sid, stack } of services) if (stack) stacks.set(stack, [...(stacks.get(stack) ?? []), sid]);
+  const common = { type: 'resource-affinity', affinity: 'positive', disabled: false, comment: '' } as const;
+  return [...stacks].flatMap(([name, resources]) =>
+    resources.length > 1 ? { ...common, id: `stack:${name}`, resources } : [],
+  );
 }
 
 function isNodeAffinity(rule: Rule): rule is NodeAffinityRule {

@@ -72,6 +72,8 @@ function findNode(classes: Situation['classes'], nodeId: number | null): Placeme
 export function isOpen(situation: Situation, node: PlacementNode): boolean {
   const { context, bundle, isChoosy } = situation;
   if (barredBy(situation, node) !== null) return false;
+  // On the node of its mates, it waits for room instead (`choose`).
+  if (!situation.mates.has(node.nodeId) && lackOfMemory(situation, node) !== null) return false;
   if (isFailed(situation, node) || context.isKeptApart(bundle, node.nodeId)) return false;
   return !isChoosy || !context.isExpectedApart(bundle, node.nodeId);
 }
@@ -146,6 +148,21 @@ export function holdingMate({ context, query, bundle, classes }: Situation): str
     return query.failedNodeIds.includes(mate.nodeId) && findNode(classes, mate.nodeId) !== null;
   };
   return bundle.sids.find(holds) ?? null;
+}
+
+/** Returns the figures if the memory limit keeps the service off the node; null if it does not. */
+export function lackOfMemory(
+  { context, query, bundle }: Pick<Situation, 'context' | 'query' | 'bundle'>,
+  { nodeId, usableBytes }: PlacementNode,
+): { neededBytes: number; freeBytes: number } | null {
+  if (usableBytes === undefined) return null;
+  const service = context.service(query.sid);
+  if ((service?.occupies && service.nodeId === nodeId) || service?.targetNodeId === nodeId) return null;
+  const isAwaited = context.placesOf(bundle).has(nodeId);
+  const neededBytes = isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(query.sid);
+  if (neededBytes === 0) return null;
+  const freeBytes = context.spareBytes(nodeId);
+  return neededBytes > freeBytes ? { neededBytes, freeBytes } : null;
 }
 
 /** True if the node has enough free memory for the whole bundle, or if that is unknown. */

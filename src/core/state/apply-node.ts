@@ -14,6 +14,7 @@ import {
   type ServiceRecord,
 } from './cluster-state.js';
 import { devicesOf } from './fence-devices.js';
+import { managesWorkloads } from './needed-version.js';
 import { mayRun, needsFencing } from './service-states.js';
 
 export function noSuchNode(nodeId: number): ApplyResult {
@@ -46,6 +47,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     // Nothing runs in a new boot yet, and nothing will be started in it without a watchdog.
     unprotected: sameBoot && (old?.unprotected ?? false),
     ...(old?.power === undefined ? {} : { power: old.power }),
+    ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
   };
   if (old !== undefined && !sameBoot) forgetFailures(state, nodeId);
   return done;
@@ -98,7 +100,13 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices say that it is off`);
   }
   const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
-  state.nodes[nodeId] = { ...node, state: node.state === 'gone' ? 'gone' : 'unknown', fencedBootIds };
+  const isCrash = managesWorkloads(state) && !node.maintenance && !provedDead(state, nodeId, bootId);
+  state.nodes[nodeId] = {
+    ...node,
+    state: node.state === 'gone' ? 'gone' : 'unknown',
+    fencedBootIds,
+    ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
+  };
   for (const service of Object.values(state.services)) {
     if (service.nodeId === nodeId && service.bootId === bootId && needsFencing(service.state)) {
       // The new uid makes the target of a move check again, because the service may have arrived since its last answer.
@@ -166,6 +174,15 @@ export function setMaintenance(state: ClusterState, nodeId: number, enabled: boo
   // Services would move there just before it is switched off.
   if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
   state.nodes[nodeId] = { ...node, maintenance: enabled };
+  // Whoever ends a maintenance has repaired the node.
+  return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;
+}
+
+export function forgetCrashes(state: ClusterState, nodeId: number): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined) return noSuchNode(nodeId);
+  const { crashes: _, ...rest } = node;
+  state.nodes[nodeId] = rest;
   return done;
 }
 

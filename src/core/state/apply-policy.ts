@@ -11,6 +11,7 @@ import {
   sizeOfGroup,
   sizeOfRule,
 } from './cluster-state.js';
+import { managesWorkloads } from './needed-version.js';
 import type { ClusterOptions } from './settings.js';
 
 export function setGroup(state: ClusterState, { group, mode }: Command & { type: 'group-set' }): ApplyResult {
@@ -100,5 +101,13 @@ export function arm(state: ClusterState, index: number): ApplyResult {
   if (state.disarm === null) return refuse('HF_EXISTS', 'the cluster is already armed');
   state.disarm = null;
   state.armedIndex = index;
+  return done;
+}
+
+export function raiseVersion(state: ClusterState, version: number): ApplyResult {
+  // Its resources were placed without a memory limit, and their owner may rely on that.
+  if (!managesWorkloads(state) && Object.keys(state.services).length > 0)
+    state.options = { ...state.options, overcommit: true };
+  state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
   return done;
 }

@@ -13,6 +13,7 @@ import {
   sizeOfResource,
 } from './cluster-state.js';
 import { cycleThrough } from './dependencies.js';
+import { managesWorkloads } from './needed-version.js';
 import { mayRun } from './service-states.js';
 import { type ResourceSettings, settingDefaults } from './settings.js';
 
@@ -152,8 +153,10 @@ export function removeResource(state: ClusterState, command: Command & { type: '
   const { sid, purge } = command;
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
+  // One that is being removed too keeps its dependencies, so that both stop in order.
   const dependants = Object.values(state.services).filter(
-    ({ requires, after }) => requires.includes(sid) || after.includes(sid),
+    ({ requires, after, removing }) =>
+      (requires.includes(sid) || after.includes(sid)) && !(removing && managesWorkloads(state)),
   );
   const [first] = dependants;
   if (first !== undefined && !purge) {

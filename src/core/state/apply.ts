@@ -7,6 +7,7 @@ import { judgeDevices, removeDevice, setDevice, stepPower } from './apply-fence.
 import {
   exposeNode,
   fenceNode,
+  forgetCrashes,
   forgetNode,
   protectNode,
   raiseNode,
@@ -14,7 +15,17 @@ import {
   setMaintenance,
   setNodeState,
 } from './apply-node.js';
-import { arm, disarm, finishDisarm, removeGroup, removeRule, setGroup, setOptions, setRule } from './apply-policy.js';
+import {
+  arm,
+  disarm,
+  finishDisarm,
+  raiseVersion,
+  removeGroup,
+  removeRule,
+  setGroup,
+  setOptions,
+  setRule,
+} from './apply-policy.js';
 import {
   addResource,
   dropOrder,
@@ -87,8 +98,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'arm':
       return arm(state, index);
     case 'cluster-version':
-      state.clusterVersion = Math.max(state.clusterVersion ?? 0, command.version);
-      return done;
+      return raiseVersion(state, command.version);
     case 'quorum-forced':
       return done;
     case 'electorate':
@@ -108,6 +118,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return exposeNode(state, command);
     case 'node-forget':
       return forgetNode(state, command.nodeId);
+    case 'node-stable':
+      return forgetCrashes(state, command.nodeId);
     case 'node-power':
       return stepPower(state, command);
     case 'fence-device-set':

@@ -79,6 +79,8 @@ export interface NodeRecord {
   readonly isEnded?: true;
   /** Absent unless fence devices switch its machine off and on. */
   readonly power?: PowerCycle;
+  /** How often it was lost without a clean shutdown since it last was stable (manager/crashes.ts). Absent if never. */
+  readonly crashes?: number;
 }
 
 /** Earlier failures and moves that later decisions take into account. */
@@ -295,6 +297,8 @@ export type Command =
    */
   | { readonly type: 'node-unprotected'; readonly nodeId: number; readonly bootId: string; readonly isEnded?: true }
   | { readonly type: 'node-forget'; readonly nodeId: number }
+  /** The node has been up for so long that its earlier crashes no longer count. */
+  | { readonly type: 'node-stable'; readonly nodeId: number }
   /** Refused if the service has changed state since `expectUid`. */
   | {
       readonly type: 'service-state';

@@ -43,6 +43,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'cluster-version': 3,
   'service-disks-located': 3,
   'quorum-forced': 3,
+  'node-stable': 3,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -52,6 +53,11 @@ const ownershipSince = commandsSince['service-disks-located'];
 
 export function tracksOwnership({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= ownershipSince;
+}
+
+/** True if every leader stops dependants on other nodes, counts the crashes of nodes and treats memory as a limit. */
+export function managesWorkloads({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= commandsSince['node-stable'];
 }
 
 /** The version that introduced `isToResume` in a service. */

@@ -38,6 +38,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'node-protected': 'leader',
   'node-unprotected': 'leader',
   'node-forget': 'leader',
+  'node-stable': 'leader',
   'fence-device-judged': 'leader',
   'service-state': 'leader',
   'service-order-dropped': 'leader',

@@ -72,6 +72,15 @@ export const resourceSettings = {
     pveName: 'max_relocate',
     since: 1,
   },
+  maxCrashes: {
+    type: 'integer',
+    min: 0,
+    max: 100,
+    default: 3,
+    flag: 'max-crashes',
+    help: 'try another node after this many crashes, each within ten minutes of a start, 0 for never',
+    since: 3,
+  },
   failback: {
     type: 'boolean',
     default: true,
@@ -118,6 +127,13 @@ export const resourceSettings = {
     flag: 'after',
     help: 'start it after these resources if they are being started too',
     since: 1,
+  },
+  stack: {
+    type: 'text',
+    default: '',
+    flag: 'stack',
+    help: 'put it on top of this stack: it requires the other parts, and runs on their node',
+    since: 3,
   },
   cpus: {
     type: 'number',
@@ -261,7 +277,7 @@ export const resourceSettings = {
   },
 } as const satisfies Readonly<Record<string, ResourceSetting>>;
 
-/** Options of the whole cluster. Defaults are those of Proxmox VE, which lacks the last five. */
+/** Options of the whole cluster. Defaults are those of Proxmox VE, which lacks those from `retryErrors` on. */
 export const clusterOptions = {
   /** Says how to compare nodes when a service needs one: see `Scheduling` in placement/usage.ts. */
   scheduler: { type: 'choice', words: ['basic', 'static', 'dynamic'], default: 'basic', pveName: 'ha', since: 1 },
@@ -334,6 +350,10 @@ export const clusterOptions = {
     pveName: 'useless-nodes',
     since: 2,
   },
+  /** A resource for which no node has enough memory starts all the same. If false, it waits. */
+  overcommit: { type: 'boolean', default: false, pveName: 'overcommit', since: 3 },
+  /** VMs that may boot at a time in the whole cluster; 0: any number. */
+  maxBooting: { type: 'integer', min: 0, max: 1_000, default: 0, pveName: 'max-booting', since: 3 },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
 
 type ValueOf<Row extends Setting> = Row extends { readonly words: readonly (infer Word)[] }

@@ -130,7 +130,8 @@ class Reader {
     const state = emptyState();
     for (const { rule } of rules.rules) state.rules[rule.id] = rule;
     for (const { group } of groups.groups) state.groups[group.name] = group;
-    state.options = inRounds({ ...state.options, ...options.options }, nodeIds.size);
+    // Proxmox VE knows no memory limit.
+    state.options = inRounds({ ...state.options, overcommit: true, ...options.options }, nodeIds.size);
     initialState(state, {
       nodeIds,
       services: this.#services(configured, nodeIds, state, loads),

@@ -6,12 +6,14 @@ import type { Effect } from '../../core/log/effects.js';
 import type { DurableRecord } from '../../core/log/log.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
-import { follow, type Lrm, monitorGapMs, reconcile } from '../../core/lrm/lrm.js';
+import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
+import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
 import { decideInFull, goesOn } from '../../core/manager/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
+import { isLeaving } from '../../core/node/shutdown.js';
 import { viewContext } from '../../core/node/step.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { mayPropose } from '../../core/state/proposers.js';
@@ -102,8 +104,16 @@ export class HostedAgent extends Agent {
     }
     const nowMs = this.#nowMs();
     if (idle === null || nowMs >= idle.untilMs) return;
+    const isDraining = isLeaving(this.node) || lrm.state?.nodes[lrm.selfId]?.maintenance === true;
     const due: Effect[] = [];
-    const permission = { standing: idle.standing, forcedStopMs: null, isAwaited: () => true, isInView: () => true };
+    const permission = {
+      standing: idle.standing,
+      forcedStopMs: null,
+      isAwaited: () => true,
+      isInView: () => true,
+      isOrderManaged: true,
+      isDraining,
+    };
     // A service may be monitored a little later.
     reconcile({ ...structuredClone(lrm), idle: null }, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');

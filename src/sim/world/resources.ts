@@ -33,6 +33,9 @@ const defaults: ResourceBehaviour = {
   fault: () => null,
 };
 
+/** A migration ends this long after it was cancelled. */
+const cancelMs = 1_000;
+
 /** How the resources of a world behave. */
 export class SimResources {
   readonly #configured: (sid: string) => Partial<ResourceBehaviour>;
@@ -214,10 +217,19 @@ class SimDriver implements ResourceDriver {
         if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
         deliver(() => resolve({ ...result, durationMs: Math.round(timeline.nowMs - startMs) }));
       };
-      timeline.at(endsMs, () => {
-        if (cancelled?.aborted) answer(said(this.#world.isRunning(sid) ? 'running' : 'failed', 'simulated: cancelled'));
-        else this.#end(operation, sid, target, answer);
-      });
+      let isOver = false;
+      const end = (): void => {
+        if (isOver) return;
+        isOver = true;
+        if (!cancelled?.aborted) {
+          this.#end(operation, sid, target, answer);
+          return;
+        }
+        if (busyUntilMs.get(sid) === endsMs) busyUntilMs.set(sid, timeline.nowMs);
+        answer(said(this.#world.isRunning(sid) ? 'running' : 'failed', 'simulated: cancelled'));
+      };
+      timeline.at(endsMs, end);
+      cancelled?.addEventListener('abort', () => timeline.at(Math.max(beginsMs, timeline.nowMs + cancelMs), end));
     });
   }
 

@@ -7,9 +7,9 @@ import {
   newLrm,
   noteCondition,
   type Permission,
-  reconcile,
 } from '../../../src/core/lrm/lrm.js';
 import { type OperationOutcome, onChanged, onOutcome } from '../../../src/core/lrm/outcome.js';
+import { reconcile } from '../../../src/core/lrm/reconcile.js';
 import {
   allStopped,
   lookingOf,
@@ -27,6 +27,8 @@ const permission: Permission = {
   standing: 'active',
   forcedStopMs: null,
   isAwaited: () => true,
+  isOrderManaged: true,
+  isDraining: false,
   isInView: () => true,
 };
 

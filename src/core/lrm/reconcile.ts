@@ -1,0 +1,285 @@
+/** Works out which operations are due on this node, and begins those that order.ts and queue.ts let through. */
+
+import { assert } from '../errors.js';
+import { type Effect, notice, type Operation } from '../log/effects.js';
+import { typeOf } from '../names.js';
+import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import {
+  isDueToResume,
+  isHere,
+  isIncoming,
+  isMine,
+  isSettled,
+  type LocalService,
+  type Lrm,
+  monitorGapMs,
+  noteChange,
+  type Permission,
+} from './lrm.js';
+import { failedRequirement, isHeld, noteReadiness } from './order.js';
+import { admit, type DueOperation } from './queue.js';
+import { rightsOf } from './standing.js';
+
+/** A stopped service is looked at this often, or less often if there are many: one look at a time costs next to nothing. */
+const offIntervalMs = 60_000;
+const offGapMs = 1_000;
+
+/** An operation that waits for another service checks this often whether it may begin. */
+const heldGapMs = 250;
+
+/** The target of a move has this long to arm its watchdog and report that it is ready. */
+const awaitMs = 30_000;
+
+/** Begins the operations that are due. To be called after every event, and as time passes. */
+export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
+  const { state, idle } = lrm;
+  const { standing } = permission;
+  if (state === null || (idle?.standing === standing && nowMs < idle.untilMs)) return;
+  const isCutOff = standing === 'isolated';
+  let untilMs = Number.POSITIVE_INFINITY;
+  const due: DueOperation[] = [];
+  const look = (sid: string): void => {
+    const local = lrm.services.get(sid);
+    const service = state.services[sid];
+    if (local === undefined || service === undefined) return;
+    if (local.operationId !== null) {
+      // A node that shuts down stops the service after it has cancelled the move. The stop goes on.
+      const isCancelled = isCalledBack(service) || isCutOff || local.isOutOfTime;
+      if (!isCancelled || lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
+      effects.push({ type: 'cancel', operationId: local.operationId });
+      untilMs = nowMs;
+      return;
+    }
+    const operation = nextOperation(lrm, local, service, permission, nowMs);
+    // What it waits for may happen on another node, which is no event here.
+    if (isHeld(lrm, local, service, operation, permission, nowMs)) untilMs = Math.min(untilMs, nowMs + heldGapMs);
+    else if (operation === null) untilMs = Math.min(untilMs, nextLookMs(local, service, isCutOff, nowMs));
+    else {
+      due.push({ local, service, operation });
+      return;
+    }
+    local.queuedSinceMs = null;
+  };
+  for (const service of lrm.mine) untilMs = Math.min(untilMs, followClocks(lrm, service, permission, nowMs));
+  if (isCutOff) for (const sid of lrm.services.keys()) look(sid);
+  else {
+    for (const { sid } of lrm.mine) look(sid);
+    for (const { sid } of lrm.incoming) look(sid);
+    for (const sid of lrm.unknown) if (isForeign(lrm, state.services[sid])) look(sid);
+  }
+  const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isCutOff, nowMs);
+  for (const { local, service, operation } of admitted) {
+    if (operation === 'migrate') local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
+    untilMs = Math.min(untilMs, operation === 'migrate' ? (local.moveDeadlineMs ?? untilMs) : untilMs);
+    if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
+    begin(lrm, local, service, operation, effects, stopLimitMs(permission, local.sid, nowMs));
+  }
+  lrm.overdue = overdue;
+  untilMs = Math.min(untilMs, nextMs, lookAtOff(lrm, state, nowMs, effects));
+  lrm.idle = { standing, untilMs, isHeldBack: admitted.length < due.length };
+}
+
+function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
+  return service !== undefined && !isMine(lrm, service) && !isIncoming(lrm, service);
+}
+
+/** Follows the start delay and the migration timeout of a service, and returns when the next of them ends. */
+function followClocks(lrm: Lrm, service: ServiceRecord, { isDraining }: Permission, nowMs: number): number {
+  const local = lrm.services.get(service.sid);
+  if (local === undefined) return Number.POSITIVE_INFINITY;
+  const readyMs = noteReadiness(lrm, local, service, nowMs);
+  if (local.moveDeadlineMs === null) return readyMs;
+  if (!isDraining && lrm.operations.get(local.operationId ?? 0)?.operation !== 'migrate') local.moveDeadlineMs = null;
+  const deadlineMs = local.moveDeadlineMs ?? Number.POSITIVE_INFINITY;
+  if (local.isOutOfTime !== nowMs >= deadlineMs) {
+    local.isOutOfTime = nowMs >= deadlineMs;
+    noteChange(lrm);
+  }
+  return local.isOutOfTime ? readyMs : Math.min(readyMs, deadlineMs);
+}
+
+/**
+ * Returns how long a stop may take before it is forced; null: as long as usual. A resource agent cannot be forced: it would be
+ * killed, and nobody would know whether the service runs.
+ */
+function stopLimitMs({ forcedStopMs }: Permission, sid: string, nowMs: number): number | null {
+  return forcedStopMs === null || typeOf(sid) === 'ocf' ? null : Math.max(0, forcedStopMs - nowMs);
+}
+
+/** Begins a look at the stopped service that is due for one, and returns when the next one is due. */
+function lookAtOff(lrm: Lrm, { services }: ClusterState, nowMs: number, effects: Effect[]): number {
+  const [sid] = lrm.off;
+  const local = sid === undefined ? undefined : lrm.services.get(sid);
+  const service = sid === undefined ? undefined : services[sid];
+  if (sid === undefined || local === undefined || service === undefined) return Number.POSITIVE_INFINITY;
+  const dueMs = Math.max(lrm.lookedAtOffMs + offGapMs, local.lookedMs + offIntervalMs);
+  if (nowMs < dueMs) return dueMs;
+  lrm.lookedAtOffMs = nowMs;
+  // It goes to the end of the queue.
+  lrm.off.delete(sid);
+  lrm.off.add(sid);
+  if (local.operationId === null && local.condition === 'stopped') begin(lrm, local, service, 'monitor', effects);
+  return nowMs + offGapMs;
+}
+
+/** Returns when a service for which nothing is due now has to be looked at again, if nothing changes until then. */
+function nextLookMs(local: LocalService, service: ServiceRecord, isCutOff: boolean, nowMs: number): number {
+  if (nowMs < local.retryMs) return local.retryMs;
+  if (isCutOff) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
+  // The target of a move says in its heartbeats when it is ready.
+  if (service.state === 'migrate') return nowMs;
+  const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
+  return isMonitored ? Math.max(local.nextMonitorMs, nowMs + monitorGapMs) : Number.POSITIVE_INFINITY;
+}
+
+function nextOperation(
+  lrm: Lrm,
+  local: LocalService,
+  service: ServiceRecord,
+  permission: Permission,
+  nowMs: number,
+): Operation | null {
+  const { stopsAll, isCurrent } = rightsOf[permission.standing];
+  if (stopsAll && local.hasFailedToRun && local.condition === 'broken') return 'stop';
+  if (nowMs < local.retryMs) return local.isToBeProbed ? 'monitor' : null;
+  // Monitoring changes nothing, so it needs no permission.
+  if (local.condition === 'unknown') return 'monitor';
+  const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
+  if (permission.standing === 'isolated') {
+    // Nothing may run here from now on, whoever has started it. So this node also goes on looking.
+    if (mayNeedStop) return local.failure === null ? 'stop' : null;
+    return nowMs >= local.nextMonitorMs ? 'monitor' : null;
+  }
+  if (!isMine(lrm, service)) return null;
+  if (stopsAll) return (mayNeedStop || isAskedToStop(local, service)) && local.failure === null ? 'stop' : null;
+  if (!isCurrent && !(service.state === 'started' && mayStart(permission, local))) return null;
+  switch (service.state) {
+    case 'request_stop':
+    case 'relocate':
+      return isAskedToStop(local, service) && local.failure === null ? 'stop' : null;
+    case 'migrate':
+      if (local.condition === 'broken') return local.failure === null ? 'stop' : null;
+      return local.condition === 'running' && !local.done ? nextOfMove(lrm, local, service, permission, nowMs) : null;
+    case 'fence':
+      // This node was back before it was fenced. The manager waits until it says whether the service runs here.
+      return local.condition === 'broken' && local.failure === null ? 'stop' : null;
+    case 'started':
+      return keepStarted(lrm, local, service, permission, nowMs);
+    default:
+      return null;
+  }
+}
+
+function mayStart({ standing }: Permission, { runningSinceMs }: LocalService): boolean {
+  const { starts } = rightsOf[standing];
+  return starts === 'all' || (starts === 'seen-running' && runningSinceMs > 0);
+}
+
+/**
+ * True if the manager waits for a stop. It is carried out even if the service does not run, since its result is the
+ * proof.
+ */
+function isAskedToStop({ done }: LocalService, { state }: ServiceRecord): boolean {
+  return !done && (state === 'request_stop' || state === 'relocate');
+}
+
+/**
+ * Begins the move when the target is ready. Only this node knows whether the move has begun, so only it can give it up.
+ */
+function nextOfMove(
+  lrm: Lrm,
+  local: LocalService,
+  service: ServiceRecord,
+  permission: Permission,
+  nowMs: number,
+): Operation | null {
+  if (!isCalledBack(service)) {
+    if (permission.isAwaited(service)) return 'migrate';
+    if (local.giveUpMs === 0) local.giveUpMs = nowMs + awaitMs;
+    if (permission.isInView(service.targetId) && nowMs < local.giveUpMs) return null;
+    local.detail = 'the target was not ready in time';
+  }
+  local.done = true;
+  noteChange(lrm);
+  return null;
+}
+
+function keepStarted(
+  lrm: Lrm,
+  local: LocalService,
+  service: ServiceRecord,
+  permission: Permission,
+  nowMs: number,
+): Operation | null {
+  const isDeprived =
+    local.condition === 'running' && local.failure === null && failedRequirement(lrm, service) !== null;
+  if (isDeprived) return 'stop';
+  if (local.condition === 'running' || local.hasVanished) return nowMs >= local.nextMonitorMs ? 'monitor' : null;
+  if (local.failure !== null) return null;
+  if (local.condition === 'broken') return 'stop';
+  if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
+    return mayStart(permission, local) ? 'start' : null;
+  }
+  // A start would make a second copy. After this failure, the manager assigns the service to the node that runs it.
+  local.failure = 'it was not started, because it already runs on another node';
+  noteChange(lrm);
+  return null;
+}
+
+/** @param limitMs a stop is forced after this time; null: after the usual one */
+export function begin(
+  lrm: Lrm,
+  local: LocalService,
+  service: ServiceRecord,
+  operation: Operation,
+  effects: Effect[],
+  limitMs: number | null = null,
+): void {
+  assert(
+    operation === 'monitor' || operation === 'stop' || isMine(lrm, service),
+    `${operation} of ${service.sid}, which is not assigned to this node`,
+  );
+  const operationId = lrm.nextOperationId++;
+  local.operationId = operationId;
+  local.isToBeProbed = false;
+  local.queuedSinceMs = null;
+  if (operation !== 'monitor') local.hasFailedToRun = false;
+  if (operation === 'start') local.attempts++;
+  lrm.operations.set(operationId, { sid: local.sid, operation });
+  noteChange(lrm, isHere(lrm, local) && !isSettled(local, service));
+  const ownMs = timeoutOf(service, operation);
+  const timeoutMs = operation === 'stop' && limitMs !== null ? Math.min(ownMs ?? limitMs, limitMs) : ownMs;
+  const targetId = operation === 'migrate' ? service.targetId : null;
+  const isToResume = local.arrivesHalted || isDueToResume(lrm, service);
+  effects.push({ type: 'operate', operationId, operation, service, timeoutMs, targetId, isToResume });
+}
+
+/** Null: the driver's default. A migration is cancelled by `reconcile` instead. */
+function timeoutOf(service: ServiceRecord, operation: Operation): number | null {
+  // A guest whose storage hangs cannot shut down.
+  if (operation === 'stop' && isToBeKilled(service)) return 0;
+  if (operation === 'stop' && service.stopTimeoutS !== null) return service.stopTimeoutS * 1_000;
+  const { timeoutStartS: start, timeoutStopS: stop, timeoutMonitorS: monitor } = service;
+  return { start, stop, monitor, migrate: 0 }[operation] * 1_000 || null;
+}
+
+const announcements = { start: 'starting', stop: 'stopping', migrate: 'moving' } as const;
+
+function announce(
+  lrm: Lrm,
+  local: LocalService,
+  service: ServiceRecord,
+  operation: Exclude<Operation, 'monitor'>,
+  { standing }: Permission,
+  effects: Effect[],
+): void {
+  const { sid, attempts } = local;
+  const attempt = operation === 'start' && attempts > 0 ? ` (attempt ${attempts + 1})` : '';
+  const isRequested = operation !== 'stop' || service.state === 'request_stop' || service.state === 'relocate';
+  const reasonToStopAll = standing === 'leaving' ? 'this node shuts down' : 'this node is cut off';
+  const failed = failedRequirement(lrm, service);
+  const reasonToRestart = failed === null ? 'it is not in a clean state' : `it requires ${failed}, which has failed`;
+  const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : reasonToRestart;
+  const reason = isRequested ? service.reason : ownReason;
+  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${attempt}: ${reason}`, { sid, operation });
+}
