@@ -3,6 +3,8 @@
  *
  * A monitor operation never waits for a probe. It judges by the probes that have ended, and begins the next one in the
  * background if that is due. So only what is monitored is probed, and a resource has at most one probe under way.
+ *
+ * A start begins the first probe. Until one succeeds, results have `awaitsProbe`, which holds back dependants.
  */
 
 import { constants } from 'node:fs';
@@ -41,7 +43,12 @@ export function withProbes(
     run: async (operation, definition, timeoutMs) => {
       if (operation !== 'monitor') probes.forget(definition.sid);
       const result = await driver.run(operation, definition, timeoutMs);
-      return operation === 'monitor' && result.outcome === 'running' ? probes.judge(definition, result) : result;
+      if (operation === 'stop' || result.outcome !== 'running') return result;
+      return probes.judge(definition, result, operation === 'start');
+    },
+    onChange: (listener) => {
+      probes.onFirstSuccess = listener;
+      driver.onChange?.(listener);
     },
     ...(migrate && {
       migrate: (definition, targetNode, watch) => {
@@ -76,6 +83,8 @@ function withDefaults(definition: ResourceDefinition) {
   };
 }
 
+type RunningResult = OperationResult & { readonly outcome: 'running' };
+
 /** The health of a resource since it was started or found running here. */
 interface Health {
   /** The setting. If it changes, the record begins anew. */
@@ -100,6 +109,8 @@ const lateMs = 10_000;
 const keptMs = 2 * 3_600_000;
 
 class Probes {
+  /** Lets the core monitor at once, so that dependants do not wait for the next interval. */
+  onFirstSuccess: (sid: string) => void = () => undefined;
   readonly #now: () => number;
   readonly #healths = new Map<string, Health>();
   /** Resources with a probe under way. */
@@ -117,9 +128,9 @@ class Probes {
     this.#healths.delete(sid);
   }
 
-  /** Returns the result of a monitor operation that has found the resource running, or a failure in its place. */
-  judge(definition: ResourceDefinition, result: OperationResult): OperationResult {
-    const { probe: text, probeIntervalS, probeFailures } = withDefaults(definition);
+  /** Returns the result of a start or a monitor that has found the resource running, or a failure in its place. */
+  judge(definition: ResourceDefinition, result: RunningResult, isStart: boolean): OperationResult {
+    const { probe: text, probeIntervalS, probeFailures, probeStartS } = withDefaults(definition);
     const { sid } = definition;
     const probe = parseProbe(text);
     if (probe === null || result.paused) {
@@ -140,9 +151,10 @@ class Probes {
       };
     }
     if (!this.#underWay.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
-      void this.#probe(probe, definition, health);
+      void this.#probe(probe, definition, health, isStart);
     }
-    return result;
+    const isAwaited = !health.hasSucceeded && nowMs - health.sinceMs < probeStartS * 1_000;
+    return isAwaited ? { ...result, awaitsProbe: true } : result;
   }
 
   #healthOf(sid: string, probe: string, nowMs: number): Health {
@@ -158,8 +170,11 @@ class Probes {
     return health;
   }
 
-  /** Never rejects. */
-  async #probe(probe: Probe, definition: ResourceDefinition, health: Health): Promise<void> {
+  /**
+   * Never rejects.
+   * @param isEarly the resource has only just started, so a failure does not count, however short `probeStartS` is
+   */
+  async #probe(probe: Probe, definition: ResourceDefinition, health: Health, isEarly: boolean): Promise<void> {
     const { probeTimeoutS, probeStartS } = withDefaults(definition);
     const { sid } = definition;
     const timeoutMs = probeTimeoutS * 1_000;
@@ -182,9 +197,12 @@ class Probes {
     health.isHeldUp = false;
     health.endedMs = this.#now();
     if (failure === null) {
+      // A probe of an earlier run says nothing about this one.
+      const isFirst = !health.hasSucceeded && this.#healths.get(sid) === health;
       health.hasSucceeded = true;
       health.failures = 0;
-    } else if (health.hasSucceeded || health.endedMs - health.sinceMs >= probeStartS * 1_000) {
+      if (isFirst) this.onFirstSuccess(sid);
+    } else if (health.hasSucceeded || (!isEarly && health.endedMs - health.sinceMs >= probeStartS * 1_000)) {
       health.failures++;
       health.reason = failure;
     }

@@ -322,3 +322,83 @@ t.test('a driver keeps its optional abilities', async (t) => {
   t.notOk('migrate' in other);
   t.match(await other.find?.('vm:1'), { definition: 'vm:1' });
 });
+
+/** A resource with a command as its probe. The test decides when and how each probe ends. */
+function booting(settings: Partial<ResourceDefinition> = {}) {
+  const pending: ((status: number) => void)[] = [];
+  const output = { stdout: '', stderr: '', truncated: false };
+  const run: CommandRunner = () =>
+    new Promise((resolve) => pending.push((status) => resolve({ kind: 'exit', status, ...output })));
+  const made = resource({ probe: 'command:/bin/true', probeStartS: 300, ...settings }, run);
+  const changed: string[] = [];
+  made.driver.onChange?.((sid) => changed.push(sid));
+  const start = async (): Promise<OperationResult> => {
+    const result = await made.driver.run('start', made.definition);
+    await sleep(20);
+    return result;
+  };
+  const endProbe = async (status: number): Promise<void> => {
+    pending.shift()?.(status);
+    await sleep(20);
+  };
+  return { ...made, pending, changed, start, endProbe };
+}
+
+const awaiting = { ...running, awaitsProbe: true };
+
+t.test('a resource awaits its probe until the first success, which is announced once', async (t) => {
+  const { start, look, endProbe, pending, changed } = booting();
+  t.strictSame(await start(), awaiting);
+  t.equal(pending.length, 1, 'the start begins the first probe');
+  await endProbe(1);
+  t.strictSame(await look(), awaiting);
+  t.same(changed, []);
+  await endProbe(0);
+  t.same(changed, ['ocf:web'], 'although the driver has no onChange of its own');
+  t.strictSame(await look(), running);
+  await endProbe(0);
+  t.same(changed, ['ocf:web']);
+  t.strictSame(await start(), awaiting, 'each start needs its own success');
+});
+
+t.test('a probe of an earlier run does not make a resource ready', async (t) => {
+  const { start, look, endProbe, changed } = booting();
+  await start();
+  await start();
+  await endProbe(0);
+  t.same(changed, []);
+  t.strictSame(await look(), awaiting);
+});
+
+t.test('nothing is awaited after the time for the start, without a probe, or while paused', async (t) => {
+  const late = booting();
+  await late.start();
+  t.strictSame(await late.look({}, 299_000), awaiting);
+  t.strictSame(await late.look({}, 1_000), running);
+  t.strictSame(await booting({ probe: '' }).start(), running);
+  const paused = booting();
+  paused.state.result = { ...running, paused: 'other' };
+  t.strictSame([await paused.start(), await paused.look()], [paused.state.result, paused.state.result]);
+});
+
+t.test('the probe that a start begins cannot fail the resource', async (t) => {
+  const { start, look, endProbe } = booting({ probeStartS: 0 });
+  await start();
+  await endProbe(1);
+  t.strictSame(await look(), running);
+  await endProbe(1);
+  t.equal((await look()).outcome, 'failed');
+});
+
+t.test('the changes that a driver announces still reach the listener', async (t) => {
+  const changed: string[] = [];
+  const inner: ResourceDriver = {
+    type: 'vm',
+    validate: async () => undefined,
+    run: async () => running,
+    monitorIntervalMs: async () => 1_000,
+    onChange: (listener) => listener('vm:1'),
+  };
+  withProbes(inner).onChange?.((sid) => changed.push(sid));
+  t.same(changed, ['vm:1']);
+});
