@@ -85,12 +85,20 @@ export class Libvirt {
   readonly #connection: string;
   readonly #answerMs: number;
   readonly #hasMigrated: (uuid: string) => boolean;
+  #endMs: number | null = null;
 
   constructor(bus: Pick<Bus, 'call' | 'watch'>, { connection, answerMs, hasMigrated }: LibvirtOptions = {}) {
     this.#hasMigrated = hasMigrated ?? (() => false);
     this.#bus = bus;
     this.#connection = connection ?? '/org/libvirt/QEMU';
     this.#answerMs = answerMs ?? 20_000;
+  }
+
+  /** Returns the same libvirt, but each call waits until this time of `performance.now()`, be that sooner or later than usual. */
+  until(endMs: number): Libvirt {
+    const limited = new Libvirt(this.#bus, { connection: this.#connection, hasMigrated: this.#hasMigrated });
+    limited.#endMs = endMs;
+    return limited;
   }
 
   /** Calls the listener for each lifecycle event. Events are lost while libvirtd restarts. */
@@ -245,13 +253,18 @@ export class Libvirt {
    * @param goesOn it goes on from the memory that was saved here, if there is any; else that is discarded
    * May be refused, see `isRefusal`.
    */
-  async start(path: string, goesOn: boolean): Promise<void> {
-    await this.#call(domainMethod(path, 'Create', 'u', goesOn ? 0 : forceBoot), startMs);
+  async start(path: string, goesOn: boolean, timeoutMs?: number): Promise<void> {
+    await this.#call(domainMethod(path, 'Create', 'u', goesOn ? 0 : forceBoot), this.#startMs(timeoutMs));
   }
 
   /** Boots a VM that is off from this XML, which holds for this run only: its definition stays as it is. May be refused. */
-  async startWith(xml: string): Promise<void> {
-    await this.#call(this.#connectMethod('DomainCreateXML', 'su', xml, 0), startMs);
+  async startWith(xml: string, timeoutMs?: number): Promise<void> {
+    await this.#call(this.#connectMethod('DomainCreateXML', 'su', xml, 0), this.#startMs(timeoutMs));
+  }
+
+  /** A start that is abandoned before libvirt has taken it up could begin after the stop that follows has found the VM off. */
+  #startMs(timeoutMs = startMs): number {
+    return Math.max(this.#answerMs, Math.ceil(timeoutMs));
   }
 
   async pressPowerButton(path: string): Promise<void> {
@@ -292,7 +305,8 @@ export class Libvirt {
     }
   }
 
-  #call(method: Method, timeoutMs = this.#answerMs): Promise<readonly unknown[]> {
+  #call(method: Method, usualMs = this.#answerMs): Promise<readonly unknown[]> {
+    const timeoutMs = this.#endMs === null ? usualMs : Math.max(1, Math.ceil(this.#endMs - performance.now()));
     return this.#bus.call({ ...method, timeoutMs });
   }
 

@@ -176,8 +176,8 @@ export class Ownership implements DefinitionKeeper {
   }
 
   /** Returns the path of a VM in libvirt; null if there is no copy here. */
-  async find({ uuid }: Domain): Promise<string | null> {
-    const path = await this.#libvirt.findByUuid(uuid);
+  async find({ uuid }: Domain, libvirt = this.#libvirt): Promise<string | null> {
+    const path = await libvirt.findByUuid(uuid);
     this.#events.listen();
     return path;
   }

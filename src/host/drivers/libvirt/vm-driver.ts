@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
 import { list } from '../../../core/names.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import { settingDefaults } from '../../../core/state/settings.js';
 import type {
   Finding,
   Flaw,
@@ -76,7 +77,7 @@ export interface VmDriverOptions {
 }
 
 export interface VmTimes {
-  /** Time for a start that is under way already. */
+  /** Time for a start that is under way already, unless the start has a timeout. */
   readonly startMs: number;
   /** A guest that has not shut down by then loses its power, unless the stop names another time. */
   readonly stopMs: number;
@@ -99,8 +100,14 @@ const monitorIntervalMs = 10_000;
 const destroyedMs = 30_000;
 /** The UEFI variables of a machine that runs are read after this time. A guest changes them at most a few times per boot. */
 const variablesMs = 300_000;
-const longestMigrationMs = 3_600_000;
-/** A start or a stop waits this long for a libvirt that does not answer. */
+/** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
+const migrationGraceMs = 60_000;
+/**
+ * QEMU throttles the vCPUs one step further after every second pass in which the guest dirties more than half as much memory
+ * as is copied. Its defaults, 20 % and 10 %, take 18 passes to reach the maximum of 99 %. These take 10.
+ */
+const autoConverge = ['--auto-converge', '--auto-converge-initial', '30', '--auto-converge-increment', '20'];
+/** A stop, or a start without a timeout, waits this long for a libvirt that does not answer. */
 const silentMs = 120_000;
 
 export class VmDriver implements ResourceDriver {
@@ -233,14 +240,17 @@ export class VmDriver implements ResourceDriver {
 
   async run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
     const killFromMs = performance.now() + (operation === 'stop' ? (timeoutMs ?? this.#times.stopMs) : 0);
+    const endMs = operation === 'stop' || timeoutMs === undefined ? null : performance.now() + timeoutMs;
+    // Only questions get the deadline of a monitor. A command that is abandoned early could take effect in the next operation.
+    const asked = operation === 'monitor' && endMs !== null ? this.#libvirt.until(endMs) : this.#libvirt;
     let hasAnswered = false;
     const work = async (): Promise<Judgement> => {
       const machine = this.definitions.parse(resource);
-      const path = await this.definitions.find(machine.domain);
+      const path = await this.definitions.find(machine.domain, asked);
       hasAnswered = true;
-      if (operation === 'start') return this.#start(machine, path);
+      if (operation === 'start') return this.#start(machine, path, endMs);
       if (path === null) return this.#afterEnd(machine, null, 'libvirt on this node does not know it', false);
-      if (operation === 'monitor') return this.#monitor(machine, path);
+      if (operation === 'monitor') return this.#monitor(machine, path, asked);
       if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(machine.domain))) {
         const { result } = await this.#look(path);
         if (result.outcome === 'running') return result;
@@ -256,7 +266,7 @@ export class VmDriver implements ResourceDriver {
         } catch (error) {
           // libvirt often hangs together with the storage, and then only a reset of this node helps.
           const patienceMs = resource.isStoppedForStorage ? 0 : silentMs;
-          if (!isSilence(error) || performance.now() >= killFromMs + patienceMs) throw error;
+          if (!isSilence(error) || performance.now() >= (endMs ?? killFromMs + patienceMs)) throw error;
           await sleep(this.#times.lookAgainMs);
         }
       }
@@ -283,13 +293,14 @@ export class VmDriver implements ResourceDriver {
       const { result: before } = await this.#look(path);
       if (hanging !== null) return { ...before, detail: `a move would freeze it, because ${hanging}` };
       await this.#makePersistent(this.definitions.parse(resource), path);
+      if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
       const uri = this.#migrateUri.replace('{node}', targetNode);
       // While the call over D-Bus runs, libvirt-dbus answers nearly all others late.
       const virsh = this.#runVirsh({
         file: 'virsh',
-        args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri],
+        args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge],
         environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-        timeoutMs: longestMigrationMs,
+        timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
         killGraceMs: 5_000,
         keepBytes: 4_096,
       });
@@ -332,14 +343,17 @@ export class VmDriver implements ResourceDriver {
    * Returns what a machine does. One that is moving does not count as running, although it still runs here: the move goes
    * on without the agent that began it. If this node kept the machine, it would start it again when it has left.
    */
-  async #look(path: string): Promise<{ readonly status: DomainStatus; readonly result: Judgement }> {
+  async #look(
+    path: string,
+    libvirt = this.#libvirt,
+  ): Promise<{ readonly status: DomainStatus; readonly result: Judgement }> {
     let unanswered: unknown = null;
-    const isLeaving = await this.#libvirt.isLeaving(path).catch((error: unknown) => {
+    const isLeaving = await libvirt.isLeaving(path).catch((error: unknown) => {
       unanswered = error;
       return false;
     });
     // The status comes second, so that it shows the end of a move that ends between the two questions.
-    const status = await this.#libvirt.statusOf(path);
+    const status = await libvirt.statusOf(path);
     // libvirt refuses the first question if the VM is off, or arriving.
     if (unanswered !== null && status.state !== 'off' && judge(status) !== isMoving) throw unanswered;
     return { status, result: isLeaving && status.state !== 'off' ? isMoving : judge(status) };
@@ -363,11 +377,11 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #monitor(machine: Vm, path: string): Promise<Judgement> {
+  async #monitor(machine: Vm, path: string, asked: Libvirt): Promise<Judgement> {
     const { sid, isHere, isElsewhere, isCalledBack, isToResume } = machine.resource;
     // This question comes first: memory that was saved before the machine ran is older than its disks.
-    const isStale = !this.#readMs.has(sid) && (await this.#libvirt.hasSavedState(path));
-    const { status, result } = await this.#look(path);
+    const isStale = !this.#readMs.has(sid) && (await asked.hasSavedState(path));
+    const { status, result } = await this.#look(path, asked);
     // An earlier agent has begun the move.
     if (result === isMoving && isCalledBack) await this.#libvirt.abortJob(path).catch(unlessRefused);
     if (result.outcome === 'stopped') {
@@ -399,11 +413,12 @@ export class VmDriver implements ResourceDriver {
     return this.definitions.track(vm, purpose).catch(() => ({ vm, xml: vm.cluster.xml }));
   }
 
-  async #start(given: Vm, known: string | null): Promise<Judgement> {
+  /** @param endMs the end of its timeout; null if it has none */
+  async #start(given: Vm, known: string | null, endMs: number | null): Promise<Judgement> {
     const status = known === null ? null : await this.#libvirt.statusOf(known);
     if (await this.#runs.follow(given.resource, status)) return vanished(status);
     if (known !== null) {
-      const before = await this.#afterStart(known);
+      const before = await this.#afterStart(known, endMs);
       // If it is unclear, the machine may be arriving from another node just now.
       if (before.outcome === 'running' || before.outcome === 'unclear') return before;
       const end = before.outcome === 'failed' ? await this.#cutPower(given, known) : before;
@@ -425,18 +440,19 @@ export class VmDriver implements ResourceDriver {
     this.#readMs.delete(machine.resource.sid);
     await this.#lastWrites.forget(machine.domain.uuid);
     this.#onPrepared(machine.resource.sid);
-    const refusal = await this.#launch(machine, path, emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null);
+    const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
+    const refusal = await this.#launch(machine, path, liveXml, endMs);
     if (refusal !== null) return refusal;
     await this.#runs.set(machine.resource.sid, true);
-    return { ...(await this.#afterStart(path)), ...changeOf(vm.cluster, { xml, variables }) };
+    return { ...(await this.#afterStart(path, endMs)), ...changeOf(vm.cluster, { xml, variables }) };
   }
 
   /**
    * Returns what a machine does once libvirt has started it. A start can be under way because the answer to it was lost, or
    * because an earlier agent has asked for it. It must not seem that nothing has begun.
    */
-  async #afterStart(path: string): Promise<Judgement> {
-    for (const giveUpMs = performance.now() + this.#times.startMs; ; await sleep(this.#times.lookAgainMs)) {
+  async #afterStart(path: string, endMs: number | null): Promise<Judgement> {
+    for (const giveUpMs = endMs ?? performance.now() + this.#times.startMs; ; await sleep(this.#times.lookAgainMs)) {
       const status = await this.#libvirt.statusOf(path);
       const judged = judge(status);
       if (status.state !== 'paused' || status.reason !== pausedBy.start) return judged;
@@ -451,12 +467,18 @@ export class VmDriver implements ResourceDriver {
    * restarted on its node.
    * @param liveXml replaces its definition for this run
    */
-  async #launch({ resource, domain }: Vm, path: string, liveXml: string | null): Promise<Judgement | null> {
+  async #launch(
+    { resource, domain }: Vm,
+    path: string,
+    liveXml: string | null,
+    endMs: number | null,
+  ): Promise<Judgement | null> {
     for (let isRepeated = false; ; isRepeated = true) {
+      const leftMs = endMs === null ? undefined : endMs - performance.now();
       try {
         await (liveXml === null
-          ? this.#libvirt.start(path, resource.isHere === true)
-          : this.#libvirt.startWith(liveXml));
+          ? this.#libvirt.start(path, resource.isHere === true, leftMs)
+          : this.#libvirt.startWith(liveXml, leftMs));
         return null;
       } catch (error) {
         if (!isRefusal(error)) throw error;
