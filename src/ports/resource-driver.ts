@@ -128,7 +128,7 @@ export const runsTwice: Finding = {
 
 /** Follows a migration, and can cancel it. */
 export interface MoveWatch {
-  /** Cancels the migration. The resource then stays, unless it has already left. */
+  /** Cancels the migration, even one that has not begun. The resource then stays, unless it has already left. */
   readonly cancelled: AbortSignal;
   /** Called now and then with a few words for people that say how far the migration is. */
   readonly onProgress: (detail: string) => void;
@@ -199,8 +199,8 @@ export interface ResourceDriver {
    */
   check?(definition: ResourceDefinition): Promise<readonly Finding[]>;
   /**
-   * Says what a resource loses when it moves or starts elsewhere, as sentences with a remedy. Whoever adds it is told.
-   * Absent if nothing can be lost.
+   * Says what will not work as the operator may expect, such as what a resource loses when it moves, as sentences with a
+   * remedy. `holdfast add` shows them. Absent if the type has nothing to say.
    */
   remarks?(definition: ResourceDefinition): Promise<readonly string[]>;
   /** Finds the storage behind the paths of its disks on this node. Rejects if that does not answer. Absent if the type has no disks. */
@@ -209,8 +209,9 @@ export interface ResourceDriver {
   flawOf?(definition: ResourceDefinition): Flaw | null;
   /**
    * Carries out one operation. Never rejects: failures are in the result. The caller must run only one operation per
-   * resource at a time. Without `timeoutMs` the timeout is that of the resource agent's metadata, or 20 s. A timeout of
-   * 0 stops the resource at once, by force, if its type supports that.
+   * resource at a time. `timeoutMs` replaces the default of the type or the resource agent, be it longer or shorter. The
+   * limits in the file of a systemd unit still apply. A timeout of 0 stops the resource at once, by force, if its type
+   * supports that.
    */
   run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<OperationResult>;
   /**

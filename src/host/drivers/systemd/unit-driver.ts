@@ -33,6 +33,8 @@ export interface UnitTimes {
   readonly stopAgainMs: number;
   /** Killed processes get this long to disappear. */
   readonly killedMs: number;
+  /** A monitor whose timeout is over gets this long for its last questions to systemd. */
+  readonly answerMs: number;
 }
 
 export interface UnitDriverOptions {
@@ -43,7 +45,7 @@ export interface UnitDriverOptions {
   readonly times?: Partial<UnitTimes>;
 }
 
-const defaultTimes: UnitTimes = { proveMs: 500, stopAgainMs: 2_000, killedMs: 30_000 };
+const defaultTimes: UnitTimes = { proveMs: 500, stopAgainMs: 2_000, killedMs: 30_000, answerMs: 1_000 };
 /** systemd tells of every change of a unit. This finds what was missed. */
 const monitorIntervalMs = 120_000;
 /** A monitor operation waits this long for a unit that somebody else is stopping. */
@@ -119,6 +121,29 @@ export class UnitDriver implements ResourceDriver {
     return [...twice, { text, prevents: false, ...(start.mend === undefined ? {} : { mend: start.mend }) }];
   }
 
+  /** Holdfast does not edit units, so systemd's own limits end an operation that the resource would give more time. */
+  async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
+    const { timeoutStartS = 0, timeoutStopS = 0 } = definition;
+    if (timeoutStartS === 0 && timeoutStopS === 0) return [];
+    const unit = this.unitOf(definition);
+    const state = await this.systemd.look(unit);
+    if (state.load !== 'loaded') return [];
+    const kind = kindOf(state);
+    const remarks: string[] = [];
+    for (const [operation, limit, wantedS] of [
+      ['start', kind.startLimit, timeoutStartS],
+      ['stop', kind.stopLimit, timeoutStopS],
+    ] as const) {
+      const ownS = Number(await this.systemd.property(state, kind.name, limit)) / 1e6;
+      if (ownS === 0 || ownS >= wantedS) continue;
+      const remedy = `set ${limit.replace('USec', 'Sec')}=${wantedS} with 'systemctl edit ${unit}' on each node`;
+      remarks.push(
+        `systemd aborts its ${operation} after ${ownS} s, before its ${operation} timeout is over: ${remedy}`,
+      );
+    }
+    return remarks;
+  }
+
   onChange(listener: (sid: string) => void): void {
     this.#listener = listener;
   }
@@ -176,18 +201,23 @@ export class UnitDriver implements ResourceDriver {
   async #run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<Judgement> {
     const unit = this.unitOf(definition);
     if (!existsSync(this.#systemdDirectory)) return unable('systemd does not run on this node');
-    if (operation === 'monitor') return this.#monitor(unit, definition.sid, timeoutMs);
+    if (operation === 'monitor') {
+      const monitor = this.#monitor(unit, definition.sid, timeoutMs);
+      return timeoutMs === undefined ? monitor : unlessLate(monitor, timeoutMs + this.#times.answerMs);
+    }
     return operation === 'start' ? this.#start(unit, definition, timeoutMs) : this.#stop(unit, definition, timeoutMs);
   }
 
   // ---- the operations ----
 
-  async #monitor(unit: string, sid: string, timeoutMs: number = monitorMs): Promise<Judgement> {
+  async #monitor(unit: string, sid: string, timeoutMs?: number): Promise<Judgement> {
+    const endMs = performance.now() + (timeoutMs ?? monitorMs);
     const isSettled = (state: UnitState) => runs(state) || (!state.hasJob && state.active !== 'deactivating');
     const isDecided = (state: UnitState) => isSettled(state) && !this.isBeingGuarded(state);
-    let state = await this.systemd.waitFor(unit, isDecided, performance.now() + timeoutMs);
+    let state = await this.#waitFor(unit, isDecided, endMs, timeoutMs !== undefined);
     if (state.sub === 'auto-restart') {
-      state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', performance.now() + restartMs);
+      const restartedMs = Math.min(performance.now() + restartMs, timeoutMs === undefined ? Infinity : endMs);
+      state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', restartedMs);
     }
     this.#follow(sid, state.path);
     if (runs(state)) return running;
@@ -227,7 +257,12 @@ export class UnitDriver implements ResourceDriver {
       return unable(`${error.reason} ${remedy}`);
     }
     const limitMs = timeoutMs ?? (await this.#limitMs(before, 'startLimit'));
-    let state = await this.systemd.waitFor(unit, ({ hasJob }) => !hasJob, performance.now() + limitMs);
+    let state = await this.#waitFor(
+      unit,
+      ({ hasJob }) => !hasJob,
+      performance.now() + limitMs,
+      timeoutMs !== undefined,
+    );
     if (state.hasJob) return { outcome: 'error', detail: `it has not started within ${limitMs / 1000} s` };
     if (runs(state) && (await this.#isUnproved(state))) {
       await sleep(this.#times.proveMs);
@@ -262,6 +297,23 @@ export class UnitDriver implements ResourceDriver {
     if (state.active === 'failed') await this.systemd.resetFailed(unit);
     if (!isKilled) return stopped('it has stopped');
     return stopped(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);
+  }
+
+  /** @param isPatient the operator has chosen `endMs`, so an unanswered call does not end the wait earlier */
+  async #waitFor(
+    unit: string,
+    isOver: (state: UnitState) => boolean,
+    endMs: number,
+    isPatient: boolean,
+  ): Promise<UnitState> {
+    for (;;) {
+      try {
+        return await this.systemd.waitFor(unit, isOver, endMs);
+      } catch (error) {
+        if (!isPatient || !isSilence(error) || performance.now() >= endMs) throw error;
+        await sleep(100);
+      }
+    }
   }
 
   /** Kills what a unit has left behind. Returns the processes that are still there at the end. */
@@ -313,6 +365,14 @@ function failure(error: unknown): Judgement {
   const detail = error instanceof Error ? error.message : String(error);
   if (error instanceof HoldfastError && !(error instanceof DBusError)) return unable(detail);
   return isSilence(error) ? unclear(detail) : { outcome: 'error', detail };
+}
+
+/** A monitor changes nothing in systemd, so it may be abandoned while a call is still pending. */
+function unlessLate(monitor: Promise<Judgement>, limitMs: number): Promise<Judgement> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => resolve(unclear('systemd has not answered within the monitor timeout')), limitMs);
+    monitor.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
 }
 
 function silent(error: unknown): null {

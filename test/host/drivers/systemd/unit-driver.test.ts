@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
+import { busErrors, DBusError } from '../../../../src/host/drivers/dbus/messages.js';
 import { findBootStart } from '../../../../src/host/drivers/systemd/boot-start.js';
 import { ContainerDriver } from '../../../../src/host/drivers/systemd/container-driver.js';
 import { Systemd } from '../../../../src/host/drivers/systemd/systemd.js';
@@ -395,7 +396,8 @@ t.test('a container starts and stops', async (t) => {
 });
 
 t.test('a container whose start the guard refuses is no second copy', async (t) => {
-  const { fake, containers } = await start(t);
+  // No job ends here, so no signal wakes the driver.
+  const { fake, containers } = await start(t, 20);
   fake.add(webUnit, { active: 'activating', sub: 'start-pre' });
   const result = containers.run('monitor', web);
   await sleep(200);
@@ -422,4 +424,37 @@ t.test('a container that does not obey is killed at the deadline', async (t) => 
     fake.calls.findLast((call) => call.startsWith('Kill')),
     `KillUnit ${webUnit}`,
   );
+});
+
+t.test('a monitor with a timeout does not wait longer for a hung systemd', async (t) => {
+  const { fake, systemd } = await start(t);
+  fake.add('nginx.service');
+  // A call that is never answered would be repeated for a minute, and keep this process alive.
+  systemd.look = () => new Promise(() => undefined);
+  const units = new UnitDriver(systemd, { systemdDirectory: tmpdir(), times: { answerMs: 10 } });
+  const result = await Promise.race([units.run('monitor', nginx, 50), sleep(5_000, null, { ref: false })]);
+  t.match(result, { outcome: 'unclear', detail: /within the monitor timeout/ });
+});
+
+t.test('a start or a monitor with a timeout outlasts a call that systemd does not answer', async (t) => {
+  const { fake, systemd, units } = await start(t);
+  fake.add('nginx.service');
+  const waitFor = systemd.waitFor.bind(systemd);
+  const method = { destination: 'systemd', path: '/', interface: 'Manager', member: 'ListUnitsByNames' };
+  for (const operation of ['start', 'monitor'] as const) {
+    systemd.waitFor = async () => {
+      systemd.waitFor = waitFor;
+      throw new DBusError(busErrors.noReply, 'no answer', method);
+    };
+    t.match(await units.run(operation, nginx, 600_000), { outcome: 'running' }, operation);
+  }
+});
+
+t.test("a timeout that systemd's own limit undercuts gets a remark", async (t) => {
+  const { fake, units } = await start(t);
+  fake.add('nginx.service');
+  t.same(await units.remarks({ ...nginx, timeoutStartS: 90, timeoutStopS: 600 }), []);
+  t.match(await units.remarks({ ...nginx, timeoutStartS: 91 }), [
+    /its start after 90 s.*: set TimeoutStartSec=91 with/,
+  ]);
 });
