@@ -5,6 +5,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
+import { settingDefaults } from '../../../core/state/settings.js';
 import type {
   AgentDescription,
   Finding,
@@ -58,6 +59,7 @@ export interface OcfDriverOptions {
 const defaultTimeoutMs = 20_000;
 const defaultIntervalMs = 10_000;
 const keepBytes = 16 * 1024;
+const timeoutSettings = { start: 'timeoutStartS', stop: 'timeoutStopS', monitor: 'timeoutMonitorS' } as const;
 
 export class OcfDriver implements ResourceDriver {
   readonly type = 'ocf';
@@ -195,7 +197,7 @@ export class OcfDriver implements ResourceDriver {
     const action = await this.#action(operation, name);
     // A timeout of 0 asks for a stop by force. OCF has no such action, and an agent that is killed at once stops
     // nothing.
-    const limitMs = givenMs === 0 ? undefined : givenMs;
+    const limitMs = givenMs || (definition[timeoutSettings[operation]] ?? 0) * 1_000 || undefined;
     const timeoutMs = Math.min(maxTimeoutMs, limitMs ?? action?.timeoutMs ?? defaultTimeoutMs);
     const recurring = operation === 'monitor' && this.#running.has(definition.sid);
     // systemd-tmpfiles creates this directory, but not every machine runs it. Without the directory, agents fail
@@ -209,7 +211,7 @@ export class OcfDriver implements ResourceDriver {
           operation,
           instance: definition.sid.slice(this.type.length + 1),
           timeoutMs,
-          intervalMs: recurring ? (action?.intervalMs ?? defaultIntervalMs) : 0,
+          intervalMs: recurring ? effectiveIntervalMs(definition, action?.intervalMs ?? defaultIntervalMs) : 0,
           parameters: definition.parameters,
         }),
         ...baseEnvironment(name, this.#directories),
@@ -227,6 +229,13 @@ export class OcfDriver implements ResourceDriver {
     const { outcome } = await this.run('monitor', definition);
     return outcome === 'stopped' || outcome === 'unable' ? judged : { outcome: 'failed', detail: judged.detail };
   }
+}
+
+/** Returns the interval at which the resource is really monitored: a health probe may need a shorter one. */
+function effectiveIntervalMs(definition: ResourceDefinition, recommendedMs: number): number {
+  const { monitorIntervalS = 0, probe = '', probeIntervalS = settingDefaults.probeIntervalS } = definition;
+  const intervalMs = monitorIntervalS === 0 ? recommendedMs : monitorIntervalS * 1_000;
+  return probe === '' ? intervalMs : Math.min(intervalMs, probeIntervalS * 1_000);
 }
 
 function judge(

@@ -393,3 +393,24 @@ function exhaustDescriptors(): () => void {
     limit(before);
   };
 }
+
+t.test('the agent sees the timeouts and the interval of its resource', async (t) => {
+  const log = 'echo "$1 $OCF_RESKEY_CRM_meta_timeout $OCF_RESKEY_CRM_meta_interval" >>"$HERE/own-times"';
+  fake.agent('own-times', `${log}; [ "$1$OCF_RESKEY_port" != start1 ] || exit 5`);
+  const own = { ...definition('own-times'), timeoutStopS: 600, timeoutMonitorS: 90, monitorIntervalS: 45 };
+  await driver.run('start', own, 86_400_000);
+  await driver.run('monitor', own, 2_000);
+  await driver.run('monitor', { ...own, probe: 'command:/bin/true', probeIntervalS: 5 }, 90_000);
+  await driver.run('stop', own, 0);
+  await driver.run('start', { ...own, parameters: { port: '1' } }, 3_000);
+  t.same(fake.read('own-times').trim().split('\n'), [
+    'start 86400000 0',
+    'monitor 2000 45000',
+    'monitor 90000 5000',
+    // OCF has no forced stop, so it gets the full time.
+    'stop 600000 0',
+    'start 3000 0',
+    // The monitor that checks what a refused start has left.
+    'monitor 90000 0',
+  ]);
+});
