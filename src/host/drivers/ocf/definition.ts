@@ -102,14 +102,43 @@ const contentTypes: ReadonlyMap<string, ContentType> = new Map([
   ],
 ]);
 
-/**
- * Some agents declare a wrong type, such as `boolean` for a path. It is ignored if the agent's own default violates it.
- */
 function checkType(definition: ResourceDefinition, name: string, value: string, parameter: AgentParameter): void {
   const type = contentTypes.get(parameter.type);
-  if (type === undefined || value === '' || type.pattern.test(value)) return;
-  if (parameter.default !== undefined && parameter.default !== '' && !type.pattern.test(parameter.default)) return;
-  throw refused(definition, `requires ${type.rule} for ${name}, not ${quote(value)}`);
+  if (type === undefined || value === '' || type.pattern.test(value) || isMistyped(parameter, type)) return;
+  const others = documentedValues(parameter).filter((word) => !type.pattern.test(word));
+  if (others.includes(value)) return;
+  const rule = [type.rule, ...others.map(quote)].join(' or ');
+  throw refused(definition, `requires ${rule} for ${name}, not ${quote(value)}`);
+}
+
+/**
+ * Some agents declare a wrong type, such as `boolean` for a path. The agent's own default shows that. Without a default,
+ * a summary such as "Optional device name" does, unless it describes a switch, such as "Use the host name".
+ */
+function isMistyped({ default: preset = '', summary, description }: AgentParameter, type: ContentType): boolean {
+  if (preset !== '') return !type.pattern.test(preset);
+  return (
+    /\b(?:name|list|path)\.?$/i.test(summary) && /^(?:an?|the)(?: \w+)? (?:name|list|path|section)\b/i.test(description)
+  );
+}
+
+const quotedWord = /["'`]([\w.%+-]{1,32})["'`]/g;
+
+/**
+ * Returns the words that the description offers as values: `"safe" : …`, `set to "auto"`, `false or "auto"`. Other quoted
+ * words name commands or parameters, and an agent would silently take them for false.
+ */
+function documentedValues({ description }: AgentParameter): string[] {
+  const values = [...description.matchAll(quotedWord)].filter(({ 0: quoted, index }) => {
+    const before = description.slice(Math.max(0, index - 40), index);
+    const after = description.slice(index + quoted.length, index + quoted.length + 3);
+    return (
+      /^(?: ?[:=]| - )/.test(after) ||
+      /\b(?:set (?:\w+ ){0,2}to|specify|values? (?:is |are )?:?) ?$/i.test(before) ||
+      /\b(?:true|false|yes|no|number|integer)["'`]?(?:,|,? or) $/i.test(before)
+    );
+  });
+  return [...new Set(values.map(([, word = '']) => word))];
 }
 
 function malformed(sentence: string): HoldfastError {

@@ -30,6 +30,7 @@ import { XmlError } from '../xml.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
+import { readSource, remarksOn } from './remarks.js';
 import {
   type AgentDirectories,
   baseEnvironment,
@@ -114,6 +115,12 @@ export class OcfDriver implements ResourceDriver {
     }
   }
 
+  async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
+    const name = checkDefinition(definition);
+    const { path } = await findAgent(this.#directories.ocfRoot, name);
+    return remarksOn(name.full, await this.metaData(name), await readSource(path));
+  }
+
   async run(
     operation: ResourceOperation,
     definition: ResourceDefinition,
@@ -137,7 +144,7 @@ export class OcfDriver implements ResourceDriver {
 
   async describeAgent(agent: string): Promise<AgentDescription> {
     const { summary, parameters } = await this.metaData(parseAgentName(agent));
-    const described = [...parameters].map(([name, parameter]) => ({
+    const described = [...parameters].map(([name, { description: _, ...parameter }]) => ({
       name,
       ...parameter,
       default: parameter.default ?? null,

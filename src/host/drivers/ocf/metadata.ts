@@ -6,6 +6,8 @@ import { parseXml, plainText, type XmlElement, XmlError } from '../xml.js';
 export interface AgentMetaData {
   /** A few words about the agent; empty if it has none. */
   readonly summary: string;
+  /** The long description, in one line. */
+  readonly description: string;
   readonly parameters: ReadonlyMap<string, AgentParameter>;
   readonly actions: readonly AgentAction[];
 }
@@ -13,6 +15,8 @@ export interface AgentMetaData {
 export interface AgentParameter {
   /** A few words; empty if there are none. */
   readonly summary: string;
+  /** The long description, in one line. */
+  readonly description: string;
   readonly required: boolean;
   /** `string`, `integer`, `boolean`, or any other text. */
   readonly type: string;
@@ -44,14 +48,18 @@ export function parseMetaData(source: string): AgentMetaData {
     parameters.set(attribute(element, 'name'), parseParameter(element));
   }
   const actions = grandchildren(root, 'actions', 'action').map(parseAction);
-  return { summary: summaryOf(root), parameters, actions };
+  return { summary: summaryOf(root), description: textOf(root, 'longdesc'), parameters, actions };
 }
 
 const maxSummaryLength = 200;
 
 function summaryOf(element: XmlElement): string {
-  const description = element.children.find((child) => child.name === 'shortdesc');
-  return description === undefined ? '' : plainText(description).slice(0, maxSummaryLength);
+  return textOf(element, 'shortdesc').slice(0, maxSummaryLength);
+}
+
+function textOf(element: XmlElement, name: string): string {
+  const found = element.children.find((child) => child.name === name);
+  return found === undefined ? '' : plainText(found);
 }
 
 /**
@@ -103,6 +111,7 @@ function parseParameter(element: XmlElement): AgentParameter {
   const content = element.children.find((child) => child.name === 'content')?.attributes;
   return {
     summary: summaryOf(element),
+    description: textOf(element, 'longdesc'),
     required: ['1', 'true', 'yes'].includes(element.attributes.get('required') ?? '0'),
     type: content?.get('type') ?? 'string',
     default: content?.get('default'),

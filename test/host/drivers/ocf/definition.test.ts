@@ -90,3 +90,25 @@ t.test('no definition leads out of the provider’s directory', async (t) => {
   );
   t.pass();
 });
+
+t.test('a value that the agent documents is accepted, and a typo is not', async (t) => {
+  const parameter = (name: string, type: string, description: string, summary = '') =>
+    `<parameter name="${name}"><longdesc>${description}</longdesc><shortdesc>${summary}</shortdesc><content type="${type}"/></parameter>`;
+  const parameters = [
+    parameter('kill', 'boolean', '"true" : kill them "safe" : kill them carefully "false" : do not'),
+    parameter('threads', 'integer', "Set this to 'auto' for one per core."),
+    parameter('cache', 'boolean', 'Either true, false or "lazy".'),
+    parameter('force', 'boolean', 'Always shut down ("destroy") the domain, see "config".'),
+    parameter('device', 'boolean', 'An optional name for the disk.', 'Optional device name'),
+    parameter('qualify', 'boolean', 'Whether to use the full name.', 'Use the full name'),
+  ];
+  const actions = ['start', 'stop', 'monitor'].map((name) => `<action name="${name}"/>`).join('');
+  const metaData = `<resource-agent><parameters>${parameters.join('')}</parameters><actions>${actions}</actions></resource-agent>`;
+  fake.agent('words', 'exit 0', metaData);
+  const validate = (given: Record<string, string>) => driver.validate(definition('words', given));
+  await t.resolves(validate({ kill: 'safe', threads: 'auto', cache: 'lazy', device: 'disk1' }));
+  await t.rejects(validate({ kill: 'save' }), { message: /1, 0\) or 'safe' for kill, not 'save'$/ });
+  for (const given of [{ threads: 'safe' }, { force: 'destroy' }, { force: 'config' }, { qualify: 'ture' }]) {
+    await t.rejects(validate(given), { code: 'HF_AGENT' }, JSON.stringify(given));
+  }
+});

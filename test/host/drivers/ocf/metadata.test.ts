@@ -10,11 +10,11 @@ t.test('parameters and actions are read', async (t) => {
   const metaData = parseMetaData(plainMetaData);
   t.strictSame([...metaData.parameters.keys()], ['address', 'port', 'verbose', 'mistyped']);
   t.strictSame(metaData.parameters.get('address'), {
-    ...{ summary: '', required: true, type: 'string' },
+    ...{ summary: '', description: '', required: true, type: 'string' },
     default: undefined,
   });
   t.strictSame(metaData.parameters.get('port'), {
-    ...{ summary: 'the port & no <other>', required: false, type: 'integer' },
+    ...{ summary: 'the port & no <other>', description: '', required: false, type: 'integer' },
     default: '80',
   });
   t.equal(findAction(metaData, 'start')?.timeoutMs, 7000);
