@@ -60,7 +60,7 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   const wish = { fix: mutation.fix === true, isReal: context.isReal };
   const fixes = await mendObstacles(context, command, wish);
   // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
-  const remarks = (await driver.remarks?.(resource).catch(() => [])) ?? [];
+  const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
   const { warnings, ...kept } = await mendFlaw(driver, resource, wish);
   const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
   return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
@@ -136,7 +136,13 @@ export async function planSet(context: ChangeContext, mutation: Of<'set'>): Prom
   const changes = { ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-set', sid, changes, unset: parametersToUnset } as const;
   const moves = changes.group !== undefined || changes.failback !== undefined || changes.stack !== undefined;
-  return planned(sid, command, moves ? ruleWarnings(context, command) : []);
+  const isTimed = changes.timeoutStartS !== undefined || changes.timeoutStopS !== undefined || agent !== undefined;
+  const remarks = isTimed
+    ? await driverOf(context, sid)
+        .remarks?.({ ...known, ...changes })
+        .catch(() => [])
+    : [];
+  return planned(sid, command, [...(moves ? ruleWarnings(context, command) : []), ...(remarks ?? [])]);
 }
 
 function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: ServiceRecord): string {

@@ -115,7 +115,7 @@ export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: 
 /** True if none of the resources in this node's log runs here, and none may arrive. */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm, hasKnownAll, isolation } = cluster;
-  if (lrm.operations.size > 0 || !(hasKnownAll || isolation.areMovesOver)) return false;
+  if (!(hasKnownAll || isolation.areMovesOver)) return false;
   return hasLooked(node, cluster) && allStopped(lrm, isolation.areMovesOver);
 }
 

@@ -20,6 +20,7 @@ import {
   type Bundle,
   type CompiledRules,
   enabledRules,
+  isOfStack,
   nodeChoice,
   type RuleInput,
   type RuleNote,
@@ -60,7 +61,13 @@ function consistentRules(enabled: SortedRules): {
   const nodeAffinity = without(enabled.nodeAffinity, doubled);
   const nodeRuleOf = new Map(nodeAffinity.flatMap((rule) => rule.resources.map((sid) => [sid, rule] as const)));
   const resourceRules = [...enabled.together, ...enabled.apart];
-  const unusable = [...checkTwoResources(resourceRules), ...checkOnePriority(resourceRules, nodeRuleOf)];
+  const unusable = [
+    ...checkTwoResources(resourceRules),
+    ...checkOnePriority(
+      resourceRules.filter((rule) => !isOfStack(rule)),
+      nodeRuleOf,
+    ),
+  ];
   const joinable = without(enabled.together, unusable);
   const torn = checkOneNodeRulePerSet(togetherSets(joinable), nodeRuleOf);
   const whole = without(joinable, torn);

@@ -116,6 +116,11 @@ function rulesOfStacks(services: RuleInput['services']): ResourceAffinityRule[] 
   );
 }
 
+/** No rule of an operator has a colon in its id. */
+export function isOfStack({ id }: Rule): boolean {
+  return id.startsWith('stack:');
+}
+
 function isNodeAffinity(rule: Rule): rule is NodeAffinityRule {
   return rule.type === 'node-affinity';
 }

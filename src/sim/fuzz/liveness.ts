@@ -266,7 +266,11 @@ function isKeptOut(state: ClusterState, rules: RulesInForce, sid: string): boole
 }
 
 /** A service runs where it breaks a strict rule, or on a node of lower priority, although a better node is free. */
-function misplaced({ state, supplies, nowMs }: World, rules: RulesInForce, service: ServiceRecord): Problem[] {
+function misplaced(
+  { state, supplies, nowMs, declarations }: World,
+  rules: RulesInForce,
+  service: ServiceRecord,
+): Problem[] {
   const { sid, nodeId, failedMoves } = service;
   if (nodeId === null) return [];
   const group = [sid, ...matesOf(sid, rules)];
@@ -288,6 +292,9 @@ function misplaced({ state, supplies, nowMs }: World, rules: RulesInForce, servi
       'supply-on-probation':
         better.every(isOnProbation) || group.some((each) => state.services[each]?.rescue !== undefined),
       'fails-for-good': group.some(failsForGood),
+      'node-keeps-crashing':
+        breach === null &&
+        better.every((node) => declarations.filter((each) => each.nodeId === node.nodeId).length > 1),
     }),
   ];
 }

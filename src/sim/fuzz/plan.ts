@@ -5,6 +5,7 @@
 import type { TimedFault } from '../faults.js';
 import type { CorosyncTimes } from '../world/corosync.js';
 import type { NetworkOptions, SimNodeOptions } from '../world/options.js';
+import type { ResourceBehaviour } from '../world/resources.js';
 import { Random, type Range } from '../world/time.js';
 import { type Draft, randomCommand, sidsOf, startingCommands } from './commands.js';
 import { deviceIncidents, type Incident, incidents } from './incidents.js';
@@ -29,6 +30,8 @@ export interface FuzzPlan {
   readonly network: Partial<NetworkOptions>;
   /** Duration of a live migration. */
   readonly migrateMs: Range;
+  /** Absent: resources stop within two seconds, and are monitored at once. */
+  readonly behaviour?: Partial<Pick<ResourceBehaviour, 'stopMs' | 'monitorMs'>>;
   readonly sids: readonly string[];
   /** In the order of time. */
   readonly faults: readonly TimedFault[];

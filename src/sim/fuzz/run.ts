@@ -63,13 +63,14 @@ class FuzzRun {
       hasPulseDisk: plan.hasPulseDisk ?? false,
       watchesSupplies: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
-      resources: () => ({ migrateMs: plan.migrateMs }),
+      resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),
       offAfterResetMs: [2_000, 20_000],
       observer: {
         violation: (violation) => this.#checker.noteViolation(violation),
         committed: (entry, result) => this.#checker.noteCommit(entry, result),
         reset: (reset) => this.#checker.noteReset(reset),
         truth: (change) => this.#checker.noteTruth(change),
+        operation: (begun) => this.#checker.workloads.noteOperation(begun),
         sent: (message) => {
           this.#checker.noteMessage(message);
           this.#triggers.noteMessage(message);

@@ -13,6 +13,7 @@ import { drawOutage, type Features, type Outage, outages, outagesFor } from './o
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { withFenceDevices } from './power-faults.js';
 import { withSupplies } from './supply-faults.js';
+import { type Workload, withWorkload } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
 export interface FuzzMix {
@@ -23,6 +24,7 @@ export interface FuzzMix {
   readonly hasSupplies?: boolean;
   /** The cluster has two nodes and a witness. */
   readonly hasWitness?: boolean;
+  readonly workload?: Workload;
 }
 
 /** Keeps these draws apart from those of the plan and of the world. */
@@ -55,7 +57,9 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
   if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
   plan = withOptions(plan, drawn, random);
-  return afterBoot(outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random));
+  return afterBoot(
+    withWorkload(outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random), mix.workload),
+  );
 }
 
 /** Corosync's defaults, and servers that may need a while to boot. */

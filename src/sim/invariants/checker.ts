@@ -17,6 +17,7 @@ import { RescueChecker } from './rescues.js';
 import { ResetChecker } from './resets.js';
 import { Verdict } from './rules.js';
 import { UnseenCopies } from './unseen-copies.js';
+import { WorkloadChecker } from './workloads.js';
 
 /** A service that ran on a node this recently may be found there. That is not a placement. */
 const foundMs = 30_000;
@@ -38,6 +39,7 @@ const brokenByLies: ReadonlySet<Rule> = new Set<Rule>([
 export class Checker {
   readonly verdict: Verdict;
   readonly power: PowerChecker;
+  readonly workloads: WorkloadChecker;
   readonly #world: World;
   readonly #liars: ReadonlySet<string>;
   readonly #conditions: Conditions;
@@ -63,6 +65,7 @@ export class Checker {
     const conditions = new Conditions(world);
     this.verdict = verdict;
     this.power = new PowerChecker(world, conditions, verdict);
+    this.workloads = new WorkloadChecker(world, conditions, verdict, (sid) => this.pleasOf(sid));
     this.#world = world;
     this.#liars = liars;
     this.#conditions = conditions;
@@ -84,6 +87,7 @@ export class Checker {
     this.#decisions.check();
     this.#failover.check();
     this.power.check();
+    this.workloads.check();
   }
 
   /** Call this when the fault has happened. */
@@ -139,7 +143,9 @@ export class Checker {
     this.#resets.noteReset(reset);
   }
 
-  noteTruth({ sid, nodeId, runs }: TruthChange): void {
+  noteTruth(change: TruthChange): void {
+    const { sid, nodeId, runs } = change;
+    this.workloads.noteTruth(change);
     if (runs) return;
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);
     this.#unseen.noteEnd(sid, nodeId);

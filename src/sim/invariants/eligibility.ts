@@ -1,6 +1,7 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
+import { defaultCapacity } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './placement.js';
 
 export function shouldRun(state: ClusterState, service: ServiceRecord): boolean {
@@ -36,7 +37,19 @@ export function couldTake(state: ClusterState, rules: RulesInForce, sid: string,
     Object.values(state.nodes).some((node) => node.nodeId !== nodeId && isAt(state.services[mate], node.nodeId));
   const isAllowed = (each: string): boolean =>
     breachAt(state, rules, each, nodeId) === null && !isMateOfOther(state, rules, each, nodeId);
-  return !mates.some(isElsewhere) && [sid, ...mates].every(isAllowed);
+  const isThere = (service: ServiceRecord): boolean =>
+    isAt(service, nodeId) || service.sid === sid || (mates.includes(service.sid) && shouldRun(state, service));
+  return (
+    !mates.some(isElsewhere) &&
+    [sid, ...mates].every(isAllowed) &&
+    fitsInMemory(state, Object.values(state.services).filter(isThere))
+  );
+}
+
+/** True if one node can run all of these resources. In a random run, all nodes are alike. */
+export function fitsInMemory({ options, clusterVersion }: ClusterState, services: readonly ServiceRecord[]): boolean {
+  const neededBytes = services.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0);
+  return options.overcommit || clusterVersion === undefined || neededBytes <= defaultCapacity.memoryBytes;
 }
 
 /** True if a resource on that node has to run together with another one, which a rule keeps apart from this one. */
@@ -56,7 +69,9 @@ export function matesOf(sid: string, { together }: RulesInForce): string[] {
   return [...all].filter((each) => each !== sid);
 }
 
+/** Returns the state as if the resource were on no node. */
 export function without(state: ClusterState, sid: string): ClusterState {
-  const { [sid]: _, ...services } = state.services;
-  return { ...state, services };
+  const service = state.services[sid];
+  if (service === undefined) return state;
+  return { ...state, services: { ...state.services, [sid]: { ...service, state: 'request_start', targetId: null } } };
 }

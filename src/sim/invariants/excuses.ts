@@ -46,6 +46,7 @@ export const excuses = {
   'move-backs-off': 'a move has failed, and the next attempt is minutes away',
   'supply-on-probation':
     'the better node lost its storage or network, or heard nobody there, within the last ten minutes',
+  'node-keeps-crashing': 'the better node was lost twice or more within two hours',
   'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
   'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
 

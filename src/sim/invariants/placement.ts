@@ -39,7 +39,10 @@ export function rulesInForce(state: ClusterState, witnessIds: readonly number[] 
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),
-    together: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'positive'),
+    // The parts of a stack never start apart, whatever other rules say.
+    together: [...inForce, ...stackRules(services)].filter(
+      (rule) => rule.type === 'resource-affinity' && rule.affinity === 'positive',
+    ),
   };
 }
 
@@ -60,6 +63,17 @@ function groupRules(state: ClusterState): NodeAffinityRule[] {
     ),
     nodes: group.nodes,
     strict: group.restricted,
+    affinity: 'positive',
+    disabled: false,
+    comment: '',
+  }));
+}
+
+function stackRules(services: readonly ServiceRecord[]): Rule[] {
+  return [...new Set(services.flatMap(({ stack }) => stack || []))].map((name) => ({
+    id: `stack:${name}`,
+    type: 'resource-affinity',
+    resources: services.flatMap(({ sid, stack }) => (stack === name ? sid : [])),
     affinity: 'positive',
     disabled: false,
     comment: '',

@@ -6,6 +6,12 @@ import type { Rule } from './invariants.js';
 const fuzzRules = [
   /** A resource was placed against a strict rule. */
   'rule-broken',
+  /** A resource was started without what it requires, or that was stopped while it ran. */
+  'order-broken',
+  /** A running resource is no longer monitored, because other operations take all workers. */
+  'operation-starved',
+  /** A resource was started on a node, or migrated there, that has too little memory for it. */
+  'node-overfilled',
   /** A user was told of a commit that is not in the log. */
   'answer-lost',
   /** A dry run accepts what the real request refuses. */

@@ -14,7 +14,8 @@ import { SimCorosync } from './corosync.js';
 import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
 import { SimDiskPort, SimDiskProcess } from './pulse-disk.js';
 import { SimPulses, simCorosyncService } from './pulses.js';
-import { migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
+import type { SimOperation } from './resource-faults.js';
+import { defaultCapacity, migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
 import { SimDisk, SimStore } from './store.js';
 import type { Surroundings } from './surroundings.js';
 import { VirtualClock } from './time.js';
@@ -172,6 +173,10 @@ export class SimNode implements Machine {
   /** True while an operation on this resource is under way here. */
   isBusyWith(sid: string): boolean {
     return (this.#busyUntilMs.get(sid) ?? 0) > this.#world.timeline.nowMs;
+  }
+
+  hasFailedToStop(sid: string): boolean {
+    return this.#stops.unstopped.has(sid);
   }
 
   /** Null: no agent runs. */
@@ -580,8 +585,10 @@ export class SimNode implements Machine {
     });
   }
 
-  #onOperation(operation: 'start' | 'stop' | 'migrate', sid: string): void {
-    const { invariants } = this.#world;
+  #onOperation(operation: SimOperation, sid: string): void {
+    const { invariants, onOperation } = this.#world;
+    onOperation({ nodeId: this.nodeId, sid, operation });
+    if (operation === 'monitor') return;
     this.agent?.observe();
     invariants.operates(this, operation, sid, this.commitIndex);
     if (operation === 'start') this.#checkLease(`start of ${sid}`);
@@ -660,5 +667,3 @@ export class SimNode implements Machine {
 
 /** The protocol assumes that no machine gets from a reset to a running libvirt sooner (src/core/README.md, §2.4). */
 const shortestBootMs = 5_000;
-
-const defaultCapacity = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };

@@ -8,6 +8,7 @@ import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
 import type { CorosyncConf } from './corosync.js';
 import type { SimShot } from './fence-devices.js';
+import type { OperationCall } from './resource-faults.js';
 import type { Capacity, ResourceBehaviour } from './resources.js';
 import type { Range } from './time.js';
 
@@ -169,9 +170,12 @@ export interface Declaration {
   readonly index: number;
 }
 
+export type BegunOperation = Pick<OperationCall, 'nodeId' | 'sid' | 'operation'>;
+
 /** Called at the moment of each event. An observer that wants to change the world has to use `World.after(0, ...)`. */
 export interface WorldObserver {
   truth?(change: TruthChange): void;
+  operation?(begun: BegunOperation): void;
   reset?(reset: Reset): void;
   shot?(shot: SimShot): void;
   /** A BMC has accepted a command to power on a machine that is off. */

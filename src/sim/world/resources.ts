@@ -124,7 +124,7 @@ export interface DriverSurroundings {
   readonly bootIdOf: (node: string) => string | null;
   /** Null if the boot in which the operation began has ended. */
   readonly truth: () => Truth | null;
-  readonly onOperation: (operation: 'start' | 'stop' | 'migrate', sid: string) => void;
+  readonly onOperation: (operation: SimOperation, sid: string) => void;
   readonly isAlive: () => boolean;
   /** Runs a callback in the agent's event loop, if the agent still lives. */
   readonly deliver: (run: () => void) => void;
@@ -199,7 +199,7 @@ class SimDriver implements ResourceDriver {
     const { timeline, random, resources, busyUntilMs, unstopped, obstructed, bootIdOf, onOperation, isAlive, deliver } =
       this.#world;
     if (!isAlive()) return new Promise(() => undefined);
-    if (operation !== 'monitor') onOperation(operation, sid);
+    onOperation(operation, sid);
     const target = targetNode === null ? null : { node: targetNode, bootId: bootIdOf(targetNode) };
     const behaviour = resources.behaviour(sid);
     const startMs = timeline.nowMs;
@@ -335,6 +335,8 @@ function killed(waitMs: number): OperationResult {
 
 /** Cores and memory of a node. */
 export type Capacity = Pick<NodeLoad, 'cpus' | 'memoryBytes'>;
+
+export const defaultCapacity: Capacity = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };
 
 /** The load of each service, which is the same on every node. */
 export class ServiceLoads {

@@ -3,7 +3,7 @@ import type { SimCodec } from './cluster.js';
 import type { CorosyncTimes } from './corosync.js';
 import type { SimBmcs } from './fence-devices.js';
 import type { SimNetwork } from './network.js';
-import type { LogLine, Reset, TruthChange, WorldOptions } from './options.js';
+import type { BegunOperation, LogLine, Reset, TruthChange, WorldOptions } from './options.js';
 import type { SimPulseDisk } from './pulse-disk.js';
 import type { ServiceLoads, SimResources } from './resources.js';
 import type { SimSupplies } from './supplies.js';
@@ -39,6 +39,7 @@ export interface Surroundings<Node> {
   /** Lets the continuations of promises run before the next event. */
   readonly settle: () => void;
   readonly onTruth: (change: TruthChange) => void;
+  readonly onOperation: (begun: BegunOperation) => void;
   readonly onReset: (reset: Reset) => void;
   readonly onLog: (line: LogLine) => void;
   readonly nextPid: () => number;

@@ -567,6 +567,7 @@ export class World {
       settle: () => {
         this.#unsettled = true;
       },
+      onOperation: (begun) => observer?.operation?.(begun),
       onTruth: (change) => {
         observer?.truth?.(change);
         if (!change.runs) return;

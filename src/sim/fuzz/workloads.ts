@@ -1,0 +1,80 @@
+/** Workloads whose resources compete: for their order, for the workers of a node, or for its memory. */
+
+import type { Command } from '../../core/state/cluster-state.js';
+import type { ResourceSettings } from '../../core/state/settings.js';
+import type { TimedFault } from '../faults.js';
+import { defaultCapacity } from '../world/resources.js';
+import { Random } from '../world/time.js';
+import { bootstrapMs, type FuzzPlan } from './plan.js';
+
+type Addition = Command & { type: 'resource-add' };
+
+const workloads = { stack: withStack, busy: withBusyNodes, large: withLargeResources } as const;
+export type Workload = keyof typeof workloads;
+
+/** Keeps these draws apart from all others. */
+const workloadSalt = 23 * 2 ** 32;
+
+/** @param wanted absent: the seed decides, mostly for none */
+export function withWorkload(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
+  const random = new Random(plan.seed + workloadSalt);
+  const drawn = random.pick(['stack', 'stack', 'stack', 'large', 'large', 'busy'] as const);
+  const isDrawn = random.chance(0.3);
+  const chosen = wanted ?? (isDrawn ? drawn : undefined);
+  // Older agents know none of these settings, and a cluster with fence devices raises its version late.
+  const isCurrent = plan.nodes.every(({ protocol }) => protocol === undefined) && !plan.hasFenceDevices;
+  return chosen === undefined || !isCurrent ? plan : workloads[chosen](plan, random);
+}
+
+/** Each resource requires those before it: as a stack, or on any node. */
+function withStack(plan: FuzzPlan, random: Random): FuzzPlan {
+  const stack = random.chance(0.6) ? 'db' : '';
+  const parts: string[] = [];
+  const changed = withAdditions(plan, ({ sid }) => {
+    if (parts.length >= 3) return {};
+    const requires = [...parts];
+    parts.push(sid);
+    return { stack, requires, after: [], startDelayS: random.chance(0.2) ? 2 : 0 };
+  });
+  return { ...changed, behaviour: { stopMs: [500, 3_000] } };
+}
+
+/** The monitors alone need more than the one worker that there is. */
+function withBusyNodes(plan: FuzzPlan, random: Random): FuzzPlan {
+  const changed = withAdditions(plan, () => ({ monitorIntervalS: 1 }));
+  const [model] = changed.faults.flatMap((timed) => additionIn(timed) ?? []);
+  if (model === undefined) return plan;
+  const plain = {
+    requested: 'started',
+    requires: [],
+    after: [],
+    nodeId: random.pick(plan.nodes)?.nodeId ?? null,
+  } as const;
+  const commands: Command[] = [
+    { type: 'options-set', changes: { maxWorkers: 1 } },
+    ...['ct:301', 'ct:302', 'ct:303'].map((sid) => ({ ...model, ...plain, sid })),
+  ];
+  const asked = commands.map(
+    (command): TimedFault => ({ atMs: bootstrapMs, fault: { kind: 'ask', node: 1, command } }),
+  );
+  return { ...changed, faults: [...asked, ...changed.faults], behaviour: { monitorMs: [1_000, 1_500] } };
+}
+
+function withLargeResources(plan: FuzzPlan, random: Random): FuzzPlan {
+  const nodeMiB = defaultCapacity.memoryBytes / 2 ** 20;
+  return withAdditions(plan, () => ({ memoryMiB: (nodeMiB * random.int(2, 6)) / 8 }));
+}
+
+function additionIn({ atMs, fault }: TimedFault): Addition | null {
+  return atMs === bootstrapMs && fault.kind === 'ask' && fault.command.type === 'resource-add' ? fault.command : null;
+}
+
+/** Changes the resources with which the run begins. */
+function withAdditions(plan: FuzzPlan, changes: (addition: Addition) => Partial<ResourceSettings>): FuzzPlan {
+  const faults = plan.faults.map((timed): TimedFault => {
+    const addition = additionIn(timed);
+    if (addition === null || timed.fault.kind !== 'ask') return timed;
+    return { ...timed, fault: { ...timed.fault, command: { ...addition, ...changes(addition) } } };
+  });
+  return { ...plan, faults };
+}
