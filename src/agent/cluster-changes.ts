@@ -117,7 +117,7 @@ function refuseUnmovable(service: ServiceRecord): void {
 }
 
 function refuseTarget(
-  { lrmOf, obstaclesOf, isWitness }: ChangeContext,
+  { lrmOf, obstaclesOf, isWitness, whyTooSmall }: ChangeContext,
   service: ServiceRecord,
   target: NodeRecord,
 ): void {
@@ -142,6 +142,8 @@ function refuseTarget(
   if (lrm !== null && !lrm.canRun) throw refuse("that node may not run services: 'holdfast status' there says why");
   const obstacle = obstaclesOf(target.nodeId, sid).find(({ prevents }) => prevents);
   if (obstacle !== undefined) throw refuse(obstacle.text);
+  const tooSmall = whyTooSmall(target.nodeId, sid);
+  if (tooSmall !== null) throw refuse(`${tooSmall}: free memory there, or run 'holdfast options overcommit=1'`);
 }
 
 function refuseByRule({ sid }: ServiceRecord, { choice }: Bundle, { name }: NodeRecord): void {

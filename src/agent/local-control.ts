@@ -3,7 +3,7 @@ import { HoldfastError } from '../core/errors.js';
 import type { Obstacle } from '../core/log/messages.js';
 import { type Explanation, explain } from '../core/manager/explanation.js';
 import { type Preview, previewSteps } from '../core/manager/preview.js';
-import type { ManagerInput } from '../core/manager/round.js';
+import { type ManagerInput, placementOf, servicesOf } from '../core/manager/round.js';
 import { planSpread, type Spread } from '../core/manager/spreading.js';
 import type { StayingService } from '../core/manager/staying.js';
 import { compareText, typeOf } from '../core/names.js';
@@ -13,6 +13,7 @@ import { stallOf } from '../core/node/progress.js';
 import { livesOutside } from '../core/node/pulse-disk.js';
 import { quorumWithout } from '../core/node/risks.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
+import { whyTooSmall } from '../core/placement/reasons.js';
 import type { CompiledRules } from '../core/placement/rules.js';
 import type { ClusterState, Command, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
@@ -531,6 +532,12 @@ export class LocalControl implements AgentControl {
       drivers: this.#drivers,
       lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
       obstaclesOf: (nodeId, sid) => this.#obstaclesOf(nodeId, sid),
+      whyTooSmall: (nodeId, sid) => {
+        const input = this.#agent.managerInput();
+        const context = input && placementOf(input, servicesOf(input));
+        const node = context?.node(nodeId);
+        return context && node ? whyTooSmall(context, sid, node) : null;
+      },
       livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, this.#managerInput().nowMs),
       fenceDevices: this.#agent.fenceDevices,
       quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),

@@ -29,6 +29,8 @@ export interface ChangeContext {
   readonly fenceDevices: FenceDevices;
   /** Returns the quorum of the other nodes if one is switched off; null if this node cannot tell. */
   readonly quorumWithout: (nodeId: number) => QuorumLeft | null;
+  /** Returns how the memory limit keeps a resource off a node, as a clause; null if it does not. */
+  readonly whyTooSmall: (nodeId: number, sid: string) => string | null;
   readonly selfId: number | null;
   readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;

@@ -95,6 +95,7 @@ class Cluster {
       nodeNames: Object.values(this.state.nodes).map((node) => node.name),
       drivers,
       lrmOf: (nodeId) => this.lrms.get(nodeId) ?? null,
+      whyTooSmall: () => null,
       obstaclesOf: (nodeId, sid) => this.obstacles.get(nodeId)?.filter((each) => each.sid === sid) ?? [],
       livesOutside: (nodeId) => this.living.has(nodeId),
       isWitness: () => false,

@@ -185,7 +185,7 @@ t.test('an unknown name is answered with the most similar one', async (t) => {
     [
       set('ocf:webserver', {}, ['qqq']),
       'HF_ARGUMENT',
-      /only address, max-restart, max-relocate, failback, auto-rebalance, .*, memory, .*, comment, state can be unset/,
+      /only address, max-restart, max-relocate, max-crashes, failback, auto-rebalance, .*, memory, .*, comment, state can be unset/,
     ],
     [set('ocf:webserver', {}, ['max-restrat']), 'HF_ARGUMENT', /did you mean 'max-restart'\?/],
     [remove('100'), 'HF_NOT_FOUND', /there is no resource vm:100 or ct:100: /],

@@ -54,6 +54,7 @@ class Cluster {
       drivers,
       lrmOf: () => null,
       obstaclesOf: () => [],
+      whyTooSmall: () => null,
       livesOutside: () => false,
       isWitness: () => false,
       fenceDevices: noFenceDevices,

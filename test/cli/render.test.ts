@@ -468,6 +468,8 @@ t.test('groups, rules and options', async (t) => {
     'isolated=stop',
     'fence-silence=4.5',
     'useless-nodes=move',
+    'overcommit=0',
+    'max-booting=0',
   ]);
 });
 

@@ -252,3 +252,20 @@ nothing was changed (dry run)
   control.plan = { moves: [], stays: [], nodes: [] };
   t.match(await run(['balance']), { exitCode: 0, stdout: 'no service has a reason to move\n' });
 });
+
+t.test('a stack is changed from the top without a question, and shown from the bottom', async (t) => {
+  const levels: Readonly<Record<string, number>> = { 'ocf:app10': 0, 'ocf:app1': 1 };
+  const stacked = services.map((each) => {
+    const level = levels[each.sid];
+    return level === undefined ? each : { ...each, stack: { name: 'web', level } };
+  });
+  control.report = { ...healthyReport, services: stacked };
+  t.teardown(() => {
+    control.report = { ...healthyReport, services };
+  });
+  await run(['stop', 'stack:web']);
+  t.same(stopped(), ['ocf:app1', 'ocf:app10']);
+  const { parts } = JSON.parse((await run(['explain', 'stack:web', '--json'])).stdout);
+  t.equal(parts.length, 2);
+  t.match(await run(['stop', 'stack:db']), { stderr: /there is no stack db.*HF_NOT_FOUND/ });
+});

@@ -5,7 +5,7 @@ export interface Bug extends Change {
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
   /** It shows so rarely that every seed of the hunt has to have this feature, or a storm of faults in a plain cluster. */
-  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms';
+  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large';
 }
 
 export interface Change {
@@ -21,6 +21,42 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/fencing/takeover.ts',
     code: 'return areEnoughSilent(electorate, reports, neededSilenceMs(electorate, fenceBoundMs));',
     replacement: 'return false;',
+  },
+  'stops-in-any-order': {
+    flaw: 'A resource is stopped while its dependants on the same node still run.',
+    file: 'src/core/lrm/order.ts',
+    code: 'mayBeUp(other) && (stopsAll || isEnding)',
+    replacement: 'false',
+    needs: 'stack',
+  },
+  'ignores-remote-dependants': {
+    flaw: 'A resource is stopped while its dependants on other nodes still run.',
+    file: 'src/core/lrm/order.ts',
+    code: 'isEnding && isAwaitedElsewhere(dependant, permission, waitedMs)',
+    replacement: 'false',
+    needs: 'stack',
+  },
+  'starts-without-requirement': {
+    flaw: 'A resource that has moved starts before what it requires.',
+    file: 'src/core/manager/services.ts',
+    code: "if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });",
+    replacement: '',
+    also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
+    needs: 'stack',
+  },
+  'monitors-in-list-order': {
+    flaw: 'The first resources in the list get the workers, however long the others have waited.',
+    file: 'src/core/lrm/queue.ts',
+    code: 'local.queuedSinceMs ??= nowMs;',
+    replacement: 'local.queuedSinceMs = nowMs;',
+    needs: 'busy',
+  },
+  'overfills-nodes': {
+    flaw: 'Memory is no limit.',
+    file: 'src/core/placement/situation.ts',
+    code: 'neededBytes > freeBytes ? { neededBytes, freeBytes } : null',
+    replacement: 'null',
+    needs: 'large',
   },
   'never-powers-on': {
     flaw: 'A node that a fence device has powered off is never powered on.',
@@ -205,7 +241,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'migrate-unawaited': {
     flaw: 'A live migration begins before its target is protected.',
-    file: 'src/core/lrm/lrm.ts',
+    file: 'src/core/lrm/reconcile.ts',
     code: "if (permission.isAwaited(service)) return 'migrate';",
     replacement: "return 'migrate';",
   },
@@ -315,7 +351,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'started-by-hand-overlooked': {
     flaw: 'Nobody looks again for a stopped service before it is started.',
-    file: 'src/core/manager/services.ts',
+    file: 'src/core/manager/looks.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
     also: {

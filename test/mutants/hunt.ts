@@ -1,6 +1,7 @@
 import { newPlan } from '../../src/sim/fuzz/plan.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
+import type { Workload } from '../../src/sim/fuzz/workloads.js';
 
 /**
  * Does random runs until one breaks a rule or the CPU time is used up, and prints the result as JSON.
@@ -13,6 +14,7 @@ const mix = {
   hasFenceDevices: needs === 'fence-devices',
   hasSupplies: needs === 'supplies',
   ...(needs === 'two-nodes' && { nodes: 2 }),
+  ...((needs === 'stack' || needs === 'busy' || needs === 'large') && { workload: needs as Workload }),
 };
 
 function cpuS(): number {

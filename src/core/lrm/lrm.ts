@@ -66,7 +66,7 @@ export interface Lrm {
 interface Idle {
   readonly standing: Standing;
   readonly untilMs: number;
-  /** An operation is due, but all workers of its type are busy. */
+  /** An operation is due, but waits for a worker or for another service. */
   readonly isHeldBack: boolean;
 }
 
@@ -276,6 +276,7 @@ function followCommand(lrm: Lrm, state: ClusterState, command: Command, since: r
   followService(lrm, service, since);
   const isKept = keep(lrm.mine, service, isMine(lrm, service)) && keep(lrm.incoming, service, isIncoming(lrm, service));
   if (wasHere || lrm.present.has(service.sid) || !isKept) noteChange(lrm);
+  else if (lrm.idle?.isHeldBack) noteChange(lrm, false);
   return isKept;
 }
 

@@ -8,6 +8,10 @@ import { typeOf } from '../names.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import type { LocalService, Lrm } from './lrm.js';
 
+/** The kinds of operations, the most urgent first. A probe is a monitor of a service whose condition is unknown. */
+const ranks = { stop: 0, start: 1, migrate: 2, failoverProbe: 3, probe: 4, monitor: 5 } as const;
+type Kind = keyof typeof ranks;
+
 export interface DueOperation {
   readonly local: LocalService;
   readonly service: ServiceRecord;
@@ -28,9 +32,12 @@ export interface Admission {
  */
 export const overdueMs = 30_000;
 
+/** An isolated node has to probe every resource before its lease ends. */
+const isolatedWorkers = 32;
+
 /** @param isIsolated the node has no time to stop one service after the other */
 export function admit(
-  { operations }: Lrm,
+  { operations, services }: Lrm,
   due: DueOperation[],
   maxWorkers: number,
   isIsolated: boolean,
@@ -40,39 +47,38 @@ export function admit(
   let overdue = 0;
   let nextMs = Number.POSITIVE_INFINITY;
   if (due.length === 0) return { admitted, overdue, nextMs };
-  const busy = new Map<string, Operation[]>();
-  for (const { sid, operation } of operations.values()) workersOf(busy, sid).push(operation);
+  const busy = new Map<string, Kind[]>();
+  for (const { sid, operation } of operations.values()) workersOf(busy, sid).push(kindOf(operation, services.get(sid)));
   for (const { local } of due) local.queuedSinceMs ??= nowMs;
   const overdueAtMs = ({ local }: DueOperation): number => (local.queuedSinceMs ?? nowMs) + overdueMs;
-  const rank = (each: DueOperation): number => rankOf(each, nowMs >= overdueAtMs(each));
+  const rank = ({ operation, local }: DueOperation): number => ranks[kindOf(operation, local)];
   const priority = ({ operation, service }: DueOperation): number => (operation === 'monitor' ? 0 : service.priority);
   due.sort((a, b) => rank(a) - rank(b) || priority(b) - priority(a) || overdueAtMs(a) - overdueAtMs(b));
   for (const each of due) {
-    const { local, operation } = each;
+    const { local } = each;
+    const kind = kindOf(each.operation, local);
     const workers = workersOf(busy, local.sid);
     const isOverdue = nowMs >= overdueAtMs(each);
-    const getsExtra = (isOverdue && !workers.includes(operation)) || (isIsolated && operation === 'stop');
-    if (workers.length < maxWorkers || getsExtra) {
-      workers.push(operation);
+    const getsExtra = (isOverdue && !workers.includes(kind)) || (isIsolated && kind === 'stop');
+    const limit = isIsolated && local.condition === 'unknown' ? Math.max(maxWorkers, isolatedWorkers) : maxWorkers;
+    if (workers.length < limit || getsExtra) {
+      workers.push(kind);
       admitted.push(each);
     } else if (!isOverdue) nextMs = Math.min(nextMs, overdueAtMs(each));
-    else if (operation === 'monitor' && local.condition === 'running') overdue++;
+    else if (kind === 'monitor' && local.condition === 'running') overdue++;
   }
   return { admitted, overdue, nextMs };
 }
 
-function workersOf(busy: Map<string, Operation[]>, sid: string): Operation[] {
+function workersOf(busy: Map<string, Kind[]>, sid: string): Kind[] {
   const type = typeOf(sid);
   const workers = busy.get(type) ?? [];
   if (workers.length === 0) busy.set(type, workers);
   return workers;
 }
 
-const ranks = { stop: 0, start: 1, migrate: 2, failoverProbe: 3, probe: 4, monitor: 5 } as const;
-
-function rankOf({ local, service, operation }: DueOperation, isOverdue: boolean): number {
-  if (operation !== 'monitor') return ranks[operation];
-  if (local.condition !== 'unknown') return isOverdue ? ranks.probe : ranks.monitor;
+function kindOf(operation: Operation, local: LocalService | undefined): Kind {
+  if (operation !== 'monitor' || local?.condition !== 'unknown') return operation;
   // A failover waits for these probes, and only for a while.
-  return service.state === 'recovery' ? ranks.failoverProbe : ranks.probe;
+  return local.service.state === 'recovery' ? 'failoverProbe' : 'probe';
 }

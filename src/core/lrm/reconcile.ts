@@ -38,6 +38,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   const isCutOff = standing === 'isolated';
   let untilMs = Number.POSITIVE_INFINITY;
   const due: DueOperation[] = [];
+  let isAnyHeld = false;
   const look = (sid: string): void => {
     const local = lrm.services.get(sid);
     const service = state.services[sid];
@@ -51,8 +52,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
       return;
     }
     const operation = nextOperation(lrm, local, service, permission, nowMs);
-    // What it waits for may happen on another node, which is no event here.
-    if (isHeld(lrm, local, service, operation, permission, nowMs)) untilMs = Math.min(untilMs, nowMs + heldGapMs);
+    if (isHeld(lrm, local, service, operation, permission, nowMs)) isAnyHeld = true;
     else if (operation === null) untilMs = Math.min(untilMs, nextLookMs(local, service, isCutOff, nowMs));
     else {
       due.push({ local, service, operation });
@@ -76,7 +76,9 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   }
   lrm.overdue = overdue;
   untilMs = Math.min(untilMs, nextMs, lookAtOff(lrm, state, nowMs, effects));
-  lrm.idle = { standing, untilMs, isHeldBack: admitted.length < due.length };
+  // The wait for another node also ends when that leaves the view, or takes too long.
+  if (isAnyHeld) untilMs = Math.min(untilMs, nowMs + heldGapMs);
+  lrm.idle = { standing, untilMs, isHeldBack: isAnyHeld || admitted.length < due.length };
 }
 
 function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {

@@ -142,8 +142,7 @@ export function obstacleToPlace(service: ServiceRecord, round: Round, target: Pl
   if (context.isKeptApart(bundle, target.nodeId)) {
     return `a rule keeps it apart from a service that is on ${target.name} or on its way there or away`;
   }
-  const query = { sid: service.sid, preference: 'none', failedNodeIds: [] } as const;
-  return obstacleByRule(service, round, target) ?? whyTooSmall({ context, query, bundle }, target);
+  return obstacleByRule(service, round, target) ?? whyTooSmall(context, service.sid, target);
 }
 
 function obstacleByRule({ sid }: ServiceRecord, round: Round, { name }: PlacementNode): string | null {

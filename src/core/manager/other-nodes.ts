@@ -67,7 +67,7 @@ function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle,
   const { name, nodeId, unavailable } = node;
   if (unavailable !== null) return absence(node, unavailable, round);
   const situation = situationOf(round.placement, { sid, preference: 'none', failedNodeIds: [] });
-  const tooSmall = whyTooSmall(situation, node);
+  const tooSmall = whyTooSmall(round.placement, sid, node);
   if (tooSmall !== null)
     return { reason: tooSmall, remedy: "free memory there, or run 'holdfast options overcommit=1'" };
   const barred = barredBy(situation, node);

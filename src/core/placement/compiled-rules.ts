@@ -8,6 +8,7 @@ import type { NodeAffinityRule, ResourceAffinityRule, Rule } from '../state/clus
 import {
   checkOneNodeRuleEach,
   checkOneNodeRulePerSet,
+  checkOneNodeRulePerStack,
   checkOnePriority,
   checkStrictlyApart,
   checkTogetherOrApart,
@@ -57,7 +58,11 @@ function consistentRules(enabled: SortedRules): {
   sets: TogetherSet[];
   dropped: RuleNote[];
 } {
-  const doubled = checkOneNodeRuleEach(enabled.nodeAffinity);
+  const twice = checkOneNodeRuleEach(enabled.nodeAffinity);
+  const doubled = [
+    ...twice,
+    ...checkOneNodeRulePerStack(enabled.together.filter(isOfStack), without(enabled.nodeAffinity, twice)),
+  ];
   const nodeAffinity = without(enabled.nodeAffinity, doubled);
   const nodeRuleOf = new Map(nodeAffinity.flatMap((rule) => rule.resources.map((sid) => [sid, rule] as const)));
   const resourceRules = [...enabled.together, ...enabled.apart];
@@ -69,16 +74,21 @@ function consistentRules(enabled: SortedRules): {
     ),
   ];
   const joinable = without(enabled.together, unusable);
-  const torn = checkOneNodeRulePerSet(togetherSets(joinable), nodeRuleOf);
+  const torn = sparingStacks(checkOneNodeRulePerSet(togetherSets(joinable), nodeRuleOf));
   const whole = without(joinable, torn);
   const apart = without(enabled.apart, unusable);
-  const opposed = checkTogetherOrApart(togetherSets(whole), apart);
+  const opposed = sparingStacks(checkTogetherOrApart(togetherSets(whole), apart));
   const together = without(whole, opposed);
   return {
     rules: { nodeAffinity, together, apart: without(apart, opposed) },
     sets: togetherSets(together),
     dropped: [...doubled, ...unusable, ...torn, ...opposed],
   };
+}
+
+/** The parts of a stack cannot run apart, so the rules that contradict it give way. */
+function sparingStacks(notes: readonly RuleNote[]): RuleNote[] {
+  return notes.filter(({ ruleId }) => !isOfStack({ id: ruleId }));
 }
 
 function without<R extends { readonly id: string }>(rules: readonly R[], notes: readonly RuleNote[]): R[] {

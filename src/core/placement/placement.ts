@@ -55,7 +55,7 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
 function choose(situation: Situation): Choice | null {
   if (holdingMate(situation) !== null) return null;
   const choice = unmoved(situation) ?? settled(situation) ?? inBestClass(situation) ?? asLastResort(situation);
-  if (choice !== null && lackOfMemory(situation, choice.node) !== null) return null;
+  if (choice !== null && lackOfMemory(situation.context, situation.query.sid, choice.node) !== null) return null;
   if (choice === null || choice.node === situation.current || hasRoom(situation, choice.node)) return choice;
   return {
     node: choice.node,

@@ -1,7 +1,7 @@
 /** Explains to people what speaks for and against each node, or why no node can take a service. */
 
 import { list } from '../names.js';
-import { headingFor, type PlacedService, type PlacementNode } from './context.js';
+import { headingFor, type PlacedService, type PlacementContext, type PlacementNode } from './context.js';
 import type { Separation } from './rules.js';
 import {
   barredBy,
@@ -51,7 +51,7 @@ function obstaclesOn(
   obstacles.push(...bundle.separations.flatMap((separation) => rivals(situation, separation, node)));
   const bar = barredBy(situation, node);
   if (bar !== null) obstacles.push(`${query.sid} cannot start on ${node.name}, because ${bar}.`);
-  const tooSmall = node.unavailable === null ? whyTooSmall(situation, node) : null;
+  const tooSmall = node.unavailable === null ? whyTooSmall(context, query.sid, node) : null;
   if (tooSmall !== null) obstacles.push(`${capitalized(tooSmall)}.`);
   if (isFailed(situation, node)) obstacles.push(`${query.sid} failed to start on ${node.name}.`);
   const home = homeAmong(
@@ -103,7 +103,7 @@ function remarksOn(situation: Situation, node: PlacementNode): string[] {
   if (context.service(query.sid)?.nodeId === node.nodeId) remarks.push(`${query.sid} is on ${node.name} now.`);
   if (situation.originNodeId === node.nodeId) remarks.push(`It returns to ${node.name} after maintenance.`);
   if (node.unavailable !== null) return remarks;
-  if (!hasRoom(situation, node) && lackOfMemory(situation, node) === null)
+  if (!hasRoom(situation, node) && lackOfMemory(context, query.sid, node) === null)
     remarks.push(`It ${lackOfRoom(situation, node)}.`);
   remarks.push(`${node.name} runs ${services(context.usage.services(node.nodeId))}.`);
   return remarks;
@@ -117,11 +117,8 @@ export function lackOfRoom(situation: Situation, node: PlacementNode): string {
 }
 
 /** Returns how the memory limit keeps the service off the node, as a clause; null if it does not. */
-export function whyTooSmall(
-  situation: Pick<Situation, 'context' | 'query' | 'bundle'>,
-  node: PlacementNode,
-): string | null {
-  const lack = lackOfMemory(situation, node);
+export function whyTooSmall(context: PlacementContext, sid: string, node: PlacementNode): string | null {
+  const lack = lackOfMemory(context, sid, node);
   return (
     lack &&
     `it needs ${gibibytes(lack.neededBytes)} of memory, and ${node.name} has ${gibibytes(Math.max(0, lack.freeBytes))} left`
@@ -130,9 +127,9 @@ export function whyTooSmall(
 
 /** Returns a clause if only the memory limit keeps the service from starting on some node; null if not. */
 export function whyNoRoom(situation: Situation): string | null {
-  const { context, bundle, classes, mates } = situation;
+  const { context, query, bundle, classes, mates } = situation;
   const isTooSmall = (node: PlacementNode): boolean =>
-    lackOfMemory(situation, node) !== null &&
+    lackOfMemory(context, query.sid, node) !== null &&
     barredBy(situation, node) === null &&
     !isFailed(situation, node) &&
     !context.isKeptApart(bundle, node.nodeId);
@@ -142,7 +139,9 @@ export function whyNoRoom(situation: Situation): string | null {
     .flat()
     .filter(isTooSmall)
     .sort((a, b) => rank(b) - rank(a));
-  return best === undefined ? null : `no node that it may use has enough memory (${whyTooSmall(situation, best)})`;
+  return best === undefined
+    ? null
+    : `no node that it may use has enough memory (${whyTooSmall(context, query.sid, best)})`;
 }
 
 /** Returns why no node can take the service, as a clause that could follow "because". */

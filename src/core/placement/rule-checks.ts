@@ -56,6 +56,18 @@ export function checkOnePriority(
   });
 }
 
+/** A stack follows one node-affinity rule, the first by id. */
+export function checkOneNodeRulePerStack(
+  stacks: readonly ResourceAffinityRule[],
+  rules: readonly NodeAffinityRule[],
+): RuleNote[] {
+  return stacks.flatMap(({ id, resources }) => {
+    const [first, ...others] = rules.filter((rule) => rule.resources.some((sid) => resources.includes(sid)));
+    const reason = `${id} follows the node-affinity rule ${first?.id} already: name its parts in only one of the two rules`;
+    return others.map((rule) => ({ ruleId: rule.id, reason }));
+  });
+}
+
 /** Resources that are kept together may not be in different node-affinity rules. */
 export function checkOneNodeRulePerSet(
   sets: readonly TogetherSet[],

@@ -117,7 +117,7 @@ function rulesOfStacks(services: RuleInput['services']): ResourceAffinityRule[] 
 }
 
 /** No rule of an operator has a colon in its id. */
-export function isOfStack({ id }: Rule): boolean {
+export function isOfStack({ id }: Pick<Rule, 'id'>): boolean {
   return id.startsWith('stack:');
 }
 

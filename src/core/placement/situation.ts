@@ -73,7 +73,7 @@ export function isOpen(situation: Situation, node: PlacementNode): boolean {
   const { context, bundle, isChoosy } = situation;
   if (barredBy(situation, node) !== null) return false;
   // On the node of its mates, it waits for room instead (`choose`).
-  if (!situation.mates.has(node.nodeId) && lackOfMemory(situation, node) !== null) return false;
+  if (!situation.mates.has(node.nodeId) && lackOfMemory(context, situation.query.sid, node) !== null) return false;
   if (isFailed(situation, node) || context.isKeptApart(bundle, node.nodeId)) return false;
   return !isChoosy || !context.isExpectedApart(bundle, node.nodeId);
 }
@@ -152,14 +152,15 @@ export function holdingMate({ context, query, bundle, classes }: Situation): str
 
 /** Returns the figures if the memory limit keeps the service off the node; null if it does not. */
 export function lackOfMemory(
-  { context, query, bundle }: Pick<Situation, 'context' | 'query' | 'bundle'>,
+  context: PlacementContext,
+  sid: string,
   { nodeId, usableBytes }: PlacementNode,
 ): { neededBytes: number; freeBytes: number } | null {
   if (usableBytes === undefined) return null;
-  const service = context.service(query.sid);
+  const service = context.service(sid);
   if ((service?.occupies && service.nodeId === nodeId) || service?.targetNodeId === nodeId) return null;
-  const isAwaited = context.placesOf(bundle).has(nodeId);
-  const neededBytes = isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(query.sid);
+  const isAwaited = context.placesOf(context.bundle(sid)).has(nodeId);
+  const neededBytes = isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(sid);
   if (neededBytes === 0) return null;
   const freeBytes = context.spareBytes(nodeId);
   return neededBytes > freeBytes ? { neededBytes, freeBytes } : null;

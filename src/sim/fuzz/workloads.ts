@@ -30,7 +30,12 @@ export function withWorkload(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
 function withStack(plan: FuzzPlan, random: Random): FuzzPlan {
   const stack = random.chance(0.6) ? 'db' : '';
   const parts: string[] = [];
-  const changed = withAdditions(plan, ({ sid }) => {
+  // A container cannot migrate live, like a file system.
+  const isBase = (timed: TimedFault): boolean => additionIn(timed)?.sid === 'ct:201';
+  const faults = random.chance(0.7)
+    ? [...plan.faults.filter(isBase), ...plan.faults.filter((timed) => !isBase(timed))]
+    : plan.faults;
+  const changed = withAdditions({ ...plan, faults }, ({ sid }) => {
     if (parts.length >= 3) return {};
     const requires = [...parts];
     parts.push(sid);

@@ -25,7 +25,9 @@ export function rulesInForce(state: ClusterState, witnessIds: readonly number[] 
   const rules = Object.values(state.rules);
   const input = { rules, groups: Object.values(state.groups), services, nodeNames };
   const dropped = new Set(compileRules(input).dropped.map(({ ruleId }) => ruleId));
-  const inForce = [...rules, ...groupRules(state)].filter(({ id, disabled }) => !disabled && !dropped.has(id));
+  const inForce = [...rules, ...groupRules(state), ...stackRules(services)].filter(
+    ({ id, disabled }) => !disabled && !dropped.has(id),
+  );
   const nodeRules = inForce.filter((rule) => rule.type === 'node-affinity');
   const allowed = new Map<string, ReadonlySet<string>[]>();
   for (const rule of nodeRules) {
@@ -39,10 +41,7 @@ export function rulesInForce(state: ClusterState, witnessIds: readonly number[] 
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),
-    // The parts of a stack never start apart, whatever other rules say.
-    together: [...inForce, ...stackRules(services)].filter(
-      (rule) => rule.type === 'resource-affinity' && rule.affinity === 'positive',
-    ),
+    together: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'positive'),
   };
 }
 

@@ -1,13 +1,14 @@
 /** Order, time and room: resources start and stop in order, no operation starves, and no node is overfilled. */
 
+import { typeOf } from '../../core/names.js';
 import type { ServiceRecord } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../world/node.js';
 import type { BegunOperation, TruthChange } from '../world/options.js';
+import { migratesLive } from '../world/resources.js';
 import type { World } from '../world/world.js';
 import type { Conditions } from './conditions.js';
-import { fitsInMemory, matesOf } from './eligibility.js';
+import { fitsInMemory } from './eligibility.js';
 import type { Pleas } from './excuses.js';
-import { rulesInForce } from './placement.js';
 import type { Verdict } from './rules.js';
 
 /** No running resource is left without a monitor for this long. The longest interval in a random run is 10 s. */
@@ -102,27 +103,17 @@ export class WorkloadChecker {
       const isKnown = other?.nodeId === node.nodeId || this.#isSettled([node.nodeId, other?.nodeId ?? 0], settledMs);
       if (this.#stopped.has(required) && hosts.length === 0 && isKnown)
         this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, although ${required} was stopped`, pleas);
-      // A restart after a crash is no placement, and the parts of a stack migrate one by one.
-      const isPlacement = state.services[sid]?.running === false && other?.state === 'started';
-      const isTogether = stack !== '' && other?.stack === stack && matesOf(sid, rulesInForce(state)).includes(required);
-      if (
-        isPlacement &&
-        isTogether &&
-        other.uid < (state.services[sid]?.uid ?? 0) &&
-        other.nodeId !== node.nodeId &&
-        this.#isFirstStart(sid)
-      )
+      const isTogether = stack !== '' && other?.stack === stack && other.state === 'started';
+      // A restart is no placement, and parts that migrate live do so one by one.
+      const isPlacement =
+        this.#stopped.has(sid) && state.services[sid]?.running === false && !migratesLive(typeOf(required));
+      if (isTogether && isPlacement && other.nodeId !== node.nodeId && !node.running.has(required))
         this.#verdict.alarm(
           'order-broken',
           `${node.name} starts ${sid}, although ${required} is on another node`,
           pleas,
         );
     }
-  }
-
-  /** True if the service has not run on its node since it was assigned there. */
-  #isFirstStart(sid: string): boolean {
-    return this.#stopped.has(sid) && this.#world.state.services[sid]?.failedStarts === 0;
   }
 
   #checkStop(node: SimNode, sid: string, dependant: ServiceRecord): void {
