@@ -208,6 +208,8 @@ export class World {
    */
   replace(which: string | number): void {
     const old = this.node(which);
+    // Grants over the heartbeat disk may have resumed, which no event marks.
+    this.#noteCut(old);
     old.corosync.unplugged = true;
     this.replaced.push(old);
     this.bmcs.replaced(old.name);
