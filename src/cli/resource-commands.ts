@@ -1,6 +1,7 @@
 /** The commands that add, change, start, stop and move resources. */
 
 import { type Command, Option } from 'commander';
+import { stackNamed } from '../agent/stacks.js';
 import { HoldfastError } from '../core/errors.js';
 import {
   allowedValues,
@@ -105,6 +106,11 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       // Names of resources contain no equals sign, and stand first.
       const more = isHaManager(program) ? 0 : rest.findIndex((word) => word.includes('='));
       const names = [sid, ...rest.slice(0, more < 0 ? rest.length : more)];
+      if (given.stack !== undefined && names.some((name) => stackNamed(name) !== null)) {
+        const text =
+          'a stack cannot be renamed or joined to another: dissolve it with --unset stack, then name its parts from the bottom up';
+        throw new HoldfastError('HF_ARGUMENT', text);
+      }
       const body = { ...(await bodyOf(rest.slice(names.length - 1), given)), unset: parseUnset(given) };
       const changeOf = (each: string): Change => ({
         path: resourcePath(each),

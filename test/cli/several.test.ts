@@ -267,5 +267,6 @@ t.test('a stack is changed from the top without a question, and shown from the b
   t.same(stopped(), ['ocf:app1', 'ocf:app10']);
   const { parts } = JSON.parse((await run(['explain', 'stack:web', '--json'])).stdout);
   t.equal(parts.length, 2);
+  t.match(await run(['set', 'stack:web', '--stack', 'www']), { stderr: /cannot be renamed.*HF_ARGUMENT/ });
   t.match(await run(['stop', 'stack:db']), { stderr: /there is no stack db.*HF_NOT_FOUND/ });
 });

@@ -25,14 +25,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'stops-in-any-order': {
     flaw: 'A resource is stopped while its dependants on the same node still run.',
     file: 'src/core/lrm/order.ts',
-    code: 'mayBeUp(other) && (stopsAll || isEnding)',
+    code: 'mayBeUp(other) && (stopsAll || isEnding(lrm, dependant))',
     replacement: 'false',
     needs: 'stack',
   },
   'ignores-remote-dependants': {
     flaw: 'A resource is stopped while its dependants on other nodes still run.',
     file: 'src/core/lrm/order.ts',
-    code: 'isEnding && isAwaitedElsewhere(dependant, permission, waitedMs)',
+    code: 'isPatient && permission.isInView(dependant.nodeId)',
     replacement: 'false',
     needs: 'stack',
   },

@@ -181,6 +181,7 @@ t.test('a VM that was undefined and has crashed is started again', async (t) => 
 
 t.test('a VM does not count as running while its restart is delayed, unless somebody starts it', async (t) => {
   const { hosts, places, shown } = await cluster(t);
+  await hosts.change(1, '/v1/resources/vm:web', { maxCrashes: 0 });
   for (const waitMs of [3_000, 8_000, 3_000]) {
     await hosts.virsh(1, 'destroy', uuid);
     await hosts.sleep(waitMs);

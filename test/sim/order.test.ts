@@ -103,7 +103,7 @@ const remotePaths: Readonly<Record<string, readonly [(world: World) => unknown, 
 for (const [name, [act, expected]] of Object.entries(remotePaths)) {
   t.test(`a ${name} restarts a dependant on another node`, async (t) => {
     const { world, events } = await clusterWith(apart);
-    world.setBehaviour('ocf:app', { stopMs: [15_000, 15_000] });
+    world.setBehaviour('ocf:app', { stopMs: [8_000, 8_000] });
     events.length = 0;
     await act(world);
     await world.runFor(150_000);
@@ -149,4 +149,91 @@ t.test('a stack is removed from the top, and follows a rule with priorities', as
     stops.map((each) => each.replace('@1', '@3')),
   );
   t.same(world.state.services, {});
+});
+
+const prefersNode1 = {
+  id: 'r',
+  type: 'node-affinity',
+  resources: ['ocf:fs'],
+  nodes: [{ name: 'node1', priority: 1 }],
+  strict: false,
+  affinity: 'positive',
+  disabled: false,
+  comment: '',
+} as const;
+
+t.test('a stack does not fail back to a node where its top does not start', async (t) => {
+  const { world, events } = await clusterWith([...stack, { type: 'rule-set', mode: 'add', rule: prefersNode1 }], {
+    resources: (sid) => ({
+      fault: ({ operation, nodeId }) =>
+        sid === 'ocf:db' && operation === 'start' && nodeId === 1 ? { kind: 'fail' } : null,
+    }),
+  });
+  events.length = 0;
+  await world.runFor(300_000);
+  t.same([hostsOf(world, ...parts), events], ['2 2 2', []]);
+});
+
+t.test('a stop waits for a dependant that cannot be stopped, and a stopped stack moves as a whole', async (t) => {
+  const { world } = await clusterWith(stack);
+  world.setBehaviour('ocf:db', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
+  await request(world, ...parts.map((sid): Command => ({ type: 'resource-stop', sid, timeoutS: null })));
+  await world.runFor(200_000);
+  t.equal(hostsOf(world, ...parts), '1 1 1');
+  world.setBehaviour('ocf:db', null);
+  await world.runFor(200_000);
+  t.equal(hostsOf(world, ...parts), '- - -');
+  await request(world, { type: 'resource-move', sid: 'ocf:fs', kind: 'relocate', nodeId: 3 });
+  await request(
+    world,
+    ...parts.map((sid): Command => ({ type: 'resource-set', sid, changes: { requested: 'started' }, unset: [] })),
+  );
+  await world.runFor(30_000);
+  t.equal(hostsOf(world, ...parts), '3 3 3');
+});
+
+t.test('a shutdown keeps the order across a part that is down', async (t) => {
+  const chain = parts.map(
+    (sid, at): Command => ({ ...add(sid, { requires: parts.slice(Math.max(0, at - 1), at) }), nodeId: 1 }),
+  );
+  const { world, events } = await clusterWith(chain);
+  world.setBehaviour('ocf:db', { stopMs: [50_000, 50_000] });
+  world.node(1).setRunning('ocf:ip', false);
+  await world.runFor(12_000);
+  world.node(1).shutDown('poweroff');
+  await world.runFor(60_000);
+  t.ok(events.includes('-ocf:fs@1'), events.join(' '));
+});
+
+t.test('a shutdown of the whole cluster keeps the order between frozen resources', async (t) => {
+  const { world, events } = await clusterWith([
+    { type: 'options-set', changes: { shutdownPolicy: 'freeze' } },
+    ...apart,
+  ]);
+  world.setBehaviour('ocf:app', { stopMs: [20_000, 20_000] });
+  for (const node of world.nodes) node.shutDown('poweroff');
+  await world.runFor(90_000);
+  t.ok(events.includes('-ocf:db@1'), events.join(' '));
+  t.notOk(world.nodes.some(({ up }) => up));
+});
+
+t.test('a migration is cancelled when what the VM requires fails beside it', async (t) => {
+  const { world, events } = await clusterWith([
+    { ...add('ocf:db'), nodeId: 1 },
+    { ...add('vm:app', { requires: ['ocf:db'] }), nodeId: 1 },
+  ]);
+  world.setBehaviour('vm:app', { migrateMs: [120_000, 120_000] });
+  await request(world, { type: 'resource-move', sid: 'vm:app', kind: 'migrate', nodeId: 2 });
+  events.length = 0;
+  world.node(1).setRunning('ocf:db', false);
+  await world.runFor(40_000);
+  t.same(events, ['-vm:app@1', '+ocf:db@1', '+vm:app@1']);
+});
+
+t.test('a recovery does not wait long for a dependant on another node', async (t) => {
+  const { world } = await clusterWith(apart);
+  world.setBehaviour('ocf:app', { stopMs: [200_000, 200_000] });
+  world.node(1).setRunning('ocf:db', false);
+  await world.runFor(25_000);
+  t.equal(hostsOf(world, 'ocf:db'), '1');
 });

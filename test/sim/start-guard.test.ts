@@ -4,6 +4,7 @@ import type { SimNode } from '../../src/sim/world/node.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { clusterAtHome, untilElsewhere } from '../fixtures/cluster-at-home.js';
+import { request } from '../fixtures/workloads.js';
 
 /** The guards of all nodes. Like the real ones, they survive an agent but not a boot. */
 class Guards {
@@ -127,6 +128,7 @@ t.test(
 t.test('a node that is cut off also refuses a resource that it had no need to stop', async (t) => {
   const { guards, world } = await guardedCluster();
   const node = world.node(3);
+  await request(world, { type: 'resource-set', sid: 'vm:3', changes: { maxCrashes: 0 }, unset: [] });
   const pausesLong = () => {
     if (node.running.has('vm:3') && !node.isBusyWith('vm:3')) node.setRunning('vm:3', false);
     return (node.agent?.node.cluster?.lrm.services.get('vm:3')?.retryMs ?? 0) > node.clock.bootMs() + 30_000;

@@ -220,3 +220,31 @@ t.test('a cluster with resources from before the limit keeps overcommitting', as
   t.equal(overcommits([add('vm:1'), raise]), true);
   t.equal(overcommits([raise, add('vm:1'), raise]), false);
 });
+
+const full = [
+  { ...sized('vm:a', 40), nodeId: 2 },
+  { ...sized('vm:b', 56), nodeId: 3 },
+];
+
+t.test('a stack keeps its room while its base starts, with the priority of its top', async (t) => {
+  const top = add('ocf:pg', { stack: 'db', requires: ['ocf:zfs'], memoryMiB: 20_480, priority: 5 });
+  for (const isPlanned of [false, true]) {
+    const { world } = await clusterWith(
+      [...full, onNode1(sized('ct:low', 20)), onNode1(add('ocf:zfs', { stack: 'db' })), top],
+      {},
+      64,
+    );
+    if (isPlanned) await request(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    else world.node(1).powerOff();
+    await world.runFor(120_000);
+    t.equal(hostsOf(world, 'ocf:pg', 'ct:low'), isPlanned ? '2 1' : '2 -');
+  }
+});
+
+t.test('a dependant keeps its room while its requirement fails over', async (t) => {
+  const app = { ...add('vm:app', { requires: ['ocf:db'], memoryMiB: 20_480 }), nodeId: 2 };
+  const { world } = await clusterWith([...full, onNode1(sized('ct:low', 20)), onNode1(add('ocf:db')), app], {}, 64);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  t.equal(hostsOf(world, 'vm:app', 'ct:low'), '2 -');
+});

@@ -100,7 +100,9 @@ export interface LocalService {
   /** It runs, but its dependants still wait for its health probe or its start delay. */
   isWarmingUp: boolean;
   /** What its next operation waits for, see order.ts; null if nothing. */
-  hold: (Hold & { readonly sinceMs: number }) | null;
+  hold: Hold | null;
+  /** Since when a start or a stop has been due; null if none is. */
+  orderedSinceMs: number | null;
   /** Since when its next operation has waited for a worker; null if it does not. */
   queuedSinceMs: number | null;
   /** When its live migration is cancelled; null if there is none. While the node is drained, all attempts share this time. */
@@ -436,6 +438,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     awaitsProbe: false,
     isWarmingUp: false,
     hold: null,
+    orderedSinceMs: null,
     queuedSinceMs: null,
     moveDeadlineMs: null,
     isOutOfTime: false,
@@ -496,6 +499,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.retryMs = 0;
   local.giveUpMs = 0;
   local.hold = null;
+  local.orderedSinceMs = null;
   local.heldUpSinceMs = null;
   local.isUnanswered = false;
 }

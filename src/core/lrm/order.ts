@@ -12,11 +12,14 @@
 import type { Operation } from '../log/effects.js';
 import { typeOf } from '../names.js';
 import { isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import { allRequirementsOf } from '../state/dependencies.js';
 import { type Hold, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
 import { rightsOf } from './standing.js';
 
-/** A dependant on another node is waited for this long beyond its own timeouts. After that, its agent is not acting. */
-const remotePatienceMs = 300_000;
+/** A planned stop waits this long for dependants on other nodes, beyond their own timeouts. After that, no agent acts there. */
+const plannedPatienceMs = 300_000;
+/** A recovery waits only briefly for them. One that has lost its storage server may be unable to stop until that is back. */
+const recoveryPatienceMs = 10_000;
 /** Under `maxBooting`, a VM with neither a health probe nor a start delay counts as booting for this long. */
 const assumedBootS = 30;
 
@@ -31,11 +34,11 @@ export function isHeld(
 ): boolean {
   const before = local.hold;
   const isOrdered = operation === 'start' || (operation === 'stop' && local.condition !== 'stopped');
-  const waitedMs = before?.role === 'dependant' ? nowMs - before.sinceMs : 0;
+  local.orderedSinceMs = isOrdered ? (local.orderedSinceMs ?? nowMs) : null;
+  const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
   const hold = isOrdered ? holdOf(lrm, local, service, operation, permission, waitedMs) : null;
-  if (hold?.sid === before?.sid) return hold !== null;
-  local.hold = hold && { ...hold, sinceMs: nowMs };
-  noteChange(lrm);
+  local.hold = hold;
+  if (hold?.sid !== before?.sid) noteChange(lrm);
   return hold !== null;
 }
 
@@ -48,32 +51,54 @@ function holdOf(
   waitedMs: number,
 ): Hold | null {
   const { stopsAll } = rightsOf[permission.standing];
-  // What has failed is of no use to its dependants, so its recovery does not wait for their migrations.
   const isPlanned = operation === 'stop' && local.condition === 'running' && !isToBeKilled(service);
-  for (const sid of lrm.dependants.get(service.sid) ?? []) {
-    const dependant = lrm.state?.services[sid];
-    const other = lrm.services.get(sid);
-    if (dependant === undefined || other === undefined || !dependant.requires.includes(service.sid)) continue;
-    const isHere = isMine(lrm, dependant) || (permission.standing === 'isolated' && other.condition !== 'stopped');
-    if (isHere && cannotStop(other, dependant)) {
-      // A move can be called off. In every other case, the stop is the lesser evil.
-      if (!isPlanned || stopsAll || service.state !== 'relocate') continue;
-      local.failure = `${sid}, which requires it, cannot be stopped`;
+  const dependants = dependantsOf(lrm, service.sid);
+  const isHere = ([dependant, other]: Dependant): boolean =>
+    isMine(lrm, dependant) || (permission.standing === 'isolated' && other.condition !== 'stopped');
+  const stuck = dependants.filter((each) => isHere(each) && cannotStop(each));
+  const stuckSid = stuck[0]?.[0].sid;
+  // A move can be called off, and a requested stop can wait. A recovery or a shutdown has to proceed without that dependant.
+  if (stuckSid !== undefined && isPlanned && !stopsAll) {
+    if (service.state === 'relocate') {
+      local.failure = `${stuckSid}, which requires it, cannot be stopped`;
       noteChange(lrm);
-      return { sid, role: 'dependant' };
     }
-    const isEnding = isManaged(dependant) && (isPlanned || dependant.state !== 'migrate');
-    const isAwaited = isHere
-      ? mayBeUp(other) && (stopsAll || isEnding)
-      : isEnding && isAwaitedElsewhere(dependant, permission, waitedMs);
-    if (isAwaited) return { sid, role: 'dependant' };
+    const canWait =
+      service.state === 'request_stop' && !permission.isDraining && failedRequirement(lrm, service) === null;
+    if (local.failure !== null || canWait) return { sid: stuckSid, role: 'dependant' };
   }
+  const isPatient = permission.isOrderManaged && waitedMs < patienceMs(dependants, isPlanned);
+  const awaited = dependants.find((each) => {
+    const [dependant, other] = each;
+    if (isHere(each)) return !stuck.includes(each) && mayBeUp(other) && (stopsAll || isEnding(lrm, dependant));
+    return isPatient && permission.isInView(dependant.nodeId) && isEnding(lrm, dependant);
+  });
+  if (awaited !== undefined) return { sid: awaited[0].sid, role: 'dependant' };
   const sid = operation === 'start' ? service.requires.find((each) => !isReady(lrm, each, local)) : undefined;
   return sid === undefined ? null : { sid, role: 'requirement' };
 }
 
+type Dependant = readonly [ServiceRecord, LocalService];
+
+/** Returns all that requires the service, directly or through others, the nearest first. */
+function dependantsOf({ dependants, state, services }: Lrm, requiredSid: string): Dependant[] {
+  const found: Dependant[] = [];
+  // The loop also visits what it adds to the set.
+  const all = new Set([requiredSid]);
+  for (const required of all) {
+    for (const sid of dependants.get(required) ?? []) {
+      const [service, local] = [state?.services[sid], services.get(sid)];
+      if (all.has(sid) || local === undefined || !service?.requires.includes(required)) continue;
+      all.add(sid);
+      found.push([service, local]);
+    }
+  }
+  return found;
+}
+
 /** True in the states in which a dependant is being stopped, or will be. */
-function isManaged({ state }: ServiceRecord): boolean {
+function isEnding(lrm: Lrm, { state }: ServiceRecord): boolean {
+  if (state === 'freeze') return lrm.state?.disarm === null;
   return state === 'started' || state === 'request_stop' || state === 'relocate' || state === 'migrate';
 }
 
@@ -81,14 +106,16 @@ function mayBeUp({ condition, operationId, isUnanswered }: LocalService): boolea
   return (condition !== 'stopped' && !isUnanswered) || operationId !== null;
 }
 
-function cannotStop({ condition, failure, hasFailedToRun }: LocalService, { stopFailed }: ServiceRecord): boolean {
+function cannotStop([{ stopFailed }, { condition, failure, hasFailedToRun }]: Dependant): boolean {
   return condition !== 'stopped' && (stopFailed || (failure !== null && !hasFailedToRun));
 }
 
-function isAwaitedElsewhere(dependant: ServiceRecord, permission: Permission, waitedMs: number): boolean {
-  const { nodeId, state, timeoutStopS, timeoutMigrateS } = dependant;
-  const ownS = timeoutStopS + (state === 'migrate' ? timeoutMigrateS : 0);
-  return permission.isOrderManaged && permission.isInView(nodeId) && waitedMs < remotePatienceMs + ownS * 1_000;
+/** Returns how long an operation waits for these dependants if they are on other nodes. */
+function patienceMs(dependants: readonly Dependant[], isPlanned: boolean): number {
+  if (!isPlanned) return recoveryPatienceMs;
+  const ownS = ([{ state, timeoutStopS, timeoutMigrateS }]: Dependant): number =>
+    timeoutStopS + (state === 'migrate' ? timeoutMigrateS : 0);
+  return dependants.reduce((sum, each) => sum + ownS(each) * 1_000, plannedPatienceMs);
 }
 
 function isReady(lrm: Lrm, sid: string, { crashedMs }: LocalService): boolean {
@@ -101,19 +128,14 @@ function isReady(lrm: Lrm, sid: string, { crashedMs }: LocalService): boolean {
   return local.condition === 'running' && isChecked && !local.isWarmingUp && failedRequirement(lrm, required) === null;
 }
 
-/** Returns what the service requires, directly or through others on this node, and is down here; null if there is nothing. */
+/** Returns what the service requires, directly or through others, and is down here; null if there is nothing. */
 export function failedRequirement(lrm: Lrm, service: ServiceRecord): string | null {
-  if (service.requires.length === 0) return null;
-  // The loop also visits what it adds to the set.
-  const all = new Set(service.requires);
-  for (const sid of all) {
-    const required = lrm.state?.services[sid];
-    const local = required?.state === 'started' && isMine(lrm, required) ? lrm.services.get(sid) : undefined;
-    if (required === undefined || local === undefined || local.hasVanished) continue;
-    if (local.condition === 'stopped' || local.condition === 'broken') return sid;
-    for (const each of required.requires) all.add(each);
-  }
-  return null;
+  if (service.requires.length === 0 || lrm.state === null) return null;
+  const isDown = (required: ServiceRecord): boolean => {
+    const local = required.state === 'started' && isMine(lrm, required) ? lrm.services.get(required.sid) : undefined;
+    return local?.hasVanished === false && (local.condition === 'stopped' || local.condition === 'broken');
+  };
+  return allRequirementsOf(lrm.state, service).find(isDown)?.sid ?? null;
 }
 
 /** Notes whether the service is still warming up, and returns when its start delay ends. */

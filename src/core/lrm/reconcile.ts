@@ -45,8 +45,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (local === undefined || service === undefined) return;
     if (local.operationId !== null) {
       // A node that shuts down stops the service after it has cancelled the move. The stop goes on.
-      const isCancelled = isCalledBack(service) || isCutOff || local.isOutOfTime;
-      if (!isCancelled || lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
+      if (lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
+      if (!isCalledBack(service) && !isCutOff && !local.isOutOfTime && failedRequirement(lrm, service) === null) return;
       effects.push({ type: 'cancel', operationId: local.operationId });
       untilMs = nowMs;
       return;
@@ -195,7 +195,9 @@ function nextOfMove(
   permission: Permission,
   nowMs: number,
 ): Operation | null {
-  if (!isCalledBack(service)) {
+  const failed = failedRequirement(lrm, service);
+  if (failed !== null) local.detail = `it requires ${failed}, which has failed`;
+  else if (!isCalledBack(service)) {
     if (permission.isAwaited(service)) return 'migrate';
     if (local.giveUpMs === 0) local.giveUpMs = nowMs + awaitMs;
     if (permission.isInView(service.targetId) && nowMs < local.giveUpMs) return null;
@@ -244,6 +246,7 @@ export function begin(
   const operationId = lrm.nextOperationId++;
   local.operationId = operationId;
   local.isToBeProbed = false;
+  local.orderedSinceMs = null;
   local.queuedSinceMs = null;
   if (operation !== 'monitor') local.hasFailedToRun = false;
   if (operation === 'start') local.attempts++;

@@ -8,12 +8,24 @@
  */
 
 import { selectNode } from '../placement/placement.js';
-import type { Command, ServiceRecord } from '../state/cluster-state.js';
+import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
+import { allRequirementsOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
+import { bookRoom } from './bookings.js';
 import { noteStableNodes } from './crashes.js';
+import { limitsMemory } from './memory.js';
 import { balance } from './moves.js';
 import { decideNodes } from './nodes.js';
-import { answerOfHost, compareSids, type ManagerInput, newRound, nodeOf, type Round, transition } from './round.js';
+import {
+  answerOfHost,
+  compareSids,
+  isRestarting,
+  type ManagerInput,
+  newRound,
+  nodeOf,
+  type Round,
+  transition,
+} from './round.js';
 import { nextStep } from './services.js';
 import { shedLoad } from './shedding.js';
 import { leaveUselessNodes } from './useless-nodes.js';
@@ -54,22 +66,54 @@ function decideServices(round: Round): Round {
 }
 
 /**
- * Decides first about services that run or end, because that may make room. Services that need a node come next, by
- * priority, and stopped ones last.
+ * Decides first about services that run or end, because that may make room. Services that need a node come next, by priority:
+ * those that leave a node, then those that wait for one. Stopped ones come last.
  */
 function decideInOrder(round: Round, largestFirst: boolean): void {
-  const seeking: ServiceRecord[] = [];
+  const { state } = round.input;
+  const isLimited = limitsMemory(state);
+  const seeking = round.services.filter((service) => seeksNode(service.state) || isRestarting(state, service));
+  for (const service of seeking) bookRoom(service, round, false);
+  const leaving: ServiceRecord[] = [];
   const stopped: ServiceRecord[] = [];
   for (const service of round.services) {
-    if (seeksNode(service.state)) seeking.push(service);
-    else if (service.state === 'stopped') stopped.push(service);
+    if (seeksNode(service.state)) continue;
+    if (service.state === 'stopped') stopped.push(service);
+    else if (isLimited && round.placement.node(service.nodeId ?? 0)?.unavailable != null) leaving.push(service);
     else decideOne(round, service);
   }
+  const priorityOf = prioritiesOf([...leaving, ...seeking], state);
+  // A base chooses first, so that its dependants can follow in the same round.
+  leaving.sort((a, b) => priorityOf(b) - priorityOf(a) || a.requires.length - b.requires.length);
+  for (const service of leaving) decideOne(round, service);
   const size = new Map(seeking.map(({ sid }) => [sid, largestFirst ? round.placement.memoryOfBundleBytes(sid) : 0]));
   const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
-  seeking.sort((a, b) => b.priority - a.priority || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
-  for (const service of seeking) decideOne(round, service);
+  const waits = (service: ServiceRecord): number =>
+    Number(service.requires.length > 0 && waitsFor(state, service) !== null);
+  seeking.sort(
+    (a, b) =>
+      priorityOf(b) - priorityOf(a) || waits(a) - waits(b) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid),
+  );
+  for (const service of seeking) {
+    if (service.state !== 'stopped') decideOne(round, service);
+    if (!isLimited) continue;
+    bookRoom(service, round, true);
+    for (const mate of round.placement.bundle(service.sid).sids.flatMap((sid) => state.services[sid] ?? []))
+      if (mate.requires.includes(service.sid)) bookRoom(mate, round, false);
+  }
   for (const service of stopped) decideOne(round, service);
+}
+
+/** A requirement has the priority of its most important dependant, which cannot run without it. */
+function prioritiesOf(services: readonly ServiceRecord[], state: ClusterState): (service: ServiceRecord) => number {
+  const inherited = new Map<string, number>();
+  const priorityOf = ({ sid, priority }: ServiceRecord): number => inherited.get(sid) ?? priority;
+  for (const service of services) {
+    if (service.requires.length === 0) continue;
+    for (const required of allRequirementsOf(state, service))
+      inherited.set(required.sid, Math.max(priorityOf(required), service.priority));
+  }
+  return priorityOf;
 }
 
 function decideOne(round: Round, service: ServiceRecord): void {
@@ -117,7 +161,7 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     case 'relocate':
       return true;
     case 'request_stop':
-      return answerOfHost(round, service)?.outcome !== 'error';
+      return answerOfHost(round, service)?.outcome !== 'error' && !isBlocked(service, round);
     case 'recovery': {
       const query = { sid: service.sid, preference: 'best-score', failedNodeIds: service.failedNodeIds } as const;
       return service.requested === 'started' && selectNode(round.placement, query).nodeId !== null;
@@ -127,4 +171,9 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     default:
       return false;
   }
+}
+
+/** True if its stop waits for a dependant that cannot be stopped. */
+function isBlocked({ sid }: ServiceRecord, { held, input }: Round): boolean {
+  return input.state.services[held.get(sid)?.by ?? '']?.stopFailed === true;
 }

@@ -207,7 +207,10 @@ function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 
     round.placement.node(nodeId)?.unavailable === null &&
     (nodeId === service.nodeId || round.placement.node(nodeId)?.lacking.has(sid) === false) &&
     cannotFollowTo(nodeId) === undefined;
-  const home = mates.find(isFit);
+  // Its dependants start after it, so none of them may be here yet.
+  const host = round.placement.node(service.nodeId ?? 0);
+  const isBase = bound.requires.includes(sid) && host !== null && obstacleByRule(service, round, host) === null;
+  const home = [...mates, ...(isBase ? [service] : [])].find(isFit);
   if (home === undefined) return selection;
   const reason = `it is kept together with ${bound.sid}, which does not start on ${nameOf(round, selection.nodeId)}`;
   return { nodeId: home.nodeId, reason };

@@ -17,6 +17,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../state/cluster-state.js';
+import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
@@ -277,7 +278,8 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
 // ---- placement ----
 
 export function placementOf(input: ManagerInput, services: readonly ServiceRecord[]): PlacementContext {
-  const isPlaced = ({ state }: ServiceRecord): boolean => state !== 'stopped' && state !== 'ignored';
+  const isPlaced = (service: ServiceRecord): boolean =>
+    service.state !== 'ignored' && (service.state !== 'stopped' || isRestarting(input.state, service));
   const placedService = (service: ServiceRecord): PlacedService =>
     placed(service, input, input.serviceLoads.get(service.sid));
   return new PlacementContext({
@@ -294,6 +296,16 @@ export function placementOf(input: ManagerInput, services: readonly ServiceRecor
     },
     scheduling: input.state.options.scheduler,
   });
+}
+
+/** True if it was stopped only for the sake of what it requires, and is about to wait for a node again. */
+export function isRestarting(state: ClusterState, service: ServiceRecord): boolean {
+  return (
+    service.state === 'stopped' &&
+    service.requires.length > 0 &&
+    isWanted(service) &&
+    lostRequirement(state, service) === null
+  );
 }
 
 /** True if each start looks for the best node, wherever the service was before. */

@@ -268,6 +268,20 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
     const obstacle = obstacleToLeave(service, round) ?? obstacleOn(service, round, nodeId);
     if (obstacle !== null) return dropOrder(service, obstacle);
     const reason = `a move was requested, so its next start is on ${nameOf(round, nodeId)}`;
+    // Otherwise it would join them at their next start.
+    for (const mate of round.placement
+      .bundle(service.sid)
+      .sids.flatMap((sid) => round.input.state.services[sid] ?? [])) {
+      if (
+        mate === service ||
+        mate.state !== 'stopped' ||
+        round.decided.has(mate.sid) ||
+        obstacleToLeave(mate, round) !== null
+      )
+        continue;
+      round.decided.add(mate.sid);
+      round.commands.push(transition(mate, 'stopped', nodeId, reason));
+    }
     return transition(service, 'stopped', nodeId, reason);
   }
   const remainsOn = round.remains.get(service.sid);
@@ -460,6 +474,9 @@ function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean
 function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const { state, memory, nowMs, members } = round.input;
   if (state.disarm !== null) return null;
+  // Its node shuts down, and has not stopped it yet. What it requires waits for that.
+  const lost = hostOf(round, service) && (lostRequirement(state, service) ?? interruptedRequirement(service, round));
+  if (lost) return transition(service, 'request_stop', service.nodeId, lost);
   const strayOn = round.strays.get(service.sid);
   // It was migrated just before its node went down. That node must not start it when it is back.
   if (strayOn !== undefined && provedDead(state, service.nodeId, service.bootId)) {

@@ -45,7 +45,7 @@ function crampedBase(service: ServiceRecord, round: Round): ServiceRecord | unde
   if (!isWanted(service)) return undefined;
   const base = basesOf(service, round).find((each) => isMovable(each, round));
   const sizeBytes = round.placement.service(service.sid)?.load?.maxMemoryBytes ?? 0;
-  return sizeBytes > 0 && sizeBytes > round.placement.spareBytes(base?.nodeId ?? 0) ? base : undefined;
+  return sizeBytes > 0 && sizeBytes > round.placement.spareBytes(base?.nodeId ?? 0, service.sid) ? base : undefined;
 }
 
 function moveAway(service: ServiceRecord, round: Round): boolean {

@@ -99,6 +99,10 @@ export class PlacementContext {
   /** The sum of the sizes of the services on each node, in bytes. One that is moving counts on both nodes. */
   private readonly reserved: Counts = new Map();
 
+  /** Room that is kept for services that wait for their turn: the node of each, and the bytes on each node. */
+  private readonly booked = new Map<string, number>();
+  private readonly bookedBytes: Counts = new Map();
+
   constructor({ rules, nodes, services, scheduling }: PlacementInput) {
     this.rules = rules;
     this.scheduling = scheduling;
@@ -199,13 +203,32 @@ export class PlacementContext {
     return this.reserved.get(nodeId) ?? 0;
   }
 
-  /** Returns how much memory further services may have on the node. Infinite if memory is no limit, or unknown. */
-  spareBytes(nodeId: number): number {
-    return (this.byId.get(nodeId)?.usableBytes?.() ?? Number.POSITIVE_INFINITY) - this.reservedBytes(nodeId);
+  /**
+   * Returns how much memory the service may have on the node. Infinite if memory is no limit, or unknown. Bookings give way to
+   * one that has a booking there itself, or two of them could wait for each other.
+   */
+  spareBytes(nodeId: number, sid: string): number {
+    const bookedBytes = this.booked.get(sid) === nodeId ? 0 : (this.bookedBytes.get(nodeId) ?? 0);
+    return (
+      (this.byId.get(nodeId)?.usableBytes?.() ?? Number.POSITIVE_INFINITY) - this.reservedBytes(nodeId) - bookedBytes
+    );
+  }
+
+  /** Keeps room on the node for a service that cannot start yet. With null, gives that room up. */
+  book(sid: string, nodeId: number | null): void {
+    const bytes = this.service(sid)?.load?.maxMemoryBytes ?? 0;
+    const before = this.booked.get(sid);
+    if (before !== undefined) add(this.bookedBytes, before, -bytes);
+    if (nodeId === null) this.booked.delete(sid);
+    else {
+      this.booked.set(sid, nodeId);
+      add(this.bookedBytes, nodeId, bytes);
+    }
   }
 
   /** The service will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
+    this.book(sid, null);
     this.change(sid, { nodeId, occupies: true, ...atRest });
   }
 

@@ -134,7 +134,7 @@ export function whyNoRoom(situation: Situation): string | null {
     !isFailed(situation, node) &&
     !context.isKeptApart(bundle, node.nodeId);
   const rank = ({ nodeId }: PlacementNode): number =>
-    mates.has(nodeId) ? Number.MAX_VALUE : context.spareBytes(nodeId);
+    mates.has(nodeId) ? Number.MAX_VALUE : context.spareBytes(nodeId, query.sid);
   const [best] = classes
     .flat()
     .filter(isTooSmall)

@@ -78,3 +78,12 @@ function obstacleTo(state: ClusterState, sid: string): string | null {
   if (service.removing || service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
   return service.state === 'error' ? `it requires ${sid}, which is in state error` : null;
 }
+
+/** Returns all that the service requires, directly or through others. */
+export function allRequirementsOf({ services }: ClusterState, service: ServiceRecord): ServiceRecord[] {
+  // The loop also visits what it adds to the set.
+  const all = new Set([service]);
+  for (const { requires } of all)
+    for (const required of requires.flatMap((sid) => services[sid] ?? [])) all.add(required);
+  return [...all].slice(1);
+}

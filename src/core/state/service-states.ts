@@ -99,7 +99,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   freeze: [
     'started', // its node is back, or the cluster is armed again
-    'request_stop', // the same, but meanwhile it is no longer requested to run
+    'request_stop', // the same, but meanwhile it is no longer requested to run; or it loses what it requires
     'fence', // its node has not come back within `freezeLimitS`
     'recovery', // the same, or it runs elsewhere; and the node is proved dead
     'ignored', // disarmed in mode `ignore`

@@ -13,6 +13,7 @@ import {
   type NodeRecord,
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
+import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { sameVotes } from '../../core/state/electorate.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from '../invariants/eligibility.js';
@@ -231,6 +232,13 @@ function ofService(world: World, rules: RulesInForce, service: ServiceRecord): P
     const isRight = !isWanted || waitsForOperator(world.state, service) || isKeptOut(world.state, rules, sid);
     return unless(isRight, `is in error: ${service.reason}`, { 'fails-for-good': failsForGood(sid) });
   }
+  const isBlocked = Object.values(world.state.services).some(
+    (other) =>
+      failsForGood(other.sid) &&
+      places.some((id) => world.node(id).hasFailedToStop(other.sid)) &&
+      allRequirementsOf(world.state, other).includes(service),
+  );
+  if (isBlocked && !isWanted) return unless(false, `waits for a dependant (${state})`, { 'fails-for-good': true });
   if (service.removing) return unless(false, `is still being removed (${state})`);
   if (state === 'stopped')
     return [...unless(places.length === 0, 'is stopped, but runs'), ...unless(!isWanted, 'is stopped, but should run')];

@@ -90,7 +90,14 @@ export class WorkloadChecker {
   }
 
   #isSettled(nodeIds: readonly number[], forMs: number): boolean {
-    return this.#conditions.healthyQuorums(forMs).some((group) => nodeIds.every((id) => group.includes(id)));
+    const [ring, ...others] = new Set(
+      nodeIds.map((id) => this.#world.nodes.find(({ nodeId }) => nodeId === id)?.corosync.ring),
+    );
+    return (
+      ring != null &&
+      others.length === 0 &&
+      this.#conditions.healthyQuorums(forMs).some((group) => nodeIds.every((id) => group.includes(id)))
+    );
   }
 
   #checkStart(node: SimNode, { sid, requires, stack }: ServiceRecord): void {
