@@ -35,8 +35,7 @@ export function isHeld(
   const before = local.hold;
   const isOrdered = operation === 'start' || (operation === 'stop' && local.condition !== 'stopped');
   local.orderedSinceMs = isOrdered ? (local.orderedSinceMs ?? nowMs) : null;
-  const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
-  const hold = isOrdered ? holdOf(lrm, local, service, operation, permission, waitedMs) : null;
+  const hold = isOrdered ? holdOf(lrm, local, service, operation, permission, nowMs) : null;
   local.hold = hold;
   if (hold?.sid !== before?.sid) noteChange(lrm);
   return hold !== null;
@@ -48,7 +47,7 @@ function holdOf(
   service: ServiceRecord,
   operation: Operation,
   permission: Permission,
-  waitedMs: number,
+  nowMs: number,
 ): Hold | null {
   const { stopsAll } = rightsOf[permission.standing];
   const isPlanned = operation === 'stop' && local.condition === 'running' && !isToBeKilled(service);
@@ -67,9 +66,12 @@ function holdOf(
       service.state === 'request_stop' && !permission.isDraining && failedRequirement(lrm, service) === null;
     if (local.failure !== null || canWait) return { sid: stuckSid, role: 'dependant' };
   }
+  const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
   const isPatient = permission.isOrderManaged && waitedMs < patienceMs(dependants, isPlanned);
   const awaited = dependants.find((each) => {
     const [dependant, other] = each;
+    // It was killed, and only its last writes are outstanding.
+    if (!isPlanned && other.condition === 'broken' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
     if (isHere(each)) return !stuck.includes(each) && mayBeUp(other) && (stopsAll || isEnding(lrm, dependant));
     return isPatient && permission.isInView(dependant.nodeId) && isEnding(lrm, dependant);
   });

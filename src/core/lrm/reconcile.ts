@@ -142,7 +142,10 @@ function nextOperation(
   nowMs: number,
 ): Operation | null {
   const { stopsAll, isCurrent } = rightsOf[permission.standing];
-  if (stopsAll && local.hasFailedToRun && local.condition === 'broken') return 'stop';
+  // The pause before its next start must not hold up what waits for its stop.
+  const isLeftOver = local.hasFailedToRun && local.condition === 'broken';
+  if (isLeftOver && (stopsAll || (isCurrent && isMine(lrm, service) && failedRequirement(lrm, service) !== null)))
+    return 'stop';
   if (nowMs < local.retryMs) return local.isToBeProbed ? 'monitor' : null;
   // Monitoring changes nothing, so it needs no permission.
   if (local.condition === 'unknown') return 'monitor';
