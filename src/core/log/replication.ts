@@ -12,7 +12,7 @@ import { mayPropose } from '../state/proposers.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
 import { type Effect, notice } from './effects.js';
-import { noteForcedIndex } from './forced-quorum.js';
+import { isSuperseded, noteForcedIndex } from './forced-quorum.js';
 import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
 import type { Ack, Append, Commit, Entry, Heartbeat, Message, Refusal, Request, StartView } from './messages.js';
 import { refuseMessage } from './refusing.js';
@@ -248,7 +248,8 @@ export function onRepeated(
 ): void {
   noteEpoch(replica, heartbeat.enteredEpoch);
   noteForcedIndex(replica, fromId, heartbeat.forcedIndex);
-  if (heartbeat.stored !== null) onAck(replica, fromId, heartbeat.stored, context, effects);
+  // A view of the forced quorum may have the same epoch as one that was begun with the old log.
+  if (heartbeat.stored !== null && !isSuperseded(replica)) onAck(replica, fromId, heartbeat.stored, context, effects);
   const { view, log } = replica;
   if (view === null || fromId !== view.leaderId || heartbeat.epoch !== view.epoch) return;
   // The leader has sent everything that it has stored. If it is not here, a message was lost, and the next view brings
