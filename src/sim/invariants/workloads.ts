@@ -10,6 +10,7 @@ import type { Conditions } from './conditions.js';
 import { fitsInMemory } from './eligibility.js';
 import type { Pleas } from './excuses.js';
 import type { Verdict } from './rules.js';
+import { Spans } from './spans.js';
 
 /** No running resource is left without a monitor for this long. The longest interval in a random run is 10 s. */
 const starvedMs = 90_000;
@@ -23,6 +24,10 @@ export class WorkloadChecker {
   readonly #pleasOf: (sid: string) => Pleas;
   /** The node on which Holdfast has started each resource, or to which it has migrated it. What an operator starts is absent. */
   readonly #placed = new Map<string, number>();
+  /** The `addedIndex` that each had then. */
+  readonly #addedIndexes = new Map<string, number>();
+  /** Its node has to monitor it. */
+  readonly #watched: Spans<string>;
   /** By `sid/nodeId`: the last operation that began there. */
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
@@ -33,6 +38,7 @@ export class WorkloadChecker {
     this.#conditions = conditions;
     this.#verdict = verdict;
     this.#pleasOf = pleasOf;
+    this.#watched = new Spans(world);
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
@@ -60,25 +66,27 @@ export class WorkloadChecker {
     const isMigrated = service?.state === 'migrate' && service.targetId === nodeId;
     if (service === undefined || (operation !== 'start' && !isMigrated)) return;
     this.#placed.set(sid, nodeId);
+    this.#addedIndexes.set(sid, service.addedIndex);
     this.#checkMemory(service, this.#world.node(nodeId));
   }
 
   /** Call this every two seconds. */
   check(): void {
     const { state, nowMs, resources } = this.#world;
-    if (state.options.maxWorkers > 1 || state.disarm !== null) return;
     for (const [sid, nodeId] of this.#placed) {
       const service = state.services[sid];
-      if (service?.state !== 'started' || service.nodeId !== nodeId) continue;
+      this.#watched.note(sid, service?.state === 'started' && service.nodeId === nodeId && state.disarm === null);
+      if (!this.#watched.hasHeld(sid, starvedMs)) continue;
       this.#verdict.exercised.add('operation-starved');
       if (
         nowMs - (this.#last.get(`${sid}/${nodeId}`)?.atMs ?? nowMs) < starvedMs ||
         !this.#isSettled([nodeId], starvedMs)
       )
         continue;
-      const isHung = [...resources.pending].some(
-        (each) => each.nodeId === nodeId && nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs,
-      );
+      const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
+      // An agent without a view monitors nothing. `DecisionChecker` sees that it gets one.
+      if (ahead.length === 0) continue;
+      const isHung = ahead.some((each) => nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs);
       this.#verdict.alarm(
         'operation-starved',
         `${sid} has not been monitored on node ${nodeId} for ${starvedMs / 1_000} s`,
@@ -146,11 +154,9 @@ export class WorkloadChecker {
     const here = [...this.#placed].flatMap(([each, nodeId]) =>
       nodeId === node.nodeId ? (state.services[each] ?? []) : [],
     );
+    // What was ignored since its start shows only in the measured load, which random runs do not have.
     const managed = here.filter(
-      (each) =>
-        each.state !== 'ignored' &&
-        each.addedIndex < (state.services[sid]?.uid ?? 0) &&
-        [each.nodeId, each.targetId].includes(node.nodeId),
+      (each) => each.state !== 'ignored' && each.addedIndex === this.#addedIndexes.get(each.sid),
     );
     if (!fitsInMemory(state, managed))
       this.#verdict.alarm(
