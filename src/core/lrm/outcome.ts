@@ -8,6 +8,7 @@
 
 import { type Effect, notice, type Operation } from '../log/effects.js';
 import { isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import { monitorIntervalOf } from '../state/settings.js';
 import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';
 import type { OperationOutcome, Outcome } from './evidence.js';
 import {
@@ -61,7 +62,8 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const isNews = local.detail !== outcome.detail;
   local.detail = outcome.detail;
   const service = lrm.state?.services[local.sid];
-  local.nextMonitorMs = nowMs + (local.isChanged ? changeGapMs : intervalOf(service, outcome));
+  local.nextMonitorMs =
+    nowMs + (local.isChanged ? changeGapMs : monitorIntervalOf(service ?? {}, outcome.monitorIntervalMs));
   local.lookedMs = nowMs;
   local.isChanged = false;
   const wasAwaitingProbe = local.awaitsProbe;
@@ -107,13 +109,6 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const isAsBefore = !wasHeldUp && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
   if (isRoutine && isAsBefore && !isInDoubt(local)) noteRoutine(lrm, local);
   else noteChange(lrm, wasHere || isHere(lrm, local));
-}
-
-/** A health probe begins with a monitor, so the resource's own interval must not make it rarer. */
-function intervalOf(service: ServiceRecord | undefined, { monitorIntervalMs }: OperationOutcome): number {
-  if (service === undefined || service.monitorIntervalS === 0) return monitorIntervalMs;
-  const { monitorIntervalS, probe, probeIntervalS } = service;
-  return (probe === '' ? monitorIntervalS : Math.min(monitorIntervalS, probeIntervalS)) * 1_000;
 }
 
 /** The driver has told of a change. The service is monitored at once, but not more than once a second. */

@@ -4,7 +4,7 @@ import { headingFor } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import { lackOfMemory } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { allRequirementsOf } from '../state/dependencies.js';
+import { allPredecessorsOf, lostRequirement } from '../state/dependencies.js';
 import { limitsMemory } from './memory.js';
 import { basesOf, whyStartWaits } from './requirements.js';
 import { isWanted, type Round } from './round.js';
@@ -18,6 +18,7 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
   const { sid, failedNodeIds } = service;
   const placed = limitsMemory(input.state) ? placement.service(sid) : null;
   if (!placed?.load?.maxMemoryBytes || placed.occupies || !isWanted(service)) return;
+  if (lostRequirement(input.state, service) !== null) return;
   placement.book(sid, null);
   const bases = basesOf(service, round).flatMap((base) => placement.service(base.sid) ?? []);
   const claimedId = (): number | null => {
@@ -29,10 +30,9 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
   const node = placement.node(claimedId() ?? 0);
   if (node?.unavailable !== null || lackOfMemory(placement, sid, node) !== null) return;
   placement.book(sid, node.nodeId);
-  // The room is of no use to it if a requirement finds no node, perhaps because of this very booking.
+  // The room is of no use to it if what it waits for finds no node, perhaps because of this very booking.
   const hasPlace = ({ sid: other }: ServiceRecord): boolean =>
     placement.service(other)?.occupies === true ||
     selectNode(placement, { sid: other, preference: 'none', failedNodeIds: [] }).nodeId !== null;
-  if (!allRequirementsOf(input.state, service).every((each) => isWanted(each) && hasPlace(each)))
-    placement.book(sid, null);
+  if (!allPredecessorsOf(input.state, service).filter(isWanted).every(hasPlace)) placement.book(sid, null);
 }

@@ -85,6 +85,8 @@ export interface ManagerMemory {
   readonly rescuedSince: Sightings;
   /** The same for services in error, whose pause a new view must not prolong beyond the longest one. */
   readonly failedSince: Sightings;
+  /** Since when each member has had no load report. */
+  readonly unmeasuredSinceMs: Map<number, number>;
   /** When each node with crashes was first seen in its present boot. It outlasts the view. */
   readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
   /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
@@ -104,6 +106,7 @@ export function newManagerMemory(): ManagerMemory {
     recentFaults: new Map(),
     rescuedSince: new Map(),
     failedSince: new Map(),
+    unmeasuredSinceMs: new Map(),
     upSince: new Map(),
     triedRescues: 0,
   };
@@ -117,6 +120,7 @@ export function forgetAll(memory: ManagerMemory, epoch: number, baseIndex = 0): 
   memory.goneSinceMs.clear();
   memory.lacksSinceMs.clear();
   memory.recentFaults.clear();
+  memory.unmeasuredSinceMs.clear();
 }
 
 /** Returns for how many milliseconds this leader has seen the service in its present state. */
@@ -367,15 +371,13 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     const stuckSid = stuck.get(record.nodeId);
-    let usable: number | undefined;
-    const isLimited = report !== undefined && report.node.memoryBytes > 0 && limitsMemory(input.state);
     const lastResort = stuckSid === undefined || mayReset ? [] : services;
     return {
       nodeId: record.nodeId,
       name: record.name,
       unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
       load: report?.node ?? null,
-      ...(isLimited && { usableBytes: () => (usable ??= usableBytes(record.nodeId, report, services)) }),
+      ...memoryLimitOf(record.nodeId, input, services),
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
@@ -388,6 +390,28 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
       doubtAbout: (sid) => instabilityOf(record) ?? doubtAbout(record.nodeId, sid),
     };
   });
+}
+
+/** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
+const loadWaitMs = 25_000;
+
+function memoryLimitOf(
+  nodeId: number,
+  input: ManagerInput,
+  services: readonly ServiceRecord[],
+): Pick<PlacementNode, 'usableBytes'> {
+  const { state, loads, members, memory, nowMs } = input;
+  const report = loads.get(nodeId);
+  const heartbeat = members.get(nodeId);
+  if (report !== undefined || heartbeat === undefined) memory.unmeasuredSinceMs.delete(nodeId);
+  if (!limitsMemory(state) || heartbeat === undefined || report?.node.memoryBytes === 0) return {};
+  if (report === undefined) {
+    const sinceMs = memory.unmeasuredSinceMs.get(nodeId) ?? nowMs;
+    memory.unmeasuredSinceMs.set(nodeId, sinceMs);
+    return nowMs - sinceMs < loadWaitMs ? { usableBytes: () => 0 } : {};
+  }
+  let usable: number | undefined;
+  return { usableBytes: () => (usable ??= usableBytes(nodeId, report, services, heartbeat.lrm.strays)) };
 }
 
 /** One crash may be an accident. crashes.ts forgets them. */

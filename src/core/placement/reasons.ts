@@ -119,6 +119,7 @@ export function lackOfRoom(situation: Situation, node: PlacementNode): string {
 /** Returns how the memory limit keeps the service off the node, as a clause; null if it does not. */
 export function whyTooSmall(context: PlacementContext, sid: string, node: PlacementNode): string | null {
   const lack = lackOfMemory(context, sid, node);
+  if (lack !== null && node.load === null) return `${node.name} has not reported its memory yet`;
   return (
     lack &&
     `it needs ${gibibytes(lack.neededBytes)} of memory, and ${node.name} has ${gibibytes(Math.max(0, lack.freeBytes))} left`

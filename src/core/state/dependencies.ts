@@ -80,10 +80,22 @@ function obstacleTo(state: ClusterState, sid: string): string | null {
 }
 
 /** Returns all that the service requires, directly or through others. */
-export function allRequirementsOf({ services }: ClusterState, service: ServiceRecord): ServiceRecord[] {
+export function allRequirementsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
+  return reachedFrom(state, service, ({ requires }) => requires);
+}
+
+/** Returns all that the service requires or starts after, directly or through others. */
+export function allPredecessorsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
+  return reachedFrom(state, service, ({ requires, after }) => [...requires, ...after]);
+}
+
+function reachedFrom(
+  { services }: ClusterState,
+  service: ServiceRecord,
+  next: (from: ServiceRecord) => readonly string[],
+): ServiceRecord[] {
   // The loop also visits what it adds to the set.
   const all = new Set([service]);
-  for (const { requires } of all)
-    for (const required of requires.flatMap((sid) => services[sid] ?? [])) all.add(required);
+  for (const from of all) for (const other of next(from).flatMap((sid) => services[sid] ?? [])) all.add(other);
   return [...all].slice(1);
 }

@@ -402,6 +402,13 @@ export function settingsOf(resource: CommonSettings): CommonSettings {
   return Object.fromEntries(names.map((name) => [name, resource[name]])) as unknown as CommonSettings;
 }
 
+/** Returns the milliseconds between two monitors. A health probe begins with a monitor, so it may need a shorter time. */
+export function monitorIntervalOf(settings: Partial<CommonSettings>, defaultMs: number): number {
+  const { monitorIntervalS = 0, probe = '', probeIntervalS = settingDefaults.probeIntervalS } = settings;
+  const intervalMs = monitorIntervalS * 1_000 || defaultMs;
+  return probe === '' ? intervalMs : Math.min(intervalMs, probeIntervalS * 1_000);
+}
+
 // ---- settings as text ----
 
 /** Reads a value as it is typed, or as it stands in a file of Proxmox VE. Returns null if the row does not allow it. */

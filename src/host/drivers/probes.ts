@@ -10,7 +10,7 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { type Probe, parseProbe, publicProbe, settingDefaults } from '../../core/state/settings.js';
+import { monitorIntervalOf, type Probe, parseProbe, publicProbe, settingDefaults } from '../../core/state/settings.js';
 import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { Attempts, failure, httpStatus, NotBegun } from '../attempts.js';
 import type { CommandRunner } from '../process.js';
@@ -56,11 +56,7 @@ export function withProbes(
         return migrate.call(driver, definition, targetNode, watch);
       },
     }),
-    monitorIntervalMs: async (definition) => {
-      const { probe, probeIntervalS } = withDefaults(definition);
-      const intervalMs = await driver.monitorIntervalMs(definition);
-      return probe === '' ? intervalMs : Math.min(intervalMs, probeIntervalS * 1_000);
-    },
+    monitorIntervalMs: async (definition) => monitorIntervalOf(definition, await driver.monitorIntervalMs(definition)),
   };
   // Everything else is as the driver has it.
   return new Proxy(driver, {

@@ -441,3 +441,19 @@ t.test('an isolated node cancels a migration, which would hold up the stop', asy
   reconcile(lrm, { ...permission, standing: 'isolated', forcedStopMs: 17_000 }, 300, effects);
   t.match(effects.at(-1), { type: 'cancel' });
 });
+
+t.test('each operation gets the timeout of the resource', async (t) => {
+  const { lrm, state, finish } = world(true);
+  const changes = { timeoutMonitorS: 7, timeoutStartS: 90, timeoutStopS: 180 };
+  apply(state, { type: 'resource-set', sid: 'ocf:a', changes, unset: [] }, 4);
+  follow(lrm, state, 4);
+  const effects: Effect[] = [];
+  for (const outcome of ['failed', 'stopped', 'running'] as const) {
+    reconcile(lrm, permission, 0, effects);
+    finish(outcome, '', 0);
+  }
+  t.same(
+    effects.flatMap((effect) => (effect.type === 'operate' ? `${effect.operation} ${effect.timeoutMs}` : [])),
+    ['monitor 7000', 'stop 180000', 'start 90000'],
+  );
+});

@@ -5,7 +5,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
-import { settingDefaults } from '../../../core/state/settings.js';
+import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type {
   AgentDescription,
   Finding,
@@ -218,7 +218,7 @@ export class OcfDriver implements ResourceDriver {
           operation,
           instance: definition.sid.slice(this.type.length + 1),
           timeoutMs,
-          intervalMs: recurring ? effectiveIntervalMs(definition, action?.intervalMs ?? defaultIntervalMs) : 0,
+          intervalMs: recurring ? monitorIntervalOf(definition, action?.intervalMs ?? defaultIntervalMs) : 0,
           parameters: definition.parameters,
         }),
         ...baseEnvironment(name, this.#directories),
@@ -236,13 +236,6 @@ export class OcfDriver implements ResourceDriver {
     const { outcome } = await this.run('monitor', definition);
     return outcome === 'stopped' || outcome === 'unable' ? judged : { outcome: 'failed', detail: judged.detail };
   }
-}
-
-/** Returns the interval at which the resource is really monitored: a health probe may need a shorter one. */
-function effectiveIntervalMs(definition: ResourceDefinition, recommendedMs: number): number {
-  const { monitorIntervalS = 0, probe = '', probeIntervalS = settingDefaults.probeIntervalS } = definition;
-  const intervalMs = monitorIntervalS === 0 ? recommendedMs : monitorIntervalS * 1_000;
-  return probe === '' ? intervalMs : Math.min(intervalMs, probeIntervalS * 1_000);
 }
 
 function judge(
