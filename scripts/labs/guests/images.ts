@@ -82,16 +82,18 @@ const recipe = debianWith(
     ...['corosync', 'resource-agents', 'python3-minimal', 'libstdc++6', 'locales', 'libvirt-l10n'],
     ...['systemd-container', 'libvirt-daemon-system', 'libvirt-clients', 'libvirt-dbus'],
     ...['qemu-system-x86', 'qemu-utils', 'fence-agents', 'ipmitool'],
+    ...['postgresql', 'psmisc', 'kmod', 'e2fsprogs'],
   ],
   ['/usr/share/i18n/*', '/usr/share/locale/*/LC_MESSAGES/libvirt.mo'],
 );
 /**
  * Runs in the root. Timers and consoles would only take time from the nodes. Virtual machines migrate over TCP without
- * authentication, which only the nodes can reach.
+ * authentication, which only the nodes can reach. PostgreSQL runs only as a resource.
  */
 const setup = `
 systemctl --quiet mask console-getty.service getty@tty1.service logrotate.timer
 systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer fstrim.timer
+systemctl --quiet mask postgresql.service postgresql@.service
 systemctl --quiet enable libvirtd-tcp.socket
 echo 'auth_tcp = "none"' >>/etc/libvirt/libvirtd.conf`;
 

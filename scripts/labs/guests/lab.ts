@@ -22,6 +22,10 @@ const quickBoundMs = 20_000;
 const emulator = join(root, 'build', 'Release', 'watchdog-emulator');
 const units = '/etc/systemd/system';
 const searchPath = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+/** A block device that all nodes have, if this computer has loop devices. */
+export const sharedDisk = '/dev/shared-disk';
+/** EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, see linux/ext4.h: nothing more is written, not even the journal. */
+const dropWrites = 'open(F, "<", shift) && ioctl(F, 0x8004587d, $flags = pack("L", 2)) or die "$!\\n"';
 
 export interface LabOptions {
   /** The nodes have neither Holdfast nor a cluster yet. */
@@ -113,6 +117,20 @@ export class GuestLab extends Agents {
       rmSync(this.path(node, 'machine.pid'), { force: true });
     }
     for (const node of nodes) await until(`node${node} to end`, () => !this.#hasPower(node), endMs);
+  }
+
+  /**
+   * Cuts the power of a node, and drops what it has not flushed to the ext4 file system at `mountPoint`. After `powerOff`
+   * alone, the kernel would unmount that cleanly.
+   */
+  async powerOffUnflushed(node: number, mountPoint: string): Promise<void> {
+    // No process may live to see the I/O errors.
+    writeFileSync(this.#cgroupFile(node, 'cgroup.freeze'), '1');
+    const isFrozen = () => readFileSync(this.#cgroupFile(node, 'cgroup.events'), 'utf8').includes('frozen 1');
+    await until(`node${node} to freeze`, isFrozen, endMs);
+    await run('perl', ['-e', dropWrites, this.inside(node, mountPoint)]);
+    await this.powerOff(node);
+    writeFileSync(this.#cgroupFile(node, 'cgroup.freeze'), '0');
   }
 
   /** Shuts a node down as its user would. Resolves when it is off, or when it has ended and boots again. */
@@ -243,12 +261,14 @@ export class GuestLab extends Agents {
 
   /**
    * Starts a program of Node in the network of the nodes, on a computer that is none of them. It has to end when its
-   * standard input does.
+   * standard input does. Returns a function that ends it before the lab ends.
    */
-  async client(program: string, ...args: readonly string[]): Promise<void> {
+  async client(program: string, ...args: readonly string[]): Promise<() => void> {
     await this.inHub('ip', 'address', 'replace', `${address(254)}/24`, 'dev', 'br0');
     const command = [...this.#hubNamespaces(), process.execPath, program, ...args];
-    this.#clients.push(spawn('nsenter', command, { stdio: ['pipe', 'ignore', 'inherit'] }));
+    const client = spawn('nsenter', command, { stdio: ['pipe', 'ignore', 'inherit'] });
+    this.#clients.push(client);
+    return () => client.stdin.destroy();
   }
 
   async #startHub(): Promise<void> {
@@ -306,6 +326,8 @@ export class GuestLab extends Agents {
     write('/etc/hostname', `node${node}\n`);
     write('/etc/machine-id', `${randomUUID().replaceAll('-', '')}\n`);
     write('/etc/hosts', ['127.0.0.1 localhost', ...this.machines.map((i) => `${address(i)} node${i}`), ''].join('\n'));
+    // A copy of the device node. The Filesystem agent would take a bind mount for one of its own, and unmount it.
+    write('/etc/tmpfiles.d/shared-disk.conf', `C ${sharedDisk} - - - - /lab/shared-disk\n`);
     write(`${units}/network.service`, networkService(node));
     write(`${units}/multi-user.target.d/network.conf`, '[Unit]\nWants=network.service\n');
     write(`${units}/cgroup-controllers.service`, controllersService);
@@ -336,7 +358,8 @@ export class GuestLab extends Agents {
     write(`${units}/holdfast.service.d/share.conf`, agentShare);
     // Those that the agent has look at the storage and the networks of guests.
     const helpers = ['holdfast-probe', 'holdfast-beacon'];
-    for (const name of helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`])) {
+    const helperUnits = helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`]);
+    for (const name of [...helperUnits, 'holdfast-disk.socket', 'holdfast-disk.service']) {
       write(`${units}/${name}`, readFileSync(join(root, 'src/package', name), 'utf8'));
     }
     const packaged = (name: string) => readFileSync(join(root, 'src/package', name));
@@ -345,7 +368,7 @@ export class GuestLab extends Agents {
     }
     write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
     write(`${units}/holdfast-deps.target`, packaged('holdfast-deps.target'));
-    const wanted = ['holdfast.service', ...helpers.map((name) => `${name}.socket`)];
+    const wanted = ['holdfast.service', 'holdfast-disk.socket', ...helpers.map((name) => `${name}.socket`)];
     write(`${units}/multi-user.target.d/lab.conf`, `[Unit]\nWants=${wanted.join(' ')}\n`);
   }
 }

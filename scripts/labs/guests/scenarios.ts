@@ -13,6 +13,7 @@ import { many } from './many.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
+import { stack } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { uefi } from './uefi.js';
 import { falseAlarms, uselessNodes } from './useless-nodes.js';
@@ -47,6 +48,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'hung-restart', run: hungRestart },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
+  { name: 'stack', run: stack },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../command.js';
 import { type Guests, patienceMs, sids } from '../guests/guests.js';
+import { addHeartbeatDisk, removeHeartbeatDisk, untilHeartbeatDiskWorks } from '../guests/heartbeat-disk.js';
 import type { GuestLab } from '../guests/lab.js';
 import type { Step } from '../steps.js';
 
@@ -19,11 +20,7 @@ export async function pulseDisk(
 ): Promise<void> {
   const { lab } = guests;
   const [one = 1, two = 2] = lab.machines;
-  await isolated('all nodes get a pulse disk', async () => {
-    await lab.run(one, 'holdfast', 'disk', 'prepare', '/storage');
-    for (const node of lab.machines) await configure(lab, node, '1i pulseDisk = "/storage"');
-    await until('all nodes to reach it', () => allReachIt(lab), patienceMs);
-  });
+  await isolated('all nodes get a pulse disk', () => addHeartbeatDisk(lab));
   await isolated('no node reaches any other: all resources run on, also beside agents that are restarted', async () => {
     const before = sids.map((sid) => guests.place(sid).name);
     for (const node of lab.machines) await lab.cut(node);
@@ -52,7 +49,7 @@ export async function pulseDisk(
     if ((await startOf(lab, one)) === before) throw new Error('the agent was not restarted');
     if ((await pidOf(lab, one, 'holdfast-disk')) !== disk) throw new Error('holdfast-disk was restarted');
     await lab.thaw();
-    await until('all nodes to reach the disk', () => allReachIt(lab), patienceMs);
+    await untilHeartbeatDiskWorks(lab);
   });
   await step('a node is cut off: it stops its resources, they start elsewhere, and nothing is reset', async () => {
     const { node } = guests.place('vm:beat');
@@ -65,20 +62,10 @@ export async function pulseDisk(
     if (guests.judge(true)) throw new Error('a watchdog has reset its node');
   });
   await isolated('the nodes give up their pulse disk', async () => {
-    for (const node of lab.machines) await configure(lab, node, '/^pulseDisk/d');
+    await removeHeartbeatDisk(lab);
     const hasEnded = async () => (await pidOf(lab, one, 'holdfast-disk')) === '0';
     await until('holdfast-disk to end', hasEnded, patienceMs);
   });
-}
-
-async function configure(lab: GuestLab, node: number, change: string): Promise<void> {
-  await lab.run(node, 'sh', '-c', `sed -i '${change}' /etc/holdfast/holdfast.conf; systemctl restart holdfast`);
-  await lab.untilWhole(patienceMs);
-}
-
-async function allReachIt(lab: GuestLab): Promise<boolean> {
-  const disk = (await lab.status(1))?.pulseDisk;
-  return disk?.nodes.length === lab.machines.length && disk.nodes.every(({ state }) => state === 'ok');
 }
 
 async function pidOf(lab: GuestLab, node: number, unit: string): Promise<string> {
