@@ -27,6 +27,9 @@ function cpuS(): number {
   return (user + system) / 1e6;
 }
 
+/** Room for the largest benchmark, also after the loss of a node. */
+const load = { cpus: 24, memoryBytes: 256 * 1024 ** 3 };
+
 /** An agent refuses more than 256 requests at the same time. */
 const addedAtOnce = 100;
 
@@ -34,7 +37,7 @@ async function clusterOf(nodes: number, services: number): Promise<World> {
   const world = new World({
     seed: 1,
     fenceBoundMs: 60_000,
-    nodes: Array.from({ length: nodes }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}` })),
+    nodes: Array.from({ length: nodes }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}`, load })),
   });
   await world.run(30_000);
   for (let added = 0; added < services; ) {

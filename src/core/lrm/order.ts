@@ -142,7 +142,10 @@ export function failedRequirement(lrm: Lrm, service: ServiceRecord): string | nu
 
 /** Notes whether the service is still warming up, and returns when its start delay ends. */
 export function noteReadiness(lrm: Lrm, local: LocalService, service: ServiceRecord, nowMs: number): number {
-  const isLimited = (lrm.state?.options.maxBooting ?? 0) > 0 && service.probe === '' && typeOf(service.sid) === 'vm';
+  const { maxBooting = 0 } = lrm.state?.options ?? {};
+  if (!local.awaitsProbe && !local.isWarmingUp && service.startDelayS + maxBooting === 0)
+    return Number.POSITIVE_INFINITY;
+  const isLimited = maxBooting > 0 && service.probe === '' && typeOf(service.sid) === 'vm';
   const delayS = service.startDelayS || (isLimited ? assumedBootS : 0);
   const readyMs = local.startedMs === null ? 0 : local.startedMs + delayS * 1_000;
   const isWarmingUp = local.condition === 'running' && (local.awaitsProbe || nowMs < readyMs);

@@ -21,7 +21,7 @@ import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
-import { bytesPerMiB, limitsMemory, usableBytes } from './memory.js';
+import { bytesPerMiB, memoryLimits } from './memory.js';
 import type { SupplyTrouble } from './supplies.js';
 import { supplyBars, supplyDoubts } from './supply-bars.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
@@ -364,6 +364,7 @@ function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }:
 function placementNodes(input: ManagerInput, services: readonly ServiceRecord[]): PlacementNode[] {
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
+  const memoryLimitOf = memoryLimits(input, services);
   const bars = supplyBars(loads, input.state, input.rules);
   const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
   // No node is reset while another one is absent. Until then, it still takes what can run nowhere else.
@@ -377,7 +378,7 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
       name: record.name,
       unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
       load: report?.node ?? null,
-      ...memoryLimitOf(record.nodeId, input, services),
+      ...memoryLimitOf(record.nodeId),
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
@@ -390,28 +391,6 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
       doubtAbout: (sid) => instabilityOf(record) ?? doubtAbout(record.nodeId, sid),
     };
   });
-}
-
-/** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
-const loadWaitMs = 25_000;
-
-function memoryLimitOf(
-  nodeId: number,
-  input: ManagerInput,
-  services: readonly ServiceRecord[],
-): Pick<PlacementNode, 'usableBytes'> {
-  const { state, loads, members, memory, nowMs } = input;
-  const report = loads.get(nodeId);
-  const heartbeat = members.get(nodeId);
-  if (report !== undefined || heartbeat === undefined) memory.unmeasuredSinceMs.delete(nodeId);
-  if (!limitsMemory(state) || heartbeat === undefined || report?.node.memoryBytes === 0) return {};
-  if (report === undefined) {
-    const sinceMs = memory.unmeasuredSinceMs.get(nodeId) ?? nowMs;
-    memory.unmeasuredSinceMs.set(nodeId, sinceMs);
-    return nowMs - sinceMs < loadWaitMs ? { usableBytes: () => 0 } : {};
-  }
-  let usable: number | undefined;
-  return { usableBytes: () => (usable ??= usableBytes(nodeId, report, services, heartbeat.lrm.strays)) };
 }
 
 /** One crash may be an accident. crashes.ts forgets them. */

@@ -44,22 +44,14 @@ export function endsByItself(service: ServiceRecord, loads: Presence['loads']): 
 }
 
 /** True if a stop of the service has failed, although it is to run, and its node may be reset because of that. */
-export function asksForReset({
-  state,
-  stopFailed,
-  bootId,
-  requested,
-  removing,
-  onStopFailure,
-  failedStarts,
-  maxRelocate,
-}: ServiceRecord): boolean {
+export function asksForReset(service: ServiceRecord): boolean {
+  // Every round asks this of every service.
+  if (service.state !== 'error' || !service.stopFailed) return false;
+  const { bootId, requested, removing, onStopFailure, failedStarts, maxRelocate } = service;
   const isWanted = requested === 'started' && !removing;
   // If it keeps failing wherever it starts, the nodes are not at fault, and would be reset one after the other.
   const mayWorkElsewhere = failedStarts <= Math.max(1, maxRelocate);
-  return (
-    state === 'error' && stopFailed && bootId !== null && isWanted && onStopFailure === 'reset' && mayWorkElsewhere
-  );
+  return bootId !== null && isWanted && onStopFailure === 'reset' && mayWorkElsewhere;
 }
 
 /**
