@@ -39,10 +39,10 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   if (command.state === 'migrate' && target.targetBootId === null) {
     return refuse('HF_ARGUMENT', `node ${command.targetId} cannot take ${command.sid}, because it is not online`);
   }
-  const { rescue: _, hasVanished, isToResume: wasToResume, ...kept } = service;
+  const { hasVanished, isToResume: wasToResume } = service;
   const { isToResume = wasToResume, ...memo } = command.memo;
   state.services[command.sid] = {
-    ...kept,
+    ...without(service, ['rescue', 'hasVanished', 'isToResume']),
     ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
     ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
     ...memo,
@@ -60,6 +60,14 @@ export function moveService(state: ClusterState, command: Move, index: number): 
     addedIndex: service.state === 'ignored' ? index : service.addedIndex,
   };
   return done;
+}
+
+/** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
+function without(service: ServiceRecord, names: readonly ('rescue' | 'hasVanished' | 'isToResume')[]): ServiceRecord {
+  if (names.every((name) => service[name] === undefined)) return service;
+  const copy = { ...service };
+  for (const name of names) delete copy[name];
+  return copy;
 }
 
 function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {
@@ -161,7 +169,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
-  const { isToResume: _, ...kept } = service;
+  const kept = without(service, ['isToResume']);
   state.services[sid] = { ...kept, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
   return done;
 }
@@ -170,8 +178,7 @@ export function expireRescue(state: ClusterState, sid: string, uid: number): App
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== uid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  const { rescue: _, ...kept } = service;
-  state.services[sid] = kept;
+  state.services[sid] = without(service, ['rescue']);
   return done;
 }
 
