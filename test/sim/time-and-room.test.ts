@@ -248,3 +248,24 @@ t.test('a dependant keeps its room while its requirement fails over', async (t) 
   await world.runFor(120_000);
   t.equal(hostsOf(world, 'vm:app', 'ct:low'), '2 -');
 });
+
+t.test('resources that fit together on neither of their nodes meet on a third', async (t) => {
+  const commands = [
+    onNode1(sized('vm:a', 20)),
+    onNode1(sized('vm:x', 40)),
+    { ...sized('vm:b', 20), nodeId: 2 },
+    { ...sized('vm:y', 40), nodeId: 2 },
+  ];
+  const { world } = await clusterWith(commands, {}, 64);
+  const rule = {
+    id: 'r',
+    type: 'resource-affinity',
+    resources: ['vm:a', 'vm:b'],
+    affinity: 'positive',
+    disabled: false,
+    comment: '',
+  } as const;
+  await request(world, { type: 'rule-set', mode: 'add', rule });
+  await world.runFor(60_000);
+  t.equal(hostsOf(world, 'vm:a', 'vm:b'), '3 3');
+});

@@ -1,12 +1,11 @@
 /** Relieves nodes that have less memory than their resources need, as soon as another node has room. */
 
 import { selectNode } from '../placement/placement.js';
+import { lackOfMemory } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { seeksNode } from '../state/service-states.js';
 import { limitsMemory } from './memory.js';
-import { isPausing, matesBeside, moveAlong } from './moves.js';
-import { basesOf } from './requirements.js';
-import { hostOf, isWanted, movesLive, type Round } from './round.js';
+import { isPausing, moveAlong } from './moves.js';
+import { hostOf, isWanted, movesLive, nameOf, type Round } from './round.js';
 
 /** Each try compares all nodes, so a round makes only this many for each overfull node. */
 const mostTries = 16;
@@ -18,7 +17,9 @@ export function shedLoad(round: Round): void {
   const overfull = placement.available.filter(
     ({ nodeId, load }) => placement.reservedBytes(nodeId) > (load?.memoryBytes || Number.POSITIVE_INFINITY),
   );
-  const cramped = services.flatMap((service) => (seeksNode(service.state) ? (crampedBase(service, round) ?? []) : []));
+  const cramped = (input.rules.bundles.size === 0 ? [] : services).flatMap(
+    (service) => crampedPart(service, round) ?? [],
+  );
   if (overfull.length + cramped.length === 0) return;
   if (services.some(({ state }) => state === 'migrate' || state === 'relocate')) return;
   const isLive = (service: ServiceRecord): number => Number(movesLive(service, hostOf(round, service)));
@@ -40,27 +41,30 @@ function isMovable(service: ServiceRecord, round: Round): boolean {
   return isCalm && sizeOf(service, round) > 0 && !isPausing(service, round);
 }
 
-/** Returns the running part of a stack whose node has no room for this part. */
-function crampedBase(service: ServiceRecord, round: Round): ServiceRecord | undefined {
-  if (!isWanted(service)) return undefined;
-  const base = basesOf(service, round).find((each) => isMovable(each, round));
-  const sizeBytes = round.placement.service(service.sid)?.load?.maxMemoryBytes ?? 0;
-  return sizeBytes > 0 && sizeBytes > round.placement.spareBytes(base?.nodeId ?? 0, service.sid) ? base : undefined;
+/** Returns a running part of the service's bundle if the service cannot join the rest for lack of memory. */
+function crampedPart(service: ServiceRecord, round: Round): ServiceRecord | undefined {
+  const { placement, input } = round;
+  const bundle = input.rules.bundles.get(service.sid);
+  if (bundle === undefined || bundle.sids.length === 1 || !isWanted(service)) return undefined;
+  const homes = [...placement.mates(service.sid, bundle).keys()].flatMap((nodeId) => placement.node(nodeId) ?? []);
+  if (homes.length === 0 || homes.some((home) => lackOfMemory(placement, service.sid, home) === null)) return undefined;
+  return partsOf(service, round).find((part) => isMovable(part, round));
+}
+
+function partsOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
+  return placement
+    .bundle(sid)
+    .sids.flatMap((each) => input.state.services[each] ?? [])
+    .filter(({ state }) => state === 'started');
 }
 
 function moveAway(service: ServiceRecord, round: Round): boolean {
-  const { sid, nodeId } = service;
-  const host = round.placement.node(nodeId ?? 0);
-  const mates = matesBeside(service, round);
-  if (host === null || mates.some((mate) => isPausing(mate, round))) return false;
-  const failedNodeIds = [host.nodeId, ...[service, ...mates].flatMap((each) => each.failedNodeIds)];
-  const { nodeId: targetId, lacksMemory } = selectNode(round.placement, {
-    sid,
-    preference: 'try-next',
-    failedNodeIds,
-    withBundle: true,
-  });
+  const parts = partsOf(service, round);
+  if (parts.some((part) => isPausing(part, round) || hostOf(round, part) === undefined)) return false;
+  const failedNodeIds = parts.flatMap((part) => [part.nodeId ?? 0, ...part.failedNodeIds]);
+  const query = { sid: service.sid, preference: 'try-next', failedNodeIds, withBundle: true } as const;
+  const { nodeId: targetId, lacksMemory } = selectNode(round.placement, query);
   if (targetId === null || lacksMemory) return false;
-  moveAlong([service, ...mates], round, targetId, `${host.name} has too little memory for its resources`);
+  moveAlong(parts, round, targetId, `${nameOf(round, service.nodeId)} has too little memory for its resources`);
   return true;
 }

@@ -93,8 +93,12 @@ export function barredBy(situation: Situation, node: PlacementNode): string | nu
 
 /** A service avoids a node that is in doubt if it can stay where it is. If it has to leave, it tries the others with room first. */
 function avoidsDoubt(situation: Situation): boolean {
-  const { query, current, classes, isChoosy } = situation;
-  if (current !== null && !isFailed(situation, current)) return true;
+  const { context, query, bundle, current, classes, isChoosy } = situation;
+  const canStay = (node: PlacementNode): boolean =>
+    !isFailed(situation, node) &&
+    !context.isKeptApart(bundle, node.nodeId) &&
+    lackOfMemory(context, query.sid, node) === null;
+  if (current !== null && canStay(current)) return true;
   const isWelcome = (node: PlacementNode): boolean =>
     node.doubtAbout(query.sid) === null && !isFailed(situation, node) && hasRoom(situation, node);
   return isChoosy && classes.some((nodes) => nodes.some(isWelcome));

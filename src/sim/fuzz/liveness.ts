@@ -16,9 +16,17 @@ import {
 import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { sameVotes } from '../../core/state/electorate.js';
 import { mayRun } from '../../core/state/service-states.js';
-import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from '../invariants/eligibility.js';
+import {
+  couldTake,
+  fitsInMemory,
+  freeNodes,
+  matesOf,
+  shouldRun,
+  waitsForOperator,
+  without,
+} from '../invariants/eligibility.js';
 import { excuseIn, type Pleas } from '../invariants/excuses.js';
-import { breachAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
+import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
 import type { Verdict } from '../invariants/rules.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
@@ -178,11 +186,27 @@ function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
 }
 
 /** Resources that a rule keeps together run on one node. */
-function scattered(state: ClusterState, { together }: RulesInForce, pleasOf: (sid: string) => Pleas): Problem[] {
-  return together.flatMap(({ id, resources }) => {
+function scattered(state: ClusterState, rules: RulesInForce, pleasOf: (sid: string) => Pleas): Problem[] {
+  return rules.together.flatMap(({ id, resources }) => {
     const running = resources.flatMap((sid) => (state.services[sid]?.state === 'started' ? state.services[sid] : []));
     const places = new Set(running.map(({ nodeId }) => nodeId));
-    if (places.size <= 1) return [];
+    const fitsOn = ({ nodeId }: NodeRecord): boolean =>
+      fitsInMemory(
+        state,
+        Object.values(state.services).filter(
+          (each) =>
+            isAt(each, nodeId) ||
+            (shouldRun(state, each) &&
+              matesOf(resources[0] ?? '', rules)
+                .concat(resources)
+                .includes(each.sid)),
+        ),
+      );
+    if (
+      places.size <= 1 ||
+      !Object.values(state.nodes).some((node) => !rules.idleIds.includes(node.nodeId) && fitsOn(node))
+    )
+      return [];
     return problem(`rule ${id} keeps ${resources.join(' ')} together, which run on nodes ${[...places].join(', ')}`, {
       ...resources.map(pleasOf).find((pleas) => excuseIn(pleas) !== undefined),
       'move-backs-off': running.some(({ failedMoves }) => failedMoves > 0),
