@@ -26,8 +26,8 @@ export class WorkloadChecker {
   readonly #placed = new Map<string, number>();
   /** The `addedIndex` that each had then. */
   readonly #addedIndexes = new Map<string, number>();
-  /** Its node has to monitor it. */
-  readonly #watched: Spans<string>;
+  /** Its node has to monitor it, and is busy with operations. */
+  readonly #competing: Spans<string>;
   /** By `sid/nodeId`: the last operation that began there. */
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
@@ -38,7 +38,7 @@ export class WorkloadChecker {
     this.#conditions = conditions;
     this.#verdict = verdict;
     this.#pleasOf = pleasOf;
-    this.#watched = new Spans(world);
+    this.#competing = new Spans(world);
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
@@ -75,17 +75,14 @@ export class WorkloadChecker {
     const { state, nowMs, resources } = this.#world;
     for (const [sid, nodeId] of this.#placed) {
       const service = state.services[sid];
-      this.#watched.note(sid, service?.state === 'started' && service.nodeId === nodeId && state.disarm === null);
-      if (!this.#watched.hasHeld(sid, starvedMs)) continue;
-      this.#verdict.exercised.add('operation-starved');
-      if (
-        nowMs - (this.#last.get(`${sid}/${nodeId}`)?.atMs ?? nowMs) < starvedMs ||
-        !this.#isSettled([nodeId], starvedMs)
-      )
-        continue;
       const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
-      // An agent without a view monitors nothing. `DecisionChecker` sees that it gets one.
-      if (ahead.length === 0) continue;
+      // An idle agent starves nothing. If it has no view, that is for `DecisionChecker` to see.
+      const isDue = service?.state === 'started' && service.nodeId === nodeId && state.disarm === null;
+      this.#competing.note(sid, isDue && ahead.length > 0);
+      if (!this.#competing.hasHeld(sid, starvedMs)) continue;
+      this.#verdict.exercised.add('operation-starved');
+      const waitedMs = nowMs - (this.#last.get(`${sid}/${nodeId}`)?.atMs ?? nowMs);
+      if (waitedMs < starvedMs || !this.#isSettled([nodeId], starvedMs)) continue;
       const isHung = ahead.some((each) => nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs);
       this.#verdict.alarm(
         'operation-starved',
