@@ -13,6 +13,7 @@ import type { Operation } from '../log/effects.js';
 import { typeOf } from '../names.js';
 import { isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { allRequirementsOf } from '../state/dependencies.js';
+import { managesWorkloads } from '../state/needed-version.js';
 import { type Hold, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
 import { rightsOf } from './standing.js';
 
@@ -68,10 +69,17 @@ function holdOf(
   }
   const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
   const isPatient = permission.isOrderManaged && waitedMs < patienceMs(dependants, isPlanned);
+  // An older leader moves a service without stopping its dependants.
+  const mayBeOverlooked = waitedMs >= recoveryPatienceMs && lrm.state !== null && !managesWorkloads(lrm.state);
   const awaited = dependants.find((each) => {
     const [dependant, other] = each;
     // It was killed, and only its last writes are outstanding.
     if (!isPlanned && other.condition === 'broken' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
+    const isAsked =
+      dependant.state === 'request_stop' ||
+      dependant.state === 'relocate' ||
+      failedRequirement(lrm, dependant) !== null;
+    if (isHere(each) && !isAsked && !stopsAll && mayBeOverlooked) return false;
     if (isHere(each)) return !stuck.includes(each) && mayBeUp(other) && (stopsAll || isEnding(lrm, dependant));
     return isPatient && permission.isInView(dependant.nodeId) && isEnding(lrm, dependant);
   });

@@ -44,7 +44,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     const service = state.services[sid];
     if (local === undefined || service === undefined) return;
     if (local.operationId !== null) {
-      // A node that shuts down stops the service after it has cancelled the move. The stop goes on.
+      // Only a migration is cancelled, never the stop that follows it.
       if (lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
       if (!isCalledBack(service) && !isCutOff && !local.isOutOfTime && failedRequirement(lrm, service) === null) return;
       effects.push({ type: 'cancel', operationId: local.operationId });
@@ -69,8 +69,10 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   }
   const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isCutOff, nowMs);
   for (const { local, service, operation } of admitted) {
-    if (operation === 'migrate') local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
-    untilMs = Math.min(untilMs, operation === 'migrate' ? (local.moveDeadlineMs ?? untilMs) : untilMs);
+    if (operation === 'migrate') {
+      local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
+      untilMs = Math.min(untilMs, local.moveDeadlineMs);
+    }
     if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
     begin(lrm, local, service, operation, effects, stopLimitMs(permission, local.sid, nowMs));
   }
@@ -151,7 +153,7 @@ function nextOperation(
   if (local.condition === 'unknown') return 'monitor';
   const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
   if (permission.standing === 'isolated') {
-    // Nothing may run here from now on, whoever has started it. So this node also goes on looking.
+    // Nothing may run here from now on, whoever has started it. So this node also keeps probing.
     if (mayNeedStop) return local.failure === null ? 'stop' : null;
     return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   }

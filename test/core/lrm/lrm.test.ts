@@ -457,3 +457,21 @@ t.test('each operation gets the timeout of the resource', async (t) => {
     ['monitor 7000', 'stop 180000', 'start 90000'],
   );
 });
+
+t.test('below cluster version 3, a move waits only briefly for a dependant that nobody stops', async (t) => {
+  const { lrm, state } = world(true);
+  apply(state, add('ocf:b', { requires: ['ocf:a'] }), 4);
+  apply(state, serviceState(state, 'ocf:b', 'started', 1), 5);
+  follow(lrm, state, 5);
+  reconcile(lrm, permission, 0, []);
+  for (const operationId of [...lrm.operations.keys()])
+    onOutcome(lrm, { operationId, outcome: 'running', detail: '', monitorIntervalMs: 60_000 }, 0, []);
+  apply(state, serviceState(state, 'ocf:a', 'relocate', 1), 6);
+  follow(lrm, state, 6);
+  const begun = [1_000, 9_000, 12_000].map((nowMs) => {
+    const effects: Effect[] = [];
+    reconcile(lrm, permission, nowMs, effects);
+    return operations(effects);
+  });
+  t.same(begun, [[], [], ['stop']]);
+});
