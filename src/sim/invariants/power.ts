@@ -229,6 +229,7 @@ export class PowerChecker {
     }
     const listener = by.corosync.ring?.members.find(
       ({ nodeId }) =>
+        (shot.sender?.ringIds.includes(nodeId) ?? true) &&
         !this.#isJustListed(nodeId, target.nodeId) &&
         (this.#couldHear(nodeId, target) || this.#hasHeard(nodeId, target)),
     );
@@ -309,7 +310,7 @@ export class PowerChecker {
     const cycle = this.#cycles.get(nodeId)?.command;
     const isValidation = cycle?.type === 'node-power' && cycle.testedLevel !== null;
     const { index = 0, atMs = 0 } = this.#maintenance.get(nodeId) ?? {};
-    const isKnown = by.commitIndex >= index && world.nowMs - atMs > underWayMs;
+    const isKnown = (command.sender ?? by).commitIndex >= index && world.nowMs - atMs > underWayMs;
     if (!isValidation && world.state.nodes[nodeId]?.maintenance === true && isKnown) {
       this.#verdict.alarm('powered-on-wrongly', `${text}, which is in maintenance`);
     }

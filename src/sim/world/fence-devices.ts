@@ -40,10 +40,14 @@ const giveUpMs = 20_000;
 export interface SimShot {
   readonly by: string;
   readonly target: string;
+  /** What the sender had when it called the BMC. A call cannot be taken back. Absent: the same as now. */
+  readonly sender?: { readonly commitIndex: number; readonly ringIds: readonly number[] };
 }
 
 interface Machine {
   readonly up: boolean;
+  readonly commitIndex: number;
+  readonly corosync: { readonly ring: { readonly members: readonly { readonly nodeId: number }[] } | null };
   powerOn(): void;
   holdOff(): void;
 }
@@ -115,6 +119,11 @@ export class SimBmcs {
     const behaviour = this.behaviourOf(ip);
     const target = machineOf(behaviour.switches ?? ip);
     const beganMs = timeline.nowMs;
+    const caller = machineOf(by);
+    const sender = {
+      commitIndex: caller?.commitIndex ?? 0,
+      ringIds: caller?.corosync.ring?.members.map(({ nodeId }) => nodeId) ?? [],
+    };
     const isInTime = (): boolean => timeline.nowMs - beganMs < limitMs;
     const tooLate = (): void => answer({ problem: 'has not answered: check the way to it' });
     const giveUp = (): void => void timeline.after(Math.min(giveUpMs, beganMs + limitMs - timeline.nowMs), tooLate);
@@ -136,7 +145,7 @@ export class SimBmcs {
       if (!isInTime()) return tooLate();
       if (action === 'status' || target.up === (action === 'on')) return answer(read());
       if (behaviour.refuses) return giveUp();
-      onCommand(action, { by, target: behaviour.switches ?? ip });
+      onCommand(action, { by, target: behaviour.switches ?? ip, sender });
       timeline.after(behaviour.lagMs, () => {
         if (action === 'on') target.powerOn();
         else target.holdOff();
