@@ -237,3 +237,17 @@ t.test('a recovery does not wait long for a dependant on another node', async (t
   await world.runFor(25_000);
   t.equal(hostsOf(world, 'ocf:db'), '1');
 });
+
+t.test('a requirement that breaks during its migration has its dependants stopped, and recovers', async (t) => {
+  const { world } = await clusterWith([
+    { ...add('vm:db'), nodeId: 1 },
+    { ...add('ct:app', { requires: ['vm:db'] }), nodeId: 1 },
+  ]);
+  world.setBehaviour('vm:db', {
+    fault: ({ operation, nodeId, runs }) =>
+      operation !== 'stop' && nodeId === 1 && runs ? { kind: 'lie', outcome: 'failed' } : null,
+  });
+  await request(world, { type: 'resource-move', sid: 'vm:db', kind: 'migrate', nodeId: 2 });
+  await world.runFor(60_000);
+  t.equal(hostsOf(world, 'vm:db', 'ct:app'), '2 1');
+});

@@ -6,6 +6,7 @@
 import { typeOf } from '../names.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { waitsFor } from '../state/dependencies.js';
+import { mayRun } from '../state/service-states.js';
 import { isKnownToBeStopped } from './looks.js';
 import { hostOf, nameOf, type Round } from './round.js';
 
@@ -29,12 +30,13 @@ export function interruptedRequirement(service: ServiceRecord, round: Round): st
 function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round): string | null {
   const { sid, state, hasVanished } = required;
   const host = hostOf(round, required);
+  if (isLocal && (state === 'started' || state === 'freeze')) return null;
+  const isWaiting = mayRun(state) && state !== 'relocate' && round.held.get(sid)?.role === 'dependant';
+  if (isWaiting) return 'has to be stopped or restarted';
   switch (state) {
     case 'started':
     case 'freeze':
-      if (isLocal) return null;
       if (round.down.has(sid)) return 'is down';
-      if (round.held.get(sid)?.role === 'dependant') return 'has to be stopped or restarted';
       return state === 'freeze' && host === undefined ? `waits for ${nameOf(round, required.nodeId)}` : null;
     case 'relocate':
       return `moves to ${nameOf(round, required.targetId)}`;
@@ -47,9 +49,9 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
     case 'stopped':
     case 'request_start':
     case 'request_start_balance': {
-      const mayRun =
+      const mayBeUp =
         hasVanished || round.strays.has(sid) || (state !== 'recovery' && !isKnownToBeStopped(required, round));
-      return mayRun ? null : 'is not running';
+      return mayBeUp ? null : 'is not running';
     }
     default:
       return null;
