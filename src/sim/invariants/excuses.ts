@@ -38,6 +38,8 @@ export const excuses = {
   'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be taken back',
   'no-network-anywhere': 'the VM has no network on its present node either',
   'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
+  'storage-not-mounted':
+    'the storage of a VM cannot be checked on a node before the resource that provides it runs there',
   'must-leave': 'an operator, a strict rule, a failed start or a shutdown makes the resource leave its node',
 
   // Settling after the repair.

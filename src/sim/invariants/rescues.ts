@@ -104,10 +104,19 @@ export class RescueChecker {
       this.#violate(`${what}, which has no ${name}, although it could stay`, {
         ...pleas,
         'must-leave': mustLeave,
+        'storage-not-mounted': this.#isProvided(sid, targetId, name),
         'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
         'mute-switch': this.#seemsWell(targetId, name),
       });
     }
+  }
+
+  /** True if it is storage, and the VM depends on a resource that might mount it and does not run on that node yet. */
+  #isProvided(sid: string, nodeId: number, name: string): boolean {
+    const { requires = [], after = [] } = this.#world.state.services[sid] ?? {};
+    const mayProvide = (other: string): boolean =>
+      !needsSupplies(other) && !this.#world.node(nodeId).running.has(other);
+    return name !== 'uplink' && [...requires, ...after].some(mayProvide);
   }
 
   /** Returns what the service needs and the node has lacked for so long that the others must know. */
@@ -125,6 +134,7 @@ export class RescueChecker {
     const isUnseen = (names: readonly string[]): Pleas => ({
       ...pleas,
       'mute-switch': names.some((name) => this.#seemsWell(targetId, name)),
+      'storage-not-mounted': names.every((name) => this.#isProvided(sid, targetId, name)),
     });
     if (lost.length > 0 && lost.every((name) => there.includes(name)))
       this.#violate(`${what}, which has lost the same`, isUnseen(lost));
