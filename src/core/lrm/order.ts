@@ -51,7 +51,9 @@ function holdOf(
   nowMs: number,
 ): Hold | null {
   const { stopsAll } = rightsOf[permission.standing];
-  const isPlanned = operation === 'stop' && local.condition === 'running' && !isToBeKilled(service);
+  const isHealthy = local.condition === 'running' && !isToBeKilled(service) && failedRequirement(lrm, service) === null;
+  // A stop that a failure has made necessary is part of the recovery.
+  const isPlanned = operation === 'stop' && isHealthy;
   const dependants = dependantsOf(lrm, service.sid);
   const isHere = ([dependant, other]: Dependant): boolean =>
     isMine(lrm, dependant) || (permission.standing === 'isolated' && other.condition !== 'stopped');
@@ -63,8 +65,7 @@ function holdOf(
       local.failure = `${stuckSid}, which requires it, cannot be stopped`;
       noteChange(lrm);
     }
-    const canWait =
-      service.state === 'request_stop' && !permission.isDraining && failedRequirement(lrm, service) === null;
+    const canWait = service.state === 'request_stop' && !permission.isDraining;
     if (local.failure !== null || canWait) return { sid: stuckSid, role: 'dependant' };
   }
   const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
