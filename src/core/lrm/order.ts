@@ -74,8 +74,8 @@ function holdOf(
   const mayBeOverlooked = waitedMs >= recoveryPatienceMs && lrm.state !== null && !managesWorkloads(lrm.state);
   const awaited = dependants.find((each) => {
     const [dependant, other] = each;
-    // It was killed, and only its last writes are outstanding.
-    if (!isPlanned && other.condition === 'broken' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
+    // It was killed and only its last writes are outstanding, or its driver does not answer.
+    if (!isPlanned && other.condition !== 'running' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
     const isAsked =
       dependant.state === 'request_stop' ||
       dependant.state === 'relocate' ||
