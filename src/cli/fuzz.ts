@@ -83,7 +83,7 @@ class Progress {
     const found = findings.length === 0 ? '' : `, ${counted(findings.length, 'violation')}`;
     const hours = (simulatedMs / msPerHour).toFixed(1);
     output.stderr.write(
-      `${seeds} of ${counted(this.#total, 'seed')}, ${perS.toFixed(0)} a second, ${hours} cluster hours${found}\n`,
+      `${seeds} of ${counted(this.#total, 'seed')}, ${perS.toFixed(perS < 10 ? 1 : 0)} a second, ${hours} cluster hours${found}\n`,
     );
   }
 }
@@ -91,10 +91,10 @@ class Progress {
 function replayCommand({
   seed,
   nodes,
-  mix: { hasPulseDisk, hasFenceDevices, hasSupplies, hasWitness },
+  mix: { hasPulseDisk, hasFenceDevices, hasSupplies, hasWitness, workload },
 }: FuzzFinding): string {
   const equipment = `${hasPulseDisk ? ' --disk' : ''}${hasFenceDevices ? ' --fence-devices' : ''}${hasSupplies ? ' --supplies' : ''}${hasWitness ? ' --witness' : ''}`;
-  return `holdfast simulate --fuzz --seeds ${seed} --nodes ${nodes}${equipment}`;
+  return `holdfast simulate --fuzz --seeds ${seed} --nodes ${nodes}${equipment}${workload ? ` --workload ${workload}` : ''}`;
 }
 
 function findingLines(finding: FuzzFinding): string[] {

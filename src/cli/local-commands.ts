@@ -2,6 +2,7 @@
 
 import { Argument, type Command, Option } from 'commander';
 import { HoldfastError } from '../core/errors.js';
+import type { Workload } from '../sim/fuzz/workloads.js';
 import { common, type Finish, load, namedSocket, parseInteger, parseName } from './command-line.js';
 import { type ExitCode, print } from './output.js';
 
@@ -170,6 +171,13 @@ function addSimulate(program: Command, finish: Finish): void {
     .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some have)')
     .option('--supplies', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
     .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some have)')
+    .addOption(
+      new Option('--workload <kind>', 'with --fuzz: resources compete for order, workers or memory').choices([
+        'stack',
+        'busy',
+        'large',
+      ] satisfies Workload[]),
+    )
     .action(async (directory: string | undefined, options: SimulateFlags, command: Command) => {
       refuseIneffective(command, options);
       finish(await simulate(directory, options, command.optsWithGlobals().json === true));
@@ -195,11 +203,12 @@ interface SimulateFlags {
   readonly fenceDevices?: boolean;
   readonly supplies?: boolean;
   readonly witness?: boolean;
+  readonly workload?: Workload;
 }
 
 /** The options that each kind of simulation uses. */
 const usedOptions = {
-  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'supplies', 'witness'],
+  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'supplies', 'witness', 'workload'],
   ui: ['ui', 'port'],
   init: ['init'],
   directory: ['seed'],
@@ -229,6 +238,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
       hasFenceDevices: fenceDevices,
       hasSupplies: supplies,
       ...(options.witness && { hasWitness: true }),
+      ...(options.workload && { workload: options.workload }),
     };
     return fuzz({ json, seeds, jobs, mix: { ...features, ...(nodes !== undefined && { nodes }) } });
   }
