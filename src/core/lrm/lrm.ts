@@ -34,6 +34,8 @@ export interface Lrm {
   newestStartIndex: number;
   /** Services that are assigned to this boot of the node, and may run here. */
   mine: ServiceRecord[];
+  /** The services that may be warming up or have a migration deadline. Each new record or outcome adds one. */
+  readonly timed: Set<string>;
   /** Services that are being moved here, or were when their node was lost. */
   incoming: ServiceRecord[];
   /** For each required service, those that require it. It may list some that no longer do. */
@@ -184,6 +186,7 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     newestIndex: 0,
     newestStartIndex: 0,
     mine: [],
+    timed: new Set(),
     incoming: [],
     dependants: new Map(),
     overdue: 0,
@@ -339,6 +342,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   for (const sid of service.requires)
     lrm.dependants.set(sid, (lrm.dependants.get(sid) ?? new Set<string>()).add(service.sid));
   if (lrm.isWitness && !lrm.services.has(service.sid) && !mayBeHere(lrm, service)) return;
+  if (isMine(lrm, service)) lrm.timed.add(service.sid);
   const isOff = service.state === 'stopped';
   if (isOff !== lrm.off.has(service.sid)) {
     if (isOff) lrm.off.add(service.sid);

@@ -66,6 +66,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
     nowMs + (local.isChanged ? changeGapMs : monitorIntervalOf(service ?? {}, outcome.monitorIntervalMs));
   local.lookedMs = nowMs;
   local.isChanged = false;
+  lrm.timed.add(local.sid);
   const wasAwaitingProbe = local.awaitsProbe;
   if (outcome.outcome === 'running') local.awaitsProbe = outcome.awaitsProbe === true;
   const wasSettled = service !== undefined && isSettled(local, service);

@@ -60,7 +60,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     }
     local.queuedSinceMs = null;
   };
-  for (const service of lrm.mine) untilMs = Math.min(untilMs, followClocks(lrm, service, permission, nowMs));
+  for (const sid of lrm.timed) untilMs = Math.min(untilMs, followClocks(lrm, sid, permission, nowMs));
   if (isCutOff) for (const sid of lrm.services.keys()) look(sid);
   else {
     for (const { sid } of lrm.mine) look(sid);
@@ -71,6 +71,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   for (const { local, service, operation } of admitted) {
     if (operation === 'migrate') {
       local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
+      lrm.timed.add(local.sid);
       untilMs = Math.min(untilMs, local.moveDeadlineMs);
     }
     if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
@@ -88,10 +89,14 @@ function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
 }
 
 /** Follows the start delay and the migration timeout of a service, and returns when the next of them ends. */
-function followClocks(lrm: Lrm, service: ServiceRecord, { isDraining }: Permission, nowMs: number): number {
-  const local = lrm.services.get(service.sid);
-  if (local === undefined) return Number.POSITIVE_INFINITY;
+function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: number): number {
+  const [local, service] = [lrm.services.get(sid), lrm.state?.services[sid]];
+  if (local === undefined || service === undefined || !isMine(lrm, service)) {
+    lrm.timed.delete(sid);
+    return Number.POSITIVE_INFINITY;
+  }
   const readyMs = noteReadiness(lrm, local, service, nowMs);
+  if (local.moveDeadlineMs === null && !local.isWarmingUp) lrm.timed.delete(sid);
   if (local.moveDeadlineMs === null) return readyMs;
   if (!isDraining && lrm.operations.get(local.operationId ?? 0)?.operation !== 'migrate') local.moveDeadlineMs = null;
   const deadlineMs = local.moveDeadlineMs ?? Number.POSITIVE_INFINITY;

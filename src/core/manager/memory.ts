@@ -77,9 +77,10 @@ function usableBytes(
   const measured = new Set<string>();
   let otherBytes = report.node.usedMemoryBytes;
   for (const { sid, memoryBytes, maxMemoryBytes } of report.services) {
-    const isSized = (statedBytes(sid) || maxMemoryBytes) > 0 && (services[sid]?.state ?? 'ignored') !== 'ignored';
-    if (!isSized || memoryBytes === 0) continue;
-    measured.add(sid);
+    const service = memoryBytes === 0 ? undefined : services[sid];
+    if (service === undefined || service.state === 'ignored') continue;
+    if (service.memoryMiB > 0) measured.add(sid);
+    else if (maxMemoryBytes === 0) continue;
     otherBytes -= memoryBytes;
   }
   // An OCF resource is not measured, so it is assumed to use what was stated.

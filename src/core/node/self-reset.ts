@@ -24,13 +24,15 @@ export function resetIfUnstoppable(
   effects: Effect[],
 ): void {
   const { selfId, lrm, unstoppable } = cluster;
+  const isLookDue = nowMs - unstoppable.lookedMs >= lookGapMs;
+  if (isLookDue) unstoppable.lookedMs = nowMs;
+  else if (unstoppable.due === null) return;
   const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && lrm.mine.some(asksForReset);
   if (!isStuck) {
     unstoppable.due = null;
     return;
   }
-  if (unstoppable.isResetting || nowMs - unstoppable.lookedMs < lookGapMs) return;
-  unstoppable.lookedMs = nowMs;
+  if (unstoppable.isResetting || !isLookDue) return;
   const next = newRound(managerInput(node, cluster, nowMs)).toReset;
   if (next?.nodeId !== selfId) {
     unstoppable.due = null;
