@@ -25,3 +25,16 @@ t.test('a node that is outside the view keeps its lease while the next view wait
   const { violation } = await runPlan(swarmPlan(5_418_992));
   t.equal(violation, null);
 });
+
+const stackSeeds = {
+  10641: 'a leader takes no acknowledgement from a node that has a forced log',
+  2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',
+  51454: 'a killed dependant is recognised after an agent restart',
+};
+
+for (const [seed, promise] of Object.entries(stackSeeds)) {
+  t.test(promise, async (t) => {
+    const { violation } = await runPlan(swarmPlan(Number(seed), { workload: 'stack' }));
+    t.equal(violation, null);
+  });
+}
