@@ -251,3 +251,11 @@ t.test('a requirement that breaks during its migration has its dependants stoppe
   await world.runFor(60_000);
   t.equal(hostsOf(world, 'vm:db', 'ct:app'), '2 1');
 });
+
+t.test('`after` waits only five minutes for a resource that finds no node', async (t) => {
+  const { world } = await clusterWith([add('vm:huge', { memoryMiB: 2 ** 20 }), add('ocf:web', { after: ['vm:huge'] })]);
+  await world.runFor(240_000);
+  t.equal(hostsOf(world, 'vm:huge', 'ocf:web'), '- -');
+  await world.runFor(60_000);
+  t.match(hostsOf(world, 'vm:huge', 'ocf:web'), /^- \d$/);
+});

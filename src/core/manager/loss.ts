@@ -6,6 +6,7 @@
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
+import { prioritiesOf } from '../state/dependencies.js';
 import { mayRun } from '../state/service-states.js';
 import { compareSids, isWanted, type ManagerInput, placementOf, servicesOf } from './round.js';
 
@@ -43,8 +44,9 @@ export class Foresight {
     for (const { sid } of waiting) placement.release(sid);
     const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
     const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
+    const priorityOf = prioritiesOf(waiting, input.state);
     // The manager lets the largest ones choose first if memory is short.
-    waiting.sort((a, b) => b.priority - a.priority || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
+    waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
     this.nodeId = nodeId;
     this.#placement = placement;
     this.#waiting = waiting;

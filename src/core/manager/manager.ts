@@ -3,13 +3,13 @@
  * the committed state and at the reports of the members, and returns the next steps as commands for the log. The nodes
  * act on a command only when it is committed.
  *
- * A round decides first about nodes (nodes.ts), then about disarming (below), then about services (services.ts) and those whose
- * node is of no use to them (useless-nodes.ts). It relieves overfull nodes (shedding.ts) and balances the load (moves.ts) when there is nothing else to do.
+ * A round decides about nodes (nodes.ts), then disarming (below), then services (services.ts) and degraded nodes
+ * (useless-nodes.ts). With nothing else to do, it relieves overfull nodes (shedding.ts) and balances the load (moves.ts).
  */
 
 import { selectNode } from '../placement/placement.js';
-import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
-import { allRequirementsOf, waitsFor } from '../state/dependencies.js';
+import type { Command, ServiceRecord } from '../state/cluster-state.js';
+import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
 import { bookRoom } from './bookings.js';
 import { noteStableNodes } from './crashes.js';
@@ -18,6 +18,7 @@ import { balance } from './moves.js';
 import { decideNodes } from './nodes.js';
 import {
   answerOfHost,
+  bundleOf,
   compareSids,
   isRestarting,
   type ManagerInput,
@@ -88,8 +89,10 @@ function decideInOrder(round: Round, largestFirst: boolean): void {
   for (const service of leaving) decideOne(round, service);
   const size = new Map(seeking.map(({ sid }) => [sid, largestFirst ? round.placement.memoryOfBundleBytes(sid) : 0]));
   const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
-  const waits = (service: ServiceRecord): number =>
-    Number(service.requires.length > 0 && waitsFor(state, service) !== null);
+  const blocked = new Set(
+    seeking.filter((service) => service.requires.length > 0 && waitsFor(state, service) !== null),
+  );
+  const waits = (service: ServiceRecord): number => Number(blocked.has(service));
   seeking.sort(
     (a, b) =>
       priorityOf(b) - priorityOf(a) || waits(a) - waits(b) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid),
@@ -98,22 +101,9 @@ function decideInOrder(round: Round, largestFirst: boolean): void {
     if (service.state !== 'stopped') decideOne(round, service);
     if (!isLimited) continue;
     bookRoom(service, round, true);
-    for (const mate of round.placement.bundle(service.sid).sids.flatMap((sid) => state.services[sid] ?? []))
-      if (mate.requires.includes(service.sid)) bookRoom(mate, round, false);
+    for (const mate of bundleOf(service, round)) if (mate.requires.includes(service.sid)) bookRoom(mate, round, false);
   }
   for (const service of stopped) decideOne(round, service);
-}
-
-/** A requirement has the priority of its most important dependant, which cannot run without it. */
-function prioritiesOf(services: readonly ServiceRecord[], state: ClusterState): (service: ServiceRecord) => number {
-  const inherited = new Map<string, number>();
-  const priorityOf = ({ sid, priority }: ServiceRecord): number => inherited.get(sid) ?? priority;
-  for (const service of services) {
-    if (service.requires.length === 0) continue;
-    for (const required of allRequirementsOf(state, service))
-      inherited.set(required.sid, Math.max(priorityOf(required), service.priority));
-  }
-  return priorityOf;
 }
 
 function decideOne(round: Round, service: ServiceRecord): void {

@@ -13,7 +13,18 @@ import { waitsFor } from '../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../state/service-states.js';
 import { resumeAtDeparture } from './pauses.js';
 import { basesOf } from './requirements.js';
-import { ageMs, hasJustLeft, hostOf, isWanted, movesLive, nameOf, nodeOf, type Round, transition } from './round.js';
+import {
+  ageMs,
+  bundleOf,
+  hasJustLeft,
+  hostOf,
+  isWanted,
+  movesLive,
+  nameOf,
+  nodeOf,
+  type Round,
+  transition,
+} from './round.js';
 import { lacksStorage } from './supplies.js';
 
 /** Pause after a failed move before the manager tries it again. It doubles with each further failure. */
@@ -95,27 +106,24 @@ function afterOrder({ maintenanceNodeId }: ServiceRecord, round: Round): Partial
 
 /** Returns the running services that a rule keeps on the same node. */
 function matesOf(service: ServiceRecord, round: Round): ServiceRecord[] {
-  return round.placement.bundle(service.sid).sids.flatMap((sid) => {
-    const mate = round.input.state.services[sid];
-    return mate !== undefined && sid !== service.sid && mate.state === 'started' && mate.running ? [mate] : [];
-  });
+  return bundleOf(service, round).filter(
+    ({ sid, state, running }) => sid !== service.sid && state === 'started' && running,
+  );
 }
 
 /** Returns the services that a rule keeps on the same node and that are there, running or starting. */
-export function matesBeside({ sid, nodeId }: ServiceRecord, round: Round): ServiceRecord[] {
-  return round.placement.bundle(sid).sids.flatMap((other) => {
-    const mate = round.input.state.services[other];
-    const isBeside = mate !== undefined && mate.state === 'started' && mate.nodeId === nodeId;
-    return isBeside && other !== sid && !round.decided.has(other) ? [mate] : [];
-  });
+export function matesBeside(service: ServiceRecord, round: Round): ServiceRecord[] {
+  return bundleOf(service, round).filter(
+    ({ sid, state, nodeId }) =>
+      sid !== service.sid && state === 'started' && nodeId === service.nodeId && !round.decided.has(sid),
+  );
 }
 
 /** True if a service that a rule keeps on the same node is on its way there. */
-export function awaitsMate({ sid, nodeId }: ServiceRecord, round: Round): boolean {
-  return round.placement.bundle(sid).sids.some((other) => {
-    const mate = round.input.state.services[other];
-    return (mate?.state === 'migrate' || mate?.state === 'relocate') && mate.targetId === nodeId;
-  });
+export function awaitsMate(service: ServiceRecord, round: Round): boolean {
+  return bundleOf(service, round).some(
+    ({ state, targetId }) => (state === 'migrate' || state === 'relocate') && targetId === service.nodeId,
+  );
 }
 
 export function moveAlong(mates: readonly ServiceRecord[], round: Round, targetId: number, reason: string): void {
@@ -190,10 +198,7 @@ function headingOf({ sid }: ServiceRecord, { placement }: Round): number | null 
  */
 function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 'nodeId' | 'reason'> {
   const { sid } = service;
-  const mates = round.placement.bundle(sid).sids.flatMap((other) => {
-    const mate = round.input.state.services[other];
-    return other === sid || mate === undefined || !isWanted(mate) ? [] : [mate];
-  });
+  const mates = bundleOf(service, round).filter((mate) => mate.sid !== sid && isWanted(mate));
   const failedNodeIds = isForgiving(service, mates, round) ? [] : service.failedNodeIds;
   const selection = selectNode(round.placement, { sid, preference: 'none', failedNodeIds });
   const cannotFollowTo = (nodeId: number | null): ServiceRecord | undefined =>

@@ -4,11 +4,15 @@
  */
 
 import { typeOf } from '../names.js';
+import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { waitsFor } from '../state/dependencies.js';
-import { mayRun } from '../state/service-states.js';
+import { mayRun, seeksNode } from '../state/service-states.js';
 import { isKnownToBeStopped } from './looks.js';
-import { hostOf, nameOf, type Round } from './round.js';
+import { ageMs, hostOf, nameOf, type Round } from './round.js';
+
+/** `after` waits this long for a service that finds no node. In a cold start, its node may still be booting. */
+const noNodePatienceMs = 300_000;
 
 /** Returns why the service has to stop for the time being, as a clause that could follow "because"; null if it need not. */
 export function interruptedRequirement(service: ServiceRecord, round: Round): string | null {
@@ -61,7 +65,8 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
 /** Returns why the service must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(service: ServiceRecord, round: Round): string | null {
   const { state } = round.input;
-  const waits = waitsFor(state, service) ?? interruptedRequirement(service, round);
+  const waits =
+    waitsFor(state, service, (other) => findsNoNode(other, round)) ?? interruptedRequirement(service, round);
   if (waits !== null) return waits;
   const unready = [...service.requires, ...service.after].find((sid) => round.warmingUp.has(sid));
   if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
@@ -72,10 +77,14 @@ export function whyStartWaits(service: ServiceRecord, round: Round): string | nu
   return round.booting.size < maxBooting ? null : `other VMs are booting, and max-booting is ${maxBooting}`;
 }
 
+function findsNoNode(service: ServiceRecord, { input, placement }: Round): boolean {
+  if (!seeksNode(service.state) || ageMs(input.memory, service, input.nowMs) < noNodePatienceMs) return false;
+  return selectNode(placement, { sid: service.sid, preference: 'none', failedNodeIds: [] }).nodeId === null;
+}
+
 /** Returns what the service requires on its own node: the lower parts of its stack, or what a rule keeps together with it. */
-export function basesOf({ sid, requires, stack }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
+export function basesOf({ sid, requires }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
   if (requires.length === 0) return [];
   const { sids } = placement.bundle(sid);
-  const isBase = (other: ServiceRecord): boolean => sids.includes(other.sid) || (stack !== '' && other.stack === stack);
-  return requires.flatMap((each) => input.state.services[each] ?? []).filter(isBase);
+  return requires.filter((each) => sids.includes(each)).flatMap((each) => input.state.services[each] ?? []);
 }

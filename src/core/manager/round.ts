@@ -491,6 +491,11 @@ export function isProtected(nodeId: number, round: Round): boolean {
   return nodeOf(round, nodeId)?.state === 'online' && round.input.members.get(nodeId)?.lrm.active === true;
 }
 
+/** Returns the services that rules keep on one node with this one, which is among them. */
+export function bundleOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
+  return placement.bundle(sid).sids.flatMap((each) => input.state.services[each] ?? []);
+}
+
 /** True if the operator wants the service to run. */
 export function isWanted(service: ServiceRecord): boolean {
   return service.requested === 'started' && !service.removing;
@@ -553,9 +558,8 @@ export function inOrder(state: ClusterState): string[] {
 
 /** Sorts numbers by value and all else by letter: `vm:101` comes before `vm:1000`. */
 export function compareSids(a: string, b: string): number {
-  const [typeA = '', nameA = ''] = a.split(':');
-  const [typeB = '', nameB = ''] = b.split(':');
-  const numbers = Number(nameA) - Number(nameB);
-  if (typeA === typeB && Number.isFinite(numbers) && numbers !== 0) return numbers;
+  const nameAt = a.indexOf(':') + 1;
+  const numbers = Number(a.slice(nameAt)) - Number(b.slice(nameAt));
+  if (Number.isFinite(numbers) && numbers !== 0 && b.startsWith(a.slice(0, nameAt))) return numbers;
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -22,6 +22,7 @@ import {
   answerOfHost,
   answerOfTarget,
   asRequested,
+  bundleOf,
   forget,
   hasJustLeft,
   hostOf,
@@ -269,9 +270,7 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
     if (obstacle !== null) return dropOrder(service, obstacle);
     const reason = `a move was requested, so its next start is on ${nameOf(round, nodeId)}`;
     // Otherwise it would join them at their next start.
-    for (const mate of round.placement
-      .bundle(service.sid)
-      .sids.flatMap((sid) => round.input.state.services[sid] ?? [])) {
+    for (const mate of bundleOf(service, round)) {
       if (
         mate === service ||
         mate.state !== 'stopped' ||

@@ -5,7 +5,7 @@ import { lackOfMemory } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { limitsMemory } from './memory.js';
 import { isPausing, moveAlong } from './moves.js';
-import { hostOf, isWanted, movesLive, nameOf, type Round } from './round.js';
+import { bundleOf, hostOf, isWanted, movesLive, nameOf, type Round } from './round.js';
 
 /** Each try compares all nodes, so a round makes only this many for each overfull node. */
 const mostTries = 16;
@@ -51,11 +51,8 @@ function crampedPart(service: ServiceRecord, round: Round): ServiceRecord | unde
   return partsOf(service, round).find((part) => isMovable(part, round));
 }
 
-function partsOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
-  return placement
-    .bundle(sid)
-    .sids.flatMap((each) => input.state.services[each] ?? [])
-    .filter(({ state }) => state === 'started');
+function partsOf(service: ServiceRecord, round: Round): ServiceRecord[] {
+  return bundleOf(service, round).filter(({ state }) => state === 'started');
 }
 
 function moveAway(service: ServiceRecord, round: Round): boolean {

@@ -30,8 +30,13 @@ function wayTo(last: string, sid: string, cameFrom: ReadonlyMap<string, string>)
 
 /**
  * Returns why the service must not be started yet, as a clause that could follow "because"; null if it may be started.
+ * @param isStuck true of a service that finds no node, for which `after` does not wait
  */
-export function waitsFor(state: ClusterState, service: ServiceRecord): string | null {
+export function waitsFor(
+  state: ClusterState,
+  service: ServiceRecord,
+  isStuck: (other: ServiceRecord) => boolean = () => false,
+): string | null {
   for (const sid of service.requires) {
     const other = state.services[sid];
     if (other === undefined || !(other.state === 'started' && other.running))
@@ -39,7 +44,8 @@ export function waitsFor(state: ClusterState, service: ServiceRecord): string | 
   }
   for (const sid of service.after) {
     const other = state.services[sid];
-    if (other !== undefined && isStarting(state, other)) return `it starts after ${sid}, which is still starting`;
+    if (other !== undefined && isStarting(state, other) && !isStuck(other))
+      return `it starts after ${sid}, which is still starting`;
   }
   return null;
 }
@@ -77,6 +83,21 @@ function obstacleTo(state: ClusterState, sid: string): string | null {
   if (service === undefined) return `it requires ${sid}, which does not exist`;
   if (service.removing || service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
   return service.state === 'error' ? `it requires ${sid}, which is in state error` : null;
+}
+
+/** A requirement has the priority of its most important dependant, which cannot run without it. */
+export function prioritiesOf(
+  services: readonly ServiceRecord[],
+  state: ClusterState,
+): (service: ServiceRecord) => number {
+  const inherited = new Map<string, number>();
+  const priorityOf = ({ sid, priority }: ServiceRecord): number => inherited.get(sid) ?? priority;
+  for (const service of services) {
+    if (service.requires.length === 0) continue;
+    for (const required of allRequirementsOf(state, service))
+      inherited.set(required.sid, Math.max(priorityOf(required), service.priority));
+  }
+  return priorityOf;
 }
 
 /** Returns all that the service requires, directly or through others. */

@@ -85,3 +85,13 @@ t.test('a service finds no node if what it requires finds none', async (t) => {
   t.match(lossesOf(world, 1), ['vm:1 nowhere', 'vm:2 nowhere', 'vm:3 nowhere', /vm:4 \d/]);
   t.equal(lossOf(world.input(), 1)[0]?.reason, 'it requires vm:2, which would not run');
 });
+
+t.test('a requirement chooses with the priority of its dependant, as in a real failover', async (t) => {
+  const world = new ManagerWorld(2);
+  start(world, 'vm:db', 2, 4_096);
+  start(world, 'vm:other', 2, 6_144);
+  world.run(add('vm:app', { memoryMiB: 1_024, priority: 5, requires: ['vm:db'] }));
+  world.run(serviceState(world.state, 'vm:app', 'started', 2));
+  fill(world, 8, 12);
+  t.same(lossesOf(world, 2), ['vm:db 1', 'vm:app 1', 'vm:other 1 cramped']);
+});
