@@ -26,6 +26,14 @@ t.test('a node that is outside the view keeps its lease while the next view wait
   t.equal(violation, null);
 });
 
+t.test(
+  'a VM without storage is evacuated to a node that cannot stop another one, if that is all there is',
+  async (t) => {
+    const { violation } = await runPlan(swarmPlan(102_491));
+    t.equal(violation, null);
+  },
+);
+
 const stackSeeds = {
   10641: 'a leader takes no acknowledgement from a node that has a forced log',
   2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',

@@ -369,10 +369,17 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
   // No node is reset while another one is absent. Until then, it still takes what can run nowhere else.
   const mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId));
+  // A VM that has lost its storage or network is no better off where it is.
+  const isOnDegradedNode = (sid: string): boolean =>
+    bars.get(input.state.services[sid]?.nodeId ?? 0)?.lacking.has(sid) === true;
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
     const stuckSid = stuck.get(record.nodeId);
-    const lastResort = stuckSid === undefined || mayReset ? [] : services;
+    const stuckReason = stuckSid === undefined || mayReset ? null : `that node cannot stop ${stuckSid}`;
+    const lastResort =
+      stuckReason === null
+        ? []
+        : services.flatMap(({ sid }) => (isOnDegradedNode(sid) ? [] : [[sid, stuckReason] as const]));
     return {
       nodeId: record.nodeId,
       name: record.name,
@@ -384,11 +391,9 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
         ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
         ...(bars.get(record.nodeId)?.barred ?? []),
       ]),
-      lacking: new Map([
-        ...lastResort.map(({ sid }) => [sid, `that node cannot stop ${stuckSid}`] as const),
-        ...(bars.get(record.nodeId)?.lacking ?? []),
-      ]),
-      doubtAbout: (sid) => instabilityOf(record) ?? doubtAbout(record.nodeId, sid),
+      lacking: new Map([...lastResort, ...(bars.get(record.nodeId)?.lacking ?? [])]),
+      doubtAbout: (sid) =>
+        instabilityOf(record) ?? doubtAbout(record.nodeId, sid) ?? (isOnDegradedNode(sid) ? stuckReason : null),
     };
   });
 }
