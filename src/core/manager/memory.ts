@@ -43,7 +43,9 @@ export function memoryLimits(
     }
     let usable: number | undefined;
     return {
-      usableBytes: () => {
+      usableBytes: (enoughBytes) => {
+        const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
+        if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
         hosted ??= byNode(services);
         usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
         return usable;

@@ -16,8 +16,11 @@ export interface PlacementNode {
   readonly unavailable: string | null;
   /** Null if unknown. */
   readonly load: NodeLoad | null;
-  /** Returns the memory that managed resources may have here. Absent if they may have any amount. */
-  readonly usableBytes?: () => number;
+  /**
+   * Returns the memory that managed resources may have here. Absent if they may have any amount. A result of at least
+   * `enoughBytes` may be only a lower bound, which is much cheaper.
+   */
+  readonly usableBytes?: (enoughBytes: number) => number;
   /** Guests on the node that Holdfast does not manage. */
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
@@ -206,12 +209,12 @@ export class PlacementContext {
   /**
    * Returns how much memory the service may have on the node. Infinite if memory is no limit, or unknown. Bookings give way to
    * one that has a booking there itself, or two of them could wait for each other.
+   * @param neededBytes a result of at least this may be only a lower bound
    */
-  spareBytes(nodeId: number, sid: string): number {
+  spareBytes(nodeId: number, sid: string, neededBytes = Number.POSITIVE_INFINITY): number {
     const bookedBytes = this.booked.get(sid) === nodeId ? 0 : (this.bookedBytes.get(nodeId) ?? 0);
-    return (
-      (this.byId.get(nodeId)?.usableBytes?.() ?? Number.POSITIVE_INFINITY) - this.reservedBytes(nodeId) - bookedBytes
-    );
+    const takenBytes = this.reservedBytes(nodeId) + bookedBytes;
+    return (this.byId.get(nodeId)?.usableBytes?.(takenBytes + neededBytes) ?? Number.POSITIVE_INFINITY) - takenBytes;
   }
 
   /** Keeps room on the node for a service that cannot start yet. With null, gives that room up. */

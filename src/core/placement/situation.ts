@@ -166,7 +166,7 @@ export function lackOfMemory(
   const isAwaited = context.placesOf(context.bundle(sid)).has(nodeId);
   const neededBytes = isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(sid);
   if (neededBytes === 0) return null;
-  const freeBytes = context.spareBytes(nodeId, sid);
+  const freeBytes = context.spareBytes(nodeId, sid, neededBytes);
   return neededBytes > freeBytes ? { neededBytes, freeBytes } : null;
 }
 
