@@ -34,6 +34,11 @@ t.test(
   },
 );
 
+t.test('no VM is evacuated to a node that has never heard a beacon while another node hears them', async (t) => {
+  const { violation } = await runPlan(swarmPlan(110_265));
+  t.equal(violation, null);
+});
+
 const stackSeeds = {
   10641: 'a leader takes no acknowledgement from a node that has a forced log',
   2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',

@@ -135,8 +135,8 @@ function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): Supp
     const { downS, deafS, sids, isSettling, isUnused = false } = supply;
     const common = { name, nodeId, error: null, isUnused, sids };
     if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better, isShared: seen.length > 1 }];
-    // Where nobody was ever heard, the bridges may belong to separate networks.
-    if (deafS === 0 || (deafS === null && !isCutOff)) return [];
+    // If no node hears beacons, and this one never has, the bridges may belong to separate networks.
+    if (deafS === 0 || (deafS === null && hearing.length === 0)) return [];
     const lastsS = (isCutOff ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
     const others = isCutOff ? { better: hearing } : { better: [], noWorse: hearing };
     return [{ kind: 'silence', ...common, lastsS, ...others, isShared: beaconing.length > 1 }];
