@@ -11,6 +11,7 @@ import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription } from '../ports/resource-driver.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { Decision } from './history.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 
 export type { AgentDescription };
@@ -195,18 +196,6 @@ export interface RuleReport {
   /** The reason why the rule is not in force; null if it is, or if it is disabled. */
   readonly dropped: string | null;
   readonly warnings: readonly string[];
-}
-
-/** A committed command, described for people. */
-export interface Decision {
-  readonly index: number;
-  /** Wall clock of the leader. */
-  readonly wallMs: number;
-  readonly text: string;
-  readonly sid: string | null;
-  readonly node: string | null;
-  /** The user who has asked for it, and the node on which he did; null if Holdfast has decided it, or an old agent was asked. */
-  readonly by: { readonly user: string; readonly node: string } | null;
 }
 
 /** An absent field means any. */

@@ -1,5 +1,6 @@
 import type { Incident } from '../incidents/story.js';
-import type { Decision, DecisionAnswer, DecisionFilter } from './control.js';
+import type { DecisionAnswer, DecisionFilter } from './control.js';
+import type { Decision } from './history.js';
 
 /**
  * Finds decisions, newest first. The manager's are known for a while, those of users for a year: they are kept with the

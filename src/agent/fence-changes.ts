@@ -3,13 +3,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
+import { tryOut } from '../core/state/apply.js';
 import { whyNotTested } from '../core/state/apply-fence.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../ports/fence-devices.js';
 import type { Mutation } from './control.js';
 import { knownNode } from './known-nodes.js';
-import { type ChangeContext, type PlannedChange, planned, tryOut } from './planned-change.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 
 type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 

@@ -1,5 +1,16 @@
-import type { Decision } from './control.js';
 import type { AgentEvent } from './status-report.js';
+
+/** A committed command, described for people. */
+export interface Decision {
+  readonly index: number;
+  /** Wall clock of the leader. */
+  readonly wallMs: number;
+  readonly text: string;
+  readonly sid: string | null;
+  readonly node: string | null;
+  /** The user who has asked for it, and the node on which he did; null if Holdfast has decided it, or an old agent was asked. */
+  readonly by: { readonly user: string; readonly node: string } | null;
+}
 
 /** The latest events of an agent, for clients that come later, or that were away for a while. */
 export class EventHistory {

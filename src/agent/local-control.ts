@@ -15,6 +15,7 @@ import { quorumWithout } from '../core/node/risks.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import { whyTooSmall } from '../core/placement/reasons.js';
 import type { CompiledRules } from '../core/placement/rules.js';
+import { tryOut } from '../core/state/apply.js';
 import type { ClusterState, Command, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
@@ -31,7 +32,6 @@ import type {
   CheckReport,
   CheckRequest,
   Committed,
-  Decision,
   DecisionAnswer,
   DecisionFilter,
   ForcedQuorumPlan,
@@ -47,12 +47,14 @@ import type {
 import { cutOffOf, cutOffWarning } from './cut-off.js';
 import { findDecisions } from './decision-search.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-changes.js';
+import { planFinishUpgrade } from './finish-upgrade.js';
 import { forcedQuorumPlan, planForcedQuorum } from './forced-quorum.js';
+import type { Decision } from './history.js';
 import { groupNamed, newSid, ruleNamed, serviceNamed } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { lossReport } from './losses.js';
 import { mendFindings, mendFlaw } from './mending.js';
-import { type ChangeContext, type PlannedChange, planned, ruleInput, saidOnce, tryOut } from './planned-change.js';
+import { type ChangeContext, type PlannedChange, planned, ruleInput, saidOnce } from './planned-change.js';
 import { planGroup, planGroupRemove, planRule, planRuleRemove, shownGroup, shownRule } from './policy-changes.js';
 import { diskReport } from './pulse-disk.js';
 import { agentNamed, driverOf, planAdd, planRemove, planSet, planStop } from './resource-changes.js';
@@ -61,7 +63,6 @@ import { sharingRemarks } from './shared-disks.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport, StatusSummary, TimingReport } from './status-report.js';
 import { stoppingWith, warningsAfter } from './staying.js';
 import { supplyObstacles } from './supplies.js';
-import { planFinishUpgrade } from './upgrade.js';
 
 /** The part of `Agent` that is needed here. */
 export interface ControlledAgent {

@@ -8,8 +8,8 @@ import { list } from '../core/names.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import { problemsOfChange } from '../core/placement/compiled-rules.js';
 import type { RuleInput } from '../core/placement/rules.js';
-import { apply } from '../core/state/apply.js';
-import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
+import { tryOut } from '../core/state/apply.js';
+import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Checks } from './checks.js';
@@ -53,22 +53,6 @@ export interface PlannedChange {
 
 export function planned(subject: string, command: Command, warnings: readonly string[] = []): PlannedChange {
   return { command, subject, warnings, comigrated: [] };
-}
-
-/** Applies a command to a copy of the state. */
-export function tryOut(
-  state: ClusterState,
-  command: Command,
-): { readonly result: ApplyResult; readonly after: ClusterState } {
-  // A flat copy is enough, because commands replace records and never modify them.
-  const after: ClusterState = {
-    ...state,
-    nodes: { ...state.nodes },
-    services: { ...state.services },
-    groups: { ...state.groups },
-    rules: { ...state.rules },
-  };
-  return { result: apply(after, command, Number.MAX_SAFE_INTEGER), after };
 }
 
 export function ruleInput(state: ClusterState, nodeNames: readonly string[]): RuleInput {

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { nearestName, typeOf } from '../core/names.js';
+import { tryOut } from '../core/state/apply.js';
 import type { Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
@@ -11,7 +12,7 @@ import type { Mutation, ResourceOptions } from './control.js';
 import { serviceNamed, settingOf, typedName } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { mendFindings, mendFlaw, type Wish } from './mending.js';
-import { type ChangeContext, type PlannedChange, planned, ruleWarnings, tryOut } from './planned-change.js';
+import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
 import { firstRecord, sharingRemarks } from './shared-disks.js';
 import { stackedRequires } from './stacks.js';
 

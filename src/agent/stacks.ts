@@ -6,6 +6,7 @@
 import { HoldfastError } from '../core/errors.js';
 import { identifierRule, isIdentifier, list } from '../core/names.js';
 import { type ClusterState, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { levelInStack } from '../core/state/dependencies.js';
 import type { ResourceSettings } from '../core/state/settings.js';
 
 const prefix = 'stack:';
@@ -20,10 +21,6 @@ export function noSuchStack(name: string): HoldfastError {
     'HF_NOT_FOUND',
     `there is no stack ${name}: 'holdfast config' shows the stack of each resource`,
   );
-}
-
-export function levelInStack(state: ClusterState | null | undefined, { requires, stack }: ServiceRecord): number {
-  return requires.filter((sid) => state?.services[sid]?.stack === stack).length;
 }
 
 /** Returns the parts from the lowest to the highest. */

@@ -17,6 +17,7 @@ import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { quorumWithout, risksOf } from '../core/node/risks.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
+import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
@@ -27,7 +28,6 @@ import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-status.js';
 import { lossStatus } from './losses.js';
 import { pulseDiskTimes } from './pulse-disk.js';
-import { levelInStack } from './stacks.js';
 import type {
   LeaseStatus,
   NodeStatus,

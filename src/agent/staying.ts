@@ -6,9 +6,9 @@ import { nodesToEmpty, type StayingService, sentenceOn, stayingServices } from '
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { modeByPolicy } from '../core/node/shutdown.js';
+import { tryOut } from '../core/state/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
-import { tryOut } from './planned-change.js';
 
 /** The services by node id. */
 export type Staying = ReadonlyMap<number, readonly StayingService[]>;

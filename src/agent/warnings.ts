@@ -18,7 +18,7 @@ import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
 import { cutOffOf, cutOffWarning, othersCutOff } from './cut-off.js';
 import { pulseDiskStatus } from './disk-status.js';
-import { duplicateWarnings } from './duplicates.js';
+import { duplicateWarnings } from './duplicate-warnings.js';
 import type { EventCounts } from './event-counts.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-status.js';
 import { type Losses, lossWarnings } from './losses.js';

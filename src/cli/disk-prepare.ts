@@ -1,10 +1,10 @@
 /** `holdfast disk prepare`: makes a pulse disk of an empty one. Other processes touch it, because it may hang for ever. */
 
 import { resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../core/errors.js';
 import { defaultConfigFile } from '../host/config.js';
 import { readClusterFiles } from '../host/corosync/setup.js';
+import { packageFile } from '../host/package-files.js';
 import { runProcess } from '../host/process.js';
 import { pulseDiskProblem, sandboxProblem } from '../host/pulse-disk-problems.js';
 import { deviceRefusal, storageProblems } from '../host/storage-problems.js';
@@ -12,8 +12,7 @@ import { noCluster } from './cluster-setup.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from './output.js';
 import { section } from './render.js';
 
-/** From dist/src/cli. */
-const diskProgram = fileURLToPath(new URL('../../../build/Release/holdfast-disk', import.meta.url));
+const diskProgram = packageFile('build/Release/holdfast-disk');
 /** A disk that takes longer is of no use for pulses. */
 const timeoutMs = 60_000;
 

@@ -3,7 +3,8 @@
  * The forms are those of `ha-manager`: lines such as `service vm:100 (node1, started)`, and sections as in its files.
  */
 
-import type { CheckReport, Decision, ListPreview, RuleReport, ShownResource } from '../agent/control.js';
+import type { CheckReport, ListPreview, RuleReport, ShownResource } from '../agent/control.js';
+import type { Decision } from '../agent/history.js';
 import { isOutdated, isUnderWay, runningOf } from '../agent/running.js';
 import type {
   AgentEvent,

@@ -6,16 +6,14 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { getSystemErrorName } from 'node:util';
 import { HoldfastError } from '../core/errors.js';
 import type { ClusterEvent, SendResult } from '../ports/cluster.js';
+import { packageFile } from './package-files.js';
 
 export type Native = WatchdogNative & CorosyncNative;
 
-/** From dist/src/host to the root of the package. */
-const packageRoot = '../../../';
-const addonPath = `${packageRoot}build/Release/holdfast.node`;
+const addonPath = packageFile('build/Release/holdfast.node');
 
 /** Loads the addon. Node caches it, so repeated calls are cheap. @throws HF_ADDON */
 export function loadNative(path: string = addonPath): Native {
@@ -36,7 +34,7 @@ function remedy(error: unknown): string {
 
 /** The Debian package has no list of what the addon is built with, because it has the addon. */
 function placeAndNeeds(): string {
-  const manifest = fileURLToPath(new URL(`${packageRoot}package.json`, import.meta.url));
+  const manifest = packageFile('package.json');
   const { config } = JSON.parse(readFileSync(manifest, 'utf8')) as { config?: { addonNeeds: string } };
   const needs = config ? `, after \`apt-get install ${config.addonNeeds}\`` : '';
   return `in ${dirname(manifest)}${needs}`;

@@ -1,7 +1,7 @@
 /** Steps in which nodes end: shutdowns under each policy, a rolling reboot, a dead node, and the whole cluster. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Decision } from '../../../src/agent/control.js';
+import type { Decision } from '../../../src/agent/history.js';
 import { numberOf } from '../agents.js';
 import { machines } from '../cluster/lab.js';
 import type { Instance } from '../cluster/records.js';

@@ -45,6 +45,22 @@ export function apply(state: ClusterState, command: Command, index: number): App
   return result;
 }
 
+/** Applies a command to a copy of the state. */
+export function tryOut(
+  state: ClusterState,
+  command: Command,
+): { readonly result: ApplyResult; readonly after: ClusterState } {
+  // A flat copy is enough, because commands replace records and never modify them.
+  const after: ClusterState = {
+    ...state,
+    nodes: { ...state.nodes },
+    services: { ...state.services },
+    groups: { ...state.groups },
+    rules: { ...state.rules },
+  };
+  return { result: apply(after, command, Number.MAX_SAFE_INTEGER), after };
+}
+
 /** Commands that may change the result of `compileRules`, or other input of placement. */
 const configurationCommands: ReadonlySet<Command['type']> = new Set<Command['type']>([
   'resource-add',

@@ -120,3 +120,7 @@ function reachedFrom(
   for (const from of all) for (const other of next(from).flatMap((sid) => services[sid] ?? [])) all.add(other);
   return [...all].slice(1);
 }
+
+export function levelInStack(state: ClusterState | null | undefined, { requires, stack }: ServiceRecord): number {
+  return requires.filter((sid) => state?.services[sid]?.stack === stack).length;
+}
