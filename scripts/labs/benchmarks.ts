@@ -1,11 +1,11 @@
 /** The measurements of `npm run bench`: speed of the simulator, duration of a recovery, and speed of the manager. */
 
-import type { Heartbeat, LrmResult } from '../../src/core/log/messages.js';
-import { Foresight } from '../../src/core/manager/loss.js';
+import { Foresight } from '../../src/core/explain/loss.js';
 import { decide } from '../../src/core/manager/manager.js';
 import { inOrder, type ManagerInput, newManagerMemory } from '../../src/core/manager/round.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
-import { apply } from '../../src/core/state/apply.js';
+import type { Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { type ResourceSettings, settingDefaults } from '../../src/core/state/settings.js';
 import { protocolVersion } from '../../src/core/versions.js';

@@ -1,9 +1,6 @@
 import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js';
 import { whyTooNew } from '../core/log/compatibility.js';
-import type { Effect, Notice } from '../core/log/effects.js';
-import { type DurableRecord, replay } from '../core/log/log.js';
-import type { Entry, LoadReport, Message, SharedStorage } from '../core/log/messages.js';
-import { newRequestId, userOf } from '../core/log/origin.js';
+import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import {
@@ -17,6 +14,10 @@ import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
+import type { DurableRecord } from '../core/protocol/durable-record.js';
+import type { Effect, Notice } from '../core/protocol/effects.js';
+import type { Entry, LoadReport, Message, SharedStorage } from '../core/protocol/messages.js';
+import { newRequestId, userOf } from '../core/protocol/origin.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';

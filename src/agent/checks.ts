@@ -4,8 +4,8 @@
  */
 
 import { HoldfastError } from '../core/errors.js';
-import type { Obstacle } from '../core/log/messages.js';
 import { typeOf } from '../core/names.js';
+import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';

@@ -1,10 +1,10 @@
 /** The interface between the status socket (src/api) and the agent: the changes and questions that clients may send. */
 
 import type { ErrorCode } from '../core/errors.js';
-import type { Explanation } from '../core/manager/explanation.js';
-import type { Preview } from '../core/manager/preview.js';
-import type { Spread } from '../core/manager/spreading.js';
-import type { StayingService } from '../core/manager/staying.js';
+import type { StayingService } from '../core/explain/blocked.js';
+import type { Explanation } from '../core/explain/explanation.js';
+import type { Preview } from '../core/explain/preview.js';
+import type { Spread } from '../core/explain/spreading.js';
 import type { Disarm, Group, NodePriority, Order, Rule } from '../core/state/cluster-state.js';
 import type { ClusterOptions, RequestedState, ResourceSettings } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';

@@ -2,10 +2,10 @@
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
-import { isKeptByOption } from '../core/node/disk-grants.js';
-import { hasCurrentView, othersView, patience } from '../core/node/isolation.js';
+import { slotLifeMs, withoutNetworkMs } from '../core/node/heartbeat-disk/exchange.js';
+import { isKeptByOption } from '../core/node/heartbeat-disk/grants.js';
+import { hasCurrentView, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { slotLifeMs, withoutNetworkMs } from '../core/node/pulse-disk.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText } from '../incidents/story.js';

@@ -1,7 +1,7 @@
 import { isInquorate } from '../core/log/membership.js';
+import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { stallOf } from '../core/node/progress.js';
-import { slotLifeMs } from '../core/node/pulse-disk.js';
 import { linkReports } from '../core/node/pulses.js';
 import { isQuorum } from '../core/state/electorate.js';
 import { cutOffOf } from './cut-off.js';

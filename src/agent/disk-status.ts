@@ -3,12 +3,12 @@
  * disk, or to a slot that another cluster overwrites. A node is `ok` only if it and the others hear each other through the disk.
  */
 
-import type { DiskHearing, DiskLinks } from '../core/links/disk-pulse.js';
+import type { DiskHearing, DiskLinks } from '../core/links/heartbeat-disk.js';
 import { isLive } from '../core/log/membership.js';
-import type { LoadReport } from '../core/log/messages.js';
 import { list } from '../core/names.js';
 import type { ClusterPart, Configuration } from '../core/node/local-node.js';
 import { isWitness } from '../core/node/members.js';
+import type { LoadReport } from '../core/protocol/messages.js';
 import { isQuorum, nodeName } from '../core/state/electorate.js';
 import type { NodePulseDisk, PulseDiskStatus } from './status-report.js';
 

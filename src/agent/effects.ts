@@ -5,12 +5,12 @@
 
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import { handOverS } from '../core/fencing/budget.js';
-import type { Effect } from '../core/log/effects.js';
 import type { OperationOutcome } from '../core/lrm/outcome.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
-import { runsNothing } from '../core/node/shutdown.js';
+import { runsNothing } from '../core/node/shutdown/shutdown.js';
 import { longestLeaseMs } from '../core/node/times.js';
+import type { Effect } from '../core/protocol/effects.js';
 import { isCalledBack, isToBeKilled } from '../core/state/cluster-state.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';

@@ -1,5 +1,5 @@
-import type { Operation } from '../core/log/effects.js';
-import type { Entry } from '../core/log/messages.js';
+import type { Operation } from '../core/protocol/effects.js';
+import type { Entry } from '../core/protocol/messages.js';
 import { type FencingProof, fencingProofs } from '../core/state/cluster-state.js';
 import { type ServiceState, serviceStates } from '../core/state/service-states.js';
 import type { OperationResult } from '../ports/resource-driver.js';

@@ -3,8 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
-import { tryOut } from '../core/state/apply.js';
-import { whyNotTested } from '../core/state/apply-fence.js';
+import { tryOut } from '../core/state/apply/apply.js';
+import { whyNotTested } from '../core/state/apply/fence-devices.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../ports/fence-devices.js';

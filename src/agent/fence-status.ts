@@ -1,6 +1,6 @@
 /** Describes the fence devices to people, in each status and in the warnings. */
 
-import { leastLimitMs } from '../core/manager/shots.js';
+import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { list } from '../core/names.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';

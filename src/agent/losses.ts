@@ -3,7 +3,7 @@
  * memory. Somebody has to know that before a node fails.
  */
 
-import { type DisplacedService, Foresight, lossOf, stranded } from '../core/manager/loss.js';
+import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
 import type { ManagerInput } from '../core/manager/round.js';
 import { isQuorateWithout } from '../core/manager/unstoppable.js';
 import { compareText } from '../core/names.js';

@@ -1,7 +1,7 @@
 /** Turns the carriers and the beacons of the guests' networks into the times that a load report gives. */
 
-import type { BridgeSupply } from '../core/log/messages.js';
-import { lastingS } from '../core/manager/supplies.js';
+import { lastingS } from '../core/manager/health/faults.js';
+import type { BridgeSupply } from '../core/protocol/messages.js';
 import type { BridgeCondition } from '../ports/guest-networks.js';
 
 /** Beacons come every second. */

@@ -3,12 +3,12 @@
  * policy-changes.ts, resource-changes.ts).
  */
 
-import type { LrmReport, Obstacle } from '../core/log/messages.js';
 import { list } from '../core/names.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import { problemsOfChange } from '../core/placement/compiled-rules.js';
 import type { RuleInput } from '../core/placement/rules.js';
-import { tryOut } from '../core/state/apply.js';
+import type { LrmReport, Obstacle } from '../core/protocol/messages.js';
+import { tryOut } from '../core/state/apply/apply.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';

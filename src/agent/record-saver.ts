@@ -1,6 +1,6 @@
 import { HoldfastError } from '../core/errors.js';
-import type { DurableRecord } from '../core/log/log.js';
 import type { NodeEvent } from '../core/node/local-node.js';
+import type { DurableRecord } from '../core/protocol/durable-record.js';
 import type { Store } from '../ports/store.js';
 
 interface Listener {

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { nearestName, typeOf } from '../core/names.js';
-import { tryOut } from '../core/state/apply.js';
+import { tryOut } from '../core/state/apply/apply.js';
 import type { Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';

@@ -30,7 +30,7 @@ export function describe(command: Command, name: Name): string {
     case 'rule-remove':
       return `rule ${command.id} was removed`;
     case 'options-set':
-      // See core/node/agent-end.ts.
+      // See core/node/shutdown/agent-end.ts.
       if (Object.keys(command.changes).length === 0)
         return 'a node whose agent was stopped makes sure that this is known';
       return `options were changed: ${Object.entries<ClusterOption>(clusterOptions)

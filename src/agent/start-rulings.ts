@@ -6,11 +6,11 @@
  * seen it run here.
  */
 
-import type { Effect } from '../core/log/effects.js';
 import type { Lrm } from '../core/lrm/lrm.js';
 import { rightsOf } from '../core/lrm/standing.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import { isEnding } from '../core/node/shutdown.js';
+import { isEnding } from '../core/node/shutdown/shutdown.js';
+import type { Effect } from '../core/protocol/effects.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';

@@ -1,9 +1,9 @@
 /** The reports that `holdfast status`, `holdfast timing` and `holdfast watch` get from an agent. Programs of users read them, too. */
 
-import type { LrmMode } from '../core/log/messages.js';
-import type { StayingService } from '../core/manager/staying.js';
+import type { StayingService } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import type { RuleNote } from '../core/placement/rules.js';
+import type { LrmMode } from '../core/protocol/messages.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
 import type { ServiceState } from '../core/state/service-states.js';

@@ -2,6 +2,7 @@
  * The status of this node and of the cluster as this node knows it: what `holdfast status` and `holdfast timing` show.
  */
 
+import { whyHeld, whyWaiting } from '../core/explain/explanation.js';
 import { budgetLines } from '../core/fencing/budget.js';
 import { isHeld } from '../core/fencing/lease.js';
 import { untilTakeoverMs } from '../core/fencing/takeover.js';
@@ -9,7 +10,6 @@ import { largePacketProblems } from '../core/links/large-packets.js';
 import { protocolOf } from '../core/log/compatibility.js';
 import { isQuorate } from '../core/log/membership.js';
 import { isMine, type LocalService } from '../core/lrm/lrm.js';
-import { whyHeld, whyWaiting } from '../core/manager/explanation.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';

@@ -1,12 +1,12 @@
 /** Services that cannot leave a node which is to become empty, as the status tells them. */
 
-import type { Heartbeat } from '../core/log/messages.js';
+import { nodesToEmpty, type StayingService, sentenceOn, stayingServices } from '../core/explain/blocked.js';
 import { type ManagerInput, newRound, type Round } from '../core/manager/round.js';
-import { nodesToEmpty, type StayingService, sentenceOn, stayingServices } from '../core/manager/staying.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
-import { modeByPolicy } from '../core/node/shutdown.js';
-import { tryOut } from '../core/state/apply.js';
+import { modeByPolicy } from '../core/node/shutdown/shutdown.js';
+import type { Heartbeat } from '../core/protocol/messages.js';
+import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 

@@ -1,16 +1,16 @@
 /** Says which storage and networks of guests a node has lost, and who suffers from it. The core compares the nodes. */
 
 import { loadsOf } from '../core/log/membership.js';
-import type { LoadReport, Obstacle, SupplyReport } from '../core/log/messages.js';
 import {
   readOnlyError,
   type SupplyTrouble,
   supplyTroubles,
   troublesToTell,
   wordsForLack,
-} from '../core/manager/supplies.js';
+} from '../core/manager/health/faults.js';
 import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
+import type { LoadReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import { parseNetworkName } from '../ports/guest-networks.js';

@@ -4,10 +4,10 @@
  */
 
 import { loadsOf, type Peers } from '../core/log/membership.js';
-import type { BridgeSupply, StorageSupply, SupplyReport } from '../core/log/messages.js';
-import { lastingS } from '../core/manager/supplies.js';
+import { lastingS } from '../core/manager/health/faults.js';
 import { compareText, typeOf } from '../core/names.js';
 import type { CompiledRules } from '../core/placement/rules.js';
+import type { BridgeSupply, StorageSupply, SupplyReport } from '../core/protocol/messages.js';
 import { type ClusterState, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import type { BeaconIdentity, GuestNetworks } from '../ports/guest-networks.js';
 import type { OperationResult, ResourceDriver, Supplies } from '../ports/resource-driver.js';

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import type { AgentControl, AgentDescription, Committed, ListPreview, Mutation, Rehearsal } from '../agent/control.js';
 import type { AgentEvent } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Preview } from '../core/manager/preview.js';
+import type { Preview } from '../core/explain/preview.js';
 
 export const serverLimits = {
   /** Connections whose requests are served. */

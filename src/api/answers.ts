@@ -25,8 +25,8 @@ import type {
   StatusReport,
   TimingReport,
 } from '../agent/status-report.js';
-import type { Explanation } from '../core/manager/explanation.js';
-import type { Spread } from '../core/manager/spreading.js';
+import type { Explanation } from '../core/explain/explanation.js';
+import type { Spread } from '../core/explain/spreading.js';
 import type { Group } from '../core/state/cluster-state.js';
 import type { ClusterOptions } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';

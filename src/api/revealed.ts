@@ -6,7 +6,7 @@
 import type { AgentControl, ResourceConfig } from '../agent/control.js';
 import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Explanation } from '../core/manager/explanation.js';
+import type { Explanation } from '../core/explain/explanation.js';
 import { publicProbe } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 

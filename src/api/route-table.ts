@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AgentControl, History, Mutation, ShownResource, StoredDefinition } from '../agent/control.js';
 import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Explanation } from '../core/manager/explanation.js';
+import type { Explanation } from '../core/explain/explanation.js';
 import { resourceSettings } from '../core/state/settings.js';
 import type { ResetsReport } from '../resets/report.js';
 import { type Changes, serverLimits } from './agent-access.js';

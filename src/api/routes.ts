@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AgentControl } from '../agent/control.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Preview } from '../core/manager/preview.js';
+import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';
 import type { Changes, EventStream } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';

@@ -4,7 +4,7 @@ import type { RuleReport } from '../agent/control.js';
 import { stackNamed } from '../agent/stacks.js';
 import type { ChangeAnswer, Reads } from '../api/answers.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Explanation } from '../core/manager/explanation.js';
+import type { Explanation } from '../core/explain/explanation.js';
 import { nearestName } from '../core/names.js';
 import type { ClusterOptions } from '../core/state/settings.js';
 import { localTime } from '../host/local-time.js';

@@ -8,7 +8,7 @@ import type { Acts, ChangeAnswer, Reads } from '../api/answers.js';
 import { matchPath } from '../api/paths.js';
 import { versionHeader } from '../api/version.js';
 import { type ErrorCode, errorCodes, HoldfastError } from '../core/errors.js';
-import type { Preview } from '../core/manager/preview.js';
+import type { Preview } from '../core/explain/preview.js';
 import {
   actCompletions,
   completePreview,

@@ -1,6 +1,6 @@
 /** `holdfast balance`: moves services so that the nodes have about equally much to do again. */
 
-import type { Spread } from '../core/manager/spreading.js';
+import type { Spread } from '../core/explain/spreading.js';
 import { AgentClient, type Change, resourcePath } from './agent-client.js';
 import {
   type ExitCode,

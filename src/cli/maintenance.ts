@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServiceStatus, StatusReport } from '../agent/status-report.js';
 import type { ChangeAnswer } from '../api/answers.js';
 import { HoldfastError } from '../core/errors.js';
-import { type StayingService, sentenceOn } from '../core/manager/staying.js';
+import { type StayingService, sentenceOn } from '../core/explain/blocked.js';
 import { list } from '../core/names.js';
 import { type ChangeOptions, interruptibly } from './actions.js';
 import { AgentClient, type Change } from './agent-client.js';

@@ -8,7 +8,7 @@ import type { NodeStatus, StatusReport, Warning } from '../agent/status-report.j
 import type { Acts, Reads } from '../api/answers.js';
 import { packageVersion } from '../api/version.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Preview } from '../core/manager/preview.js';
+import type { Preview } from '../core/explain/preview.js';
 
 /** @param announced the value of the version header */
 export function isOlderVersion(announced: unknown): boolean {

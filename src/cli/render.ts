@@ -15,9 +15,9 @@ import type {
   StatusReport,
   TimingReport,
 } from '../agent/status-report.js';
-import type { CandidateNode, Explanation } from '../core/manager/explanation.js';
-import type { Place, Preview, PreviewedMove } from '../core/manager/preview.js';
-import { sentenceOn } from '../core/manager/staying.js';
+import { sentenceOn } from '../core/explain/blocked.js';
+import type { CandidateNode, Explanation } from '../core/explain/explanation.js';
+import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
 import { list } from '../core/names.js';
 import type { Group, NodePriority } from '../core/state/cluster-state.js';
 import { type ClusterOptions, type ResourceSetting, resourceSettings, showValue } from '../core/state/settings.js';

@@ -2,7 +2,7 @@
 
 import { isKept } from '../agent/running.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../agent/status-report.js';
-import { type StayingService, sentenceOn } from '../core/manager/staying.js';
+import { type StayingService, sentenceOn } from '../core/explain/blocked.js';
 import { list } from '../core/names.js';
 import { mayRun, serviceStates } from '../core/state/service-states.js';
 import { isReported, olderAgentSentence } from './older-agent.js';

@@ -1,6 +1,6 @@
 /** The pulse disk, through the program holdfast-disk. */
 
-import type { DiskPulse } from '../core/links/disk-pulse.js';
+import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import type { LastView } from '../core/log/replica.js';
 import type { Clock } from '../ports/clock.js';
 import type { ClusterConfiguration } from '../ports/cluster.js';

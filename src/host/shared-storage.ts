@@ -5,8 +5,8 @@
 
 import { readdir, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import type { SharedStorage } from '../core/log/messages.js';
 import { compareText } from '../core/names.js';
+import type { SharedStorage } from '../core/protocol/messages.js';
 import { readAttribute } from './files.js';
 import { type Mount, readMounts } from './mounts.js';
 

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { HoldfastError } from '../core/errors.js';
-import type { IncidentNews } from '../core/log/messages.js';
+import type { IncidentNews } from '../core/protocol/messages.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import { type Committed, follow, type Records } from './follow.js';

@@ -3,8 +3,8 @@
  * the same incidents, whoever leads and whatever is restarted.
  */
 
-import type { Entry } from '../core/log/messages.js';
-import { userOf } from '../core/log/origin.js';
+import type { Entry } from '../core/protocol/messages.js';
+import { userOf } from '../core/protocol/origin.js';
 import type { ClusterState, Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { type Fate, type IncidentRecord, recordLimits } from './record.js';
 

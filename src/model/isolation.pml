@@ -1,4 +1,4 @@
-/* The hand-over through the heartbeat disk: core/node/isolation.ts. */
+/* The hand-over through the heartbeat disk: core/node/heartbeat-disk/isolation.ts. */
 
 /* hearOfView */
 #define hearsOfView(i, leader) \

@@ -1,6 +1,6 @@
 /*
- * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, disk-grants.ts,
- * device-lease.ts and standing.ts.
+ * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, heartbeat-disk/grants.ts,
+ * quorum-device/lease.ts and standing.ts.
  *
  * Time is order only. Bit j of `n[i].grants` is set while node j grants node i a lease, and is cleared at some later
  * step. That one step stands for three instants: the lease that rests on the grant ends, the watchdog resets the node

@@ -1,5 +1,5 @@
 /*
- * Fence devices: core/manager/shots.ts and core/node/fence-devices/. A device tells the truth, but a command may land at
+ * Fence devices: core/manager/fence-devices.ts and core/node/fence-devices/. A device tells the truth, but a command may land at
  * any later time, even in the node's next boot. The one limit is `lateMs`: it lands before a power-on run ends.
  *
  * Powering off and its proof may fall between any two steps. Giving up and powering on wait until no message is under

@@ -1,7 +1,7 @@
 /** Says what follows from a change, before a person makes it. */
 
 import type { Mutation } from '../agent/control.js';
-import type { Place, Preview, PreviewedMove } from '../core/manager/preview.js';
+import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
 
 /** The changes that delete something which a person would have to write again. */
 const removals: ReadonlySet<Mutation['type']> = new Set(['remove', 'rule-remove', 'group-remove']);

@@ -3,7 +3,7 @@
 import type { RuleReport, ShownResource } from '../agent/control.js';
 import { isKept } from '../agent/running.js';
 import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../agent/status-report.js';
-import type { Explanation } from '../core/manager/explanation.js';
+import type { Explanation } from '../core/explain/explanation.js';
 import type { Group } from '../core/state/cluster-state.js';
 import { cutOffStates, withdrawn } from './outage.js';
 import { groupText, ruleText } from './policies.js';

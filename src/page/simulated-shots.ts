@@ -1,7 +1,7 @@
 /** Follows what fence devices do with the machines of a simulated cluster. */
 
+import { shotLimitMs } from '../core/manager/fence-devices.js';
 import type { ManagerInput } from '../core/manager/round.js';
-import { shotLimitMs } from '../core/manager/shots.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { SimNode } from '../sim/world/node.js';
 import type { World } from '../sim/world/world.js';

@@ -3,8 +3,8 @@
 import type { Mutation, ShownResource } from '../agent/control.js';
 import { type ControlledAgent, LocalControl } from '../agent/local-control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
-import type { Explanation } from '../core/manager/explanation.js';
-import type { Preview } from '../core/manager/preview.js';
+import type { Explanation } from '../core/explain/explanation.js';
+import type { Preview } from '../core/explain/preview.js';
 import { identifierRule, isIdentifier, sidPattern, sidRule } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';

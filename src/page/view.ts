@@ -2,7 +2,7 @@
 
 import type { ShownResource } from '../agent/control.js';
 import type { CutOff, StatusReport, Warning } from '../agent/status-report.js';
-import type { Explanation } from '../core/manager/explanation.js';
+import type { Explanation } from '../core/explain/explanation.js';
 import type { ServiceState } from '../core/state/service-states.js';
 
 /** Entries of the log that the page keeps. */

@@ -3,7 +3,7 @@
  * for ever, so no call here waits for it.
  */
 
-import type { DiskPulse } from '../core/links/disk-pulse.js';
+import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import type { LastView } from '../core/log/replica.js';
 import type { ClusterConfiguration } from './cluster.js';
 

@@ -1,7 +1,7 @@
 /** Starts, stops and monitors the resources of one type, such as `ocf` or `vm`. */
 
-import type { Obstacle } from '../core/log/messages.js';
 import type { Outcome } from '../core/lrm/outcome.js';
+import type { Obstacle } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 

@@ -1,6 +1,6 @@
 /** The disk on which a node keeps its copy of the replicated log. */
 
-import type { DurableRecord } from '../core/log/log.js';
+import type { DurableRecord } from '../core/protocol/durable-record.js';
 
 export type LoadResult =
   /** The record that was saved last. */

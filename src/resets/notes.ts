@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { isQuorate } from '../core/log/membership.js';
 import { sidPattern } from '../core/names.js';
-import { recentResets } from '../core/node/earlier-resets.js';
 import type { ClusterPart, LocalNode, SelfReset } from '../core/node/local-node.js';
+import { recentResets } from '../core/node/shutdown/earlier-resets.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { KeeperState } from '../ports/watchdog.js';
 import { instantSchema, oneLine } from './report.js';

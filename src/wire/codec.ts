@@ -10,7 +10,7 @@
 
 import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
-import type { Message } from '../core/log/messages.js';
+import type { Message } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { diskHearing } from './disk-hearing.js';
 import { forOlderAgents } from './older-agents.js';

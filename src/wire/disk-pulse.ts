@@ -5,7 +5,7 @@
 
 import { timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
-import type { DiskPulse } from '../core/links/disk-pulse.js';
+import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import { diskHearing } from './disk-hearing.js';
 import { sign, signatureBytes } from './pulse.js';
 import { count, forcedIndex, shortText } from './schema.js';

@@ -4,7 +4,7 @@
  * and a reader that knows them puts the defaults back (`storedSettings` in schema.ts).
  */
 
-import type { Entry, Message, Snapshot } from '../core/log/messages.js';
+import type { Entry, Message, Snapshot } from '../core/protocol/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { newerRows } from '../core/state/needed-version.js';
 import { clusterOptions, isDefault, resourceSettings, type Setting } from '../core/state/settings.js';

@@ -4,8 +4,8 @@
  */
 
 import * as z from 'zod';
-import type { Entry, Snapshot } from '../core/log/messages.js';
 import { isIdentifier, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
+import type { Entry, Snapshot } from '../core/protocol/messages.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';

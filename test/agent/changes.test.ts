@@ -13,9 +13,9 @@ import {
   shownRule,
 } from '../../src/agent/policy-changes.js';
 import { planAdd, planRemove, planSet, planStop } from '../../src/agent/resource-changes.js';
-import type { LrmReport, Obstacle } from '../../src/core/log/messages.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
-import { apply } from '../../src/core/state/apply.js';
+import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState, type Rule } from '../../src/core/state/cluster-state.js';
 import type { Finding } from '../../src/ports/resource-driver.js';
 import { commandSchema } from '../../src/wire/schema.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { operate } from '../../src/agent/effects.js';
-import { apply } from '../../src/core/state/apply.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { add } from '../fixtures/add-resource.js';

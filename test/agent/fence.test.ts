@@ -6,7 +6,7 @@ import { fenceDeviceStatus, fenceWarnings } from '../../src/agent/fence-status.j
 import type { ChangeContext } from '../../src/agent/planned-change.js';
 import { blankRecord } from '../../src/core/log/log.js';
 import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
-import { apply } from '../../src/core/state/apply.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { FenceDevices, PoweredBy } from '../../src/ports/fence-devices.js';

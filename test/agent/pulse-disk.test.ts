@@ -3,7 +3,7 @@ import { pulseDiskStatus } from '../../src/agent/disk-status.js';
 import { News } from '../../src/agent/news.js';
 import { diskReport, pulseDiskWarnings, storageReport } from '../../src/agent/pulse-disk.js';
 import { timingReport } from '../../src/agent/status.js';
-import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/log/messages.js';
+import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import type { DiskCondition, PulseDisk } from '../../src/ports/pulse-disk.js';
 import { Decoder, encode } from '../../src/wire/codec.js';

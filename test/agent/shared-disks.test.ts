@@ -6,7 +6,7 @@ import { Checks } from '../../src/agent/checks.js';
 import type { ResourceOptions } from '../../src/agent/control.js';
 import type { ChangeContext } from '../../src/agent/planned-change.js';
 import { planAdd } from '../../src/agent/resource-changes.js';
-import { apply } from '../../src/core/state/apply.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type Command, emptyState, type ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { DiskLocation } from '../../src/core/state/disk-locations.js';
 import { versionNeededBy } from '../../src/core/state/needed-version.js';

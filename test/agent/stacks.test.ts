@@ -1,6 +1,6 @@
 import t from 'tap';
 import { movedFor, stackedRequires } from '../../src/agent/stacks.js';
-import { apply } from '../../src/core/state/apply.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import { add } from '../fixtures/add-resource.js';
 

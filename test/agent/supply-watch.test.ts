@@ -2,7 +2,7 @@ import t from 'tap';
 import { ruleInput } from '../../src/agent/planned-change.js';
 import { SupplyWatch } from '../../src/agent/supply-watch.js';
 import type { Peer, Peers } from '../../src/core/log/membership.js';
-import { supplyTroubles, troublesToTell } from '../../src/core/manager/supplies.js';
+import { supplyTroubles, troublesToTell } from '../../src/core/manager/health/faults.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { Rule, ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../src/ports/guest-networks.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import type { Explanation } from '../../src/core/manager/explanation.js';
+import type { Explanation } from '../../src/core/explain/explanation.js';
 import { FakeAgentControl, healthyReport, someExplanation } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';
 

@@ -3,7 +3,8 @@ import { cp, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { blankRecord, type DurableRecord } from '../../src/core/log/log.js';
+import { blankRecord } from '../../src/core/log/log.js';
+import type { DurableRecord } from '../../src/core/protocol/durable-record.js';
 import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import { FileStore } from '../../src/host/file-store.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import type { DiskPulse } from '../../src/core/links/disk-pulse.js';
+import type { DiskPulse } from '../../src/core/links/heartbeat-disk.js';
 import { loadLastView } from '../../src/host/last-view.js';
 import { createHostClock } from '../../src/host/machine.js';
 import { loadNative } from '../../src/host/native.js';

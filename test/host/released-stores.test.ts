@@ -5,7 +5,7 @@ import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { blankRecord } from '../../src/core/log/log.js';
-import { apply } from '../../src/core/state/apply.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { FileStore } from '../../src/host/file-store.js';
 
 async function opened(t: Test, release: string) {

@@ -38,7 +38,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'starts-without-requirement': {
     flaw: 'A resource that has moved starts before what it requires.',
-    file: 'src/core/manager/services.ts',
+    file: 'src/core/manager/services/services.ts',
     code: "if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });",
     replacement: '',
     also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
@@ -72,19 +72,19 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'never-hands-over': {
     flaw: 'An isolated node never hands over its resources through the heartbeat disk.',
-    file: 'src/core/node/isolation.ts',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
     code: 'if (!mustStop(node, cluster, nowMs)) return;',
     replacement: 'if (nowMs > 0) return;',
   },
   'never-evacuates': {
     flaw: 'No VM ever leaves a degraded node.',
-    file: 'src/core/manager/useless-nodes.ts',
+    file: 'src/core/manager/health/evacuation.ts',
     code: "if (uselessNodes === 'tell' || state.disarm !== null",
     replacement: 'if (true || state.disarm !== null',
   },
   'withdrawn-node-flaps': {
     flaw: 'A node that has handed over its resources may start them again as soon as it has entered a view.',
-    file: 'src/core/node/isolation.ts',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
     code: 'if (hasCurrentView(cluster) && hasCaughtUp(replica)) {',
     replacement: 'if (hasCurrentView(cluster)) {',
     also: {
@@ -145,13 +145,13 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
-    file: 'src/core/manager/shots.ts',
+    file: 'src/core/manager/fence-devices.ts',
     code: 'export const switchLimitMs = 60_000;',
     replacement: 'export const switchLimitMs = 15_000;',
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
-    file: 'src/core/node/disk-grants.ts',
+    file: 'src/core/node/heartbeat-disk/grants.ts',
     code: 'if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;',
     replacement: '',
   },
@@ -188,7 +188,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'both-ends-step-aside': {
     flaw: 'Both ends of a broken link leave the ring, and stay away as long as it is broken.',
-    file: 'src/core/links/odd-nodes.ts',
+    file: 'src/core/links/exclusion.ts',
     code: `
   const links = badLinks(inRing);
 `,
@@ -211,7 +211,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'error-never-left': {
     flaw: 'A service stays in error until somebody disables it.',
-    file: 'src/core/manager/failures.ts',
+    file: 'src/core/manager/services/failures.ts',
     code: 'if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;',
     replacement: 'if (service.bootId !== null) return null;',
   },
@@ -247,7 +247,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'stale-view-device-lease': {
     flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
-    file: 'src/core/node/device-lease.ts',
+    file: 'src/core/node/quorum-device/lease.ts',
     code: 'deviceCounts(electorate, context) && !isStale ?',
     replacement: 'deviceCounts(electorate, context) ?',
     needs: 'two-nodes',
@@ -266,7 +266,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'no-second-look': {
     flaw: 'The target of a move does not look for the service again when the source is proved dead.',
-    file: 'src/core/state/apply-node.ts',
+    file: 'src/core/state/apply/nodes.ts',
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
   },
@@ -278,7 +278,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'order-overlooked': {
     flaw: 'The manager takes no closer look at a service whose move was requested.',
-    file: 'src/core/manager/services.ts',
+    file: 'src/core/manager/services/services.ts',
     code: 'const isBusy = order !== null || ',
     replacement: 'const isBusy = ',
   },
@@ -302,7 +302,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'released-for-ever': {
     flaw: 'A release by one agent counts for the next agents of the same boot, too.',
-    file: 'src/core/state/apply-node.ts',
+    file: 'src/core/state/apply/nodes.ts',
     code: 'releasedBootId: null,\n    // ',
     replacement: 'releasedBootId: sameBoot ? (old?.releasedBootId ?? null) : null,\n    // ',
   },
@@ -345,17 +345,17 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'stray-adopted-early': {
     flaw: 'A service that is found running is assigned to its node before the watchdog there is armed.',
-    file: 'src/core/manager/services.ts',
+    file: 'src/core/manager/services/services.ts',
     code: 'if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);',
     replacement: '',
   },
   'started-by-hand-overlooked': {
     flaw: 'Nobody looks again for a stopped service before it is started.',
-    file: 'src/core/manager/looks.ts',
+    file: 'src/core/manager/services/probes.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
     also: {
-      file: 'src/core/manager/looks.ts',
+      file: 'src/core/manager/services/probes.ts',
       code: "const isToStart = state === 'request_start';",
       replacement: 'const isToStart = false;',
     },
@@ -368,7 +368,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'shot-at-the-living': {
     flaw: 'A node is switched off although its pulses arrive, because it has stepped aside.',
-    file: 'src/core/manager/shots.ts',
+    file: 'src/core/manager/fence-devices.ts',
     code: 'ageMs < freshMs && silenceMs >= shotSilenceMs && unheardMs >= shotSilenceMs,',
     replacement: 'ageMs < freshMs && silenceMs >= shotSilenceMs && unheardMs >= 0,',
     needs: 'fence-devices',
@@ -408,7 +408,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'unprotected-forgotten': {
     flaw: 'A node that was disarmed over running services may be declared fenced by waiting.',
-    file: 'src/core/state/apply-policy.ts',
+    file: 'src/core/state/apply/policies.ts',
     code: 'state.nodes[node.nodeId] = { ...node, unprotected: true };',
     replacement: 'state.nodes[node.nodeId] = { ...node, unprotected: false };',
     needs: 'storms',
@@ -429,25 +429,25 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'useless-all-at-once': {
     flaw: 'All machines leave a useless node at once.',
-    file: 'src/core/manager/useless-nodes.ts',
+    file: 'src/core/manager/health/evacuation.ts',
     code: ' || (moving > 0 && moving + group.length > maxWorkers)',
     replacement: '',
     needs: 'supplies',
   },
   'useless-again': {
     flaw: 'A machine moves again and again if the trouble follows it.',
-    file: 'src/core/manager/useless-nodes.ts',
+    file: 'src/core/manager/health/evacuation.ts',
     code: 'if (hasJustLeft(service))',
     replacement: 'if (false)',
     needs: 'supplies',
   },
   'useless-by-old-news': {
     flaw: 'When storage comes back for all nodes, the last one to report it seems to be useless.',
-    file: 'src/core/manager/useless-nodes.ts',
+    file: 'src/core/manager/health/evacuation.ts',
     code: 'const contrastMs = 25_000;',
     replacement: 'const contrastMs = 0;',
     also: {
-      file: 'src/core/manager/useless-nodes.ts',
+      file: 'src/core/manager/health/evacuation.ts',
       code: 'const reportSpreadMs = 3_000;',
       replacement: 'const reportSpreadMs = 0;',
     },
@@ -475,14 +475,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'useless-after-boot': {
     flaw: 'A machine returns to a node that has just booted, and has not tried its storage yet.',
-    file: 'src/core/manager/supply-bars.ts',
+    file: 'src/core/manager/health/bars.ts',
     code: '(isLooking(nodeId) ? stillLooking : null)',
     replacement: 'null',
     needs: 'supplies',
   },
   'useless-moved-frozen': {
     flaw: 'A machine whose storage hangs is moved live.',
-    file: 'src/core/manager/useless-nodes.ts',
+    file: 'src/core/manager/health/evacuation.ts',
     code: 'if (silent.length === 0 || isHalted(round.input, service)) {',
     replacement: 'if (true) {',
     needs: 'supplies',

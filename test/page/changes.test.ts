@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { Mutation, ShownResource } from '../../src/agent/control.js';
-import type { Preview } from '../../src/core/manager/preview.js';
+import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
 import { isHarmless, moveText, quietChanges } from '../../src/page/consequences.js';
 import { changeFrom, settingRows } from '../../src/page/entered-settings.js';

@@ -2,7 +2,7 @@
 
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import type { Preview } from '../../src/core/manager/preview.js';
+import type { Preview } from '../../src/core/explain/preview.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { headline } from '../fixtures/browser.js';
 import { clusterOf, openLivePage, someNode, someService } from '../fixtures/live-page.js';

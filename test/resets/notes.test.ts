@@ -2,7 +2,7 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
-import { recentResets } from '../../src/core/node/earlier-resets.js';
+import { recentResets } from '../../src/core/node/shutdown/earlier-resets.js';
 import { type BootNotes, type NotedKeeper, NotesWriter, notesSchema, type Trouble } from '../../src/resets/notes.js';
 import { resetLimits } from '../../src/resets/report.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { livesOutside } from '../../src/core/node/pulse-disk.js';
+import { livesOutside } from '../../src/core/node/heartbeat-disk/exchange.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';

@@ -1,7 +1,7 @@
 /** A made-up option of the next protocol version, added as src/README.md describes, and a rolling upgrade to it. */
 
 import t from 'tap';
-import type { Message } from '../../src/core/log/messages.js';
+import type { Message } from '../../src/core/protocol/messages.js';
 import { clusterOptions, defaultOptions } from '../../src/core/state/settings.js';
 import { protocolVersion } from '../../src/core/versions.js';
 

@@ -1,8 +1,8 @@
 /** Timeouts, delays, workers, crashes and memory. */
 
 import t from 'tap';
-import { stableNodeMs } from '../../src/core/manager/crashes.js';
-import { apply } from '../../src/core/state/apply.js';
+import { stableNodeMs } from '../../src/core/manager/services/crashes.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';

@@ -1,8 +1,8 @@
 /** Agents of several protocol versions in one cluster (§7). */
 
 import t from 'tap';
-import type { Message } from '../../src/core/log/messages.js';
 import { downgradeWindowMs } from '../../src/core/node/cluster-version.js';
+import type { Message } from '../../src/core/protocol/messages.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';

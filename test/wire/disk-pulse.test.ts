@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { DiskPulse } from '../../src/core/links/disk-pulse.js';
+import type { DiskPulse } from '../../src/core/links/heartbeat-disk.js';
 import { decodeDiskPulse, encodeDiskPulse, slotBytes } from '../../src/wire/disk-pulse.js';
 import { pulseKey } from '../../src/wire/pulse.js';
 import fc from '../fixtures/seeded-fast-check.js';

@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { protocolOf } from '../../src/core/log/compatibility.js';
-import type { Entry, Message } from '../../src/core/log/messages.js';
-import { apply } from '../../src/core/state/apply.js';
+import type { Entry, Message } from '../../src/core/protocol/messages.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import { needOf, versionNeededBy, versionOfState } from '../../src/core/state/needed-version.js';
 import { encode, wireCodec } from '../../src/wire/codec.js';

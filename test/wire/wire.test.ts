@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Entry, Heartbeat, Message, StartView } from '../../src/core/log/messages.js';
-import { apply } from '../../src/core/state/apply.js';
+import type { Entry, Heartbeat, Message, StartView } from '../../src/core/protocol/messages.js';
+import { apply } from '../../src/core/state/apply/apply.js';
 import { type Command, emptyState, limits, type Rule } from '../../src/core/state/cluster-state.js';
 import { defaultOptions } from '../../src/core/state/settings.js';
 import { Decoder, encode } from '../../src/wire/codec.js';

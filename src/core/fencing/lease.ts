@@ -29,7 +29,7 @@ export interface Lease {
   deliveredSeq: number;
   /** The agents whose echo is needed together with the votes of a quorum device; null if those may not be counted now. */
   echoerIds: readonly number[] | null;
-  /** For each of those agents, the newest of our heartbeats that needs no echo from it, see node/device-lease.ts. */
+  /** For each of those agents, the newest of our heartbeats that needs no echo from it, see node/quorum-device/lease.ts. */
   readonly waived: Map<number, number>;
   /** A lease by the device's vote is this much shorter, because the vote may be this much older than the others assume. */
   excessMs: number;
@@ -181,7 +181,7 @@ export interface Grants {
   readonly lastIncarnations: Map<number, string>;
   /** The newest heartbeat granted to each member of the view. Our heartbeats echo these. */
   readonly echoes: Map<number, { readonly incarnation: string; readonly seq: number }>;
-  /** When each node may last have renewed its lease without an echo from this one, see node/device-lease.ts. */
+  /** When each node may last have renewed its lease without an echo from this one, see node/quorum-device/lease.ts. */
   readonly waivedMs: Map<number, number>;
 }
 

@@ -1,4 +1,4 @@
-import { type Effect, notice } from '../log/effects.js';
+import { type Effect, notice } from '../protocol/effects.js';
 import { resetTimeMs } from './budget.js';
 
 /**
@@ -152,7 +152,7 @@ export function releaseWatchdog(control: WatchdogControl, effects: Effect[]): vo
 
 /**
  * Releases the watchdog although services may run here. The caller has made sure that the others know, see
- * node/agent-end.ts.
+ * node/shutdown/agent-end.ts.
  */
 export function leaveUnguarded(control: WatchdogControl, effects: Effect[]): void {
   if (!transitions[control.state].includes('releasing')) return;

@@ -1,7 +1,7 @@
 import type { Electorate } from '../state/electorate.js';
+import { areEnough, oddNodes } from './exclusion.js';
 import { nodeToRestart } from './large-packets.js';
 import { badLinks, isLosingPulses, type LinkReport, pulseMs } from './links.js';
-import { areEnough, oddNodes } from './odd-nodes.js';
 
 /**
  * Decides when this node steps aside: it stops its own corosync, so that the others can form a ring without it, and starts

@@ -1,8 +1,8 @@
 /** Which agent leads (§3). All judge by the same heartbeats, their own included, so they agree without an election. */
 
+import type { StartViewChange } from '../protocol/messages.js';
 import { isPossible } from './epochs.js';
 import { isLive, type Peer, silentAfterMs } from './membership.js';
-import type { StartViewChange } from './messages.js';
 import type { Replica, ViewContext } from './replica.js';
 
 /**

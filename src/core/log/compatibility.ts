@@ -6,12 +6,12 @@
  */
 
 import { list } from '../names.js';
+import type { Heartbeat, Versioned } from '../protocol/messages.js';
 import { type Command, holdersOf, provedDead } from '../state/cluster-state.js';
 import { nodeName } from '../state/electorate.js';
 import { needOf } from '../state/needed-version.js';
 import { firstRecordedVersion, releaseOf } from '../versions.js';
 import type { Peers } from './membership.js';
-import type { Heartbeat, Versioned } from './messages.js';
 import type { Replica } from './replica.js';
 
 /** Agents of versions 1 and 2 do not announce theirs. Only the second sends `lookedThrough`. */

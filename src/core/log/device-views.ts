@@ -3,6 +3,7 @@
  * share a node, and stricter conditions apply.
  */
 
+import type { DoViewChange, StartView } from '../protocol/messages.js';
 import {
   deviceTimeoutMs,
   type Electorate,
@@ -16,7 +17,6 @@ import {
 import { firstRecordedVersion } from '../versions.js';
 import { forceQuorum, waitingFor } from './forced-quorum.js';
 import type { Peer } from './membership.js';
-import type { DoViewChange, StartView } from './messages.js';
 import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
 import { type Answers, deviceCounts, type Leadership, type Replica, type ViewContext } from './replica.js';
 

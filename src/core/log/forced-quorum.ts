@@ -5,15 +5,15 @@
  * snapshot at an index that no earlier log has reached, the `forcedIndex`, and such a node installs it like any other snapshot.
  */
 
-import { apply } from '../state/apply.js';
+import type { Effect } from '../protocol/effects.js';
+import type { DoViewChange, Entry, StartView } from '../protocol/messages.js';
+import { apply } from '../state/apply/apply.js';
 import { type ClusterState, type Command, copyState, isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
 import { forcedQuorumSince } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
-import type { Effect } from './effects.js';
 import { entriesAfter, forcedIndexOf, type Log, lastIndex } from './log.js';
 import type { Peer } from './membership.js';
-import type { DoViewChange, Entry, StartView } from './messages.js';
 import {
   type Answers,
   electorateOf,
@@ -129,7 +129,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const mayRunUnseen = reports.length > 1 && reports.some((report) => report?.lrm.empty !== true || report.lrm.active);
   for (const service of Object.values(state.services)) {
     const probed = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
-    // A member may be cut off before it reports. It is then waited for, as for a vanished VM (manager/adoption.ts).
+    // A member may be cut off before it reports. It is then waited for, as for a vanished VM (manager/services/adoption.ts).
     const isSought = mayRunUnseen && service.requested === 'started';
     state.services[service.sid] = isSought ? { ...probed, hasVanished: true } : probed;
   }

@@ -1,7 +1,7 @@
 /** The nodes in reach: whether they have quorum, and what each agent has said last. */
 
+import type { Heartbeat, LoadReport } from '../protocol/messages.js';
 import { quorumVotes, type Votes, votesOf } from '../state/electorate.js';
-import type { Heartbeat, LoadReport } from './messages.js';
 
 /** Names a ring of corosync: the set of nodes that deliver the same messages in the same order. */
 export interface RingId {

@@ -3,8 +3,8 @@
  * because of a message, a single faulty member could stop all others.
  */
 
+import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName } from '../state/electorate.js';
-import { type Effect, notice } from './effects.js';
 import { electorateOf, type Replica, type ViewContext } from './replica.js';
 
 /** A member may send thousands of bad messages. One line in this time says enough, milliseconds. */

@@ -1,10 +1,11 @@
 import { assert } from '../errors.js';
+import type { DurableRecord } from '../protocol/durable-record.js';
+import type { Ack, DoViewChange, Entry, ViewMember } from '../protocol/messages.js';
 import { type Electorate, hasDevice, sameVoters } from '../state/electorate.js';
 import { protocolVersion } from '../versions.js';
 import { believed } from './epochs.js';
-import type { DurableRecord, Log } from './log.js';
+import type { Log } from './log.js';
 import type { Peers, RingVote } from './membership.js';
-import type { Ack, DoViewChange, Entry, ViewMember } from './messages.js';
 import { newQuorumHold, type QuorumHold, suspendHold } from './quorum-hold.js';
 
 /**

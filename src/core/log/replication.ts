@@ -6,15 +6,25 @@
  */
 
 import { assert, type ErrorCode } from '../errors.js';
+import { type Effect, notice } from '../protocol/effects.js';
+import type {
+  Ack,
+  Append,
+  Commit,
+  Entry,
+  Heartbeat,
+  Message,
+  Refusal,
+  Request,
+  StartView,
+} from '../protocol/messages.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, type Electorate, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
-import { type Effect, notice } from './effects.js';
 import { isSuperseded, noteForcedIndex } from './forced-quorum.js';
 import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
-import type { Ack, Append, Commit, Entry, Heartbeat, Message, Refusal, Request, StartView } from './messages.js';
 import { refuseMessage } from './refusing.js';
 import {
   deviceCounts,

@@ -4,9 +4,10 @@
  * entry could be lost.
  */
 
-import { type Effect, notice } from './effects.js';
-import { type DurableRecord, forcedIndexField, isBlank, lastIndex } from './log.js';
-import type { DoViewChange } from './messages.js';
+import type { DurableRecord } from '../protocol/durable-record.js';
+import { type Effect, notice } from '../protocol/effects.js';
+import type { DoViewChange } from '../protocol/messages.js';
+import { forcedIndexField, isBlank, lastIndex } from './log.js';
 import { giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
 

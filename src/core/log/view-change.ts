@@ -15,11 +15,12 @@
  */
 
 import { assert } from '../errors.js';
+import type { Effect } from '../protocol/effects.js';
+import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from '../protocol/messages.js';
 import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { isCandidate, whyNotFollow } from './candidates.js';
 import { takesPart } from './compatibility.js';
 import { deviceWait, hasChangedRole, viewRecordOf, whyNotWithDevice } from './device-views.js';
-import type { Effect } from './effects.js';
 import { reachOf } from './epochs.js';
 import {
   forcedLog,
@@ -33,7 +34,6 @@ import {
 } from './forced-quorum.js';
 import { enterEpoch, entriesAfter, flawOf, forcedIndexField, install, type LogTransfer, lastIndex } from './log.js';
 import { livePeers, type Peer } from './membership.js';
-import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from './messages.js';
 import { refuseMessage } from './refusing.js';
 import {
   type Answers,

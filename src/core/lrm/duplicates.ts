@@ -12,9 +12,9 @@
  * Every migration or relocation by Holdfast changes the `uid`, so none of them can look like this.
  */
 
-import { type Effect, notice } from '../log/effects.js';
-import type { LrmReport } from '../log/messages.js';
 import { typeOf } from '../names.js';
+import { type Effect, notice } from '../protocol/effects.js';
+import type { LrmReport } from '../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
 import type { Sighting, Stray } from './duplicate-memory.js';
 import type { OperationOutcome } from './evidence.js';

@@ -1,5 +1,5 @@
-import type { Operation } from '../log/effects.js';
-import type { Entry } from '../log/messages.js';
+import type { Operation } from '../protocol/effects.js';
+import type { Entry } from '../protocol/messages.js';
 import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
 import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js';

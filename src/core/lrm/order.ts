@@ -6,11 +6,11 @@
  * - It is stopped, or started again, only after its dependants have stopped.
  *
  * This node stops the dependants that it runs when their requirement fails here, or when it stops everything. In all other cases
- * the manager does (manager/requirements.ts).
+ * the manager does (manager/services/requirements.ts).
  */
 
-import type { Operation } from '../log/effects.js';
 import { typeOf } from '../names.js';
+import type { Operation } from '../protocol/effects.js';
 import { isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { allRequirementsOf } from '../state/dependencies.js';
 import { managesWorkloads } from '../state/needed-version.js';

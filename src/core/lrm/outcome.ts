@@ -3,10 +3,10 @@
  *
  * When a start fails, this node stops what may be left of the service and tries again after a pause, as often as
  * `maxRestart` allows. Then it reports the failure to the manager, which has another node try
- * (core/manager/failures.ts, `afterFailedStart`).
+ * (core/manager/services/failures.ts, `afterFailedStart`).
  */
 
-import { type Effect, notice, type Operation } from '../log/effects.js';
+import { type Effect, notice, type Operation } from '../protocol/effects.js';
 import { isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { monitorIntervalOf } from '../state/settings.js';
 import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';

@@ -3,8 +3,8 @@
  * libvirt does not hold up units and containers. Urgent operations come first, and equal ones in the order of their arrival.
  */
 
-import type { Operation } from '../log/effects.js';
 import { typeOf } from '../names.js';
+import type { Operation } from '../protocol/effects.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import type { LocalService, Lrm } from './lrm.js';
 

@@ -1,8 +1,8 @@
 /** Works out which operations are due on this node, and begins those that order.ts and queue.ts let through. */
 
 import { assert } from '../errors.js';
-import { type Effect, notice, type Operation } from '../log/effects.js';
 import { typeOf } from '../names.js';
+import { type Effect, notice, type Operation } from '../protocol/effects.js';
 import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import {
   isDueToResume,

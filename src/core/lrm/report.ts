@@ -1,6 +1,6 @@
 /** The report of the LRM to the leader, which goes out with each heartbeat, and what this node itself asks of it. */
 
-import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../log/messages.js';
+import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
 import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 import { rightsOf, type Standing } from './standing.js';

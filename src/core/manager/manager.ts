@@ -3,18 +3,18 @@
  * the committed state and at the reports of the members, and returns the next steps as commands for the log. The nodes
  * act on a command only when it is committed.
  *
- * A round decides about nodes (nodes.ts), then disarming (below), then services (services.ts) and degraded nodes
- * (useless-nodes.ts). With nothing else to do, it relieves overfull nodes (shedding.ts) and balances the load (moves.ts).
+ * A round decides about nodes (nodes.ts), then disarming (below), then services (services/services.ts) and degraded nodes
+ * (health/evacuation.ts). With nothing else to do, it relieves overfull nodes (memory/shedding.ts) and balances the load (services/moves.ts).
  */
 
 import { selectNode } from '../placement/placement.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
-import { bookRoom } from './bookings.js';
-import { noteStableNodes } from './crashes.js';
-import { limitsMemory } from './memory.js';
-import { balance } from './moves.js';
+import { leaveUselessNodes } from './health/evacuation.js';
+import { bookRoom } from './memory/bookings.js';
+import { limitsMemory } from './memory/limit.js';
+import { shedLoad } from './memory/shedding.js';
 import { decideNodes } from './nodes.js';
 import {
   answerOfHost,
@@ -27,9 +27,9 @@ import {
   type Round,
   transition,
 } from './round.js';
-import { nextStep } from './services.js';
-import { shedLoad } from './shedding.js';
-import { leaveUselessNodes } from './useless-nodes.js';
+import { noteStableNodes } from './services/crashes.js';
+import { balance } from './services/moves.js';
+import { nextStep } from './services/services.js';
 
 /** The commands of a round must fit into one message. What is left over is decided in the next round. */
 const commandsPerRound = 128;

@@ -11,8 +11,8 @@
  */
 
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
-import type { Heartbeat } from '../log/messages.js';
-import { isMentioned } from '../state/apply-node.js';
+import type { Heartbeat } from '../protocol/messages.js';
+import { isMentioned } from '../state/apply/nodes.js';
 import {
   type Command,
   holdersOf,
@@ -23,8 +23,8 @@ import {
   provedDead,
 } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
+import { presenceOf, shotLimitMs } from './fence-devices.js';
 import type { ManagerInput } from './round.js';
-import { presenceOf, shotLimitMs } from './shots.js';
 
 /** A node that has been taken out of corosync's node list is remembered for this long, as in Proxmox VE. */
 const forgetGoneMs = 3_600_000;

@@ -4,10 +4,10 @@
  */
 
 import type { SilenceReport } from '../fencing/takeover.js';
-import type { DownService, Heartbeat, HeldService, LoadReport, LrmReport, LrmResult } from '../log/messages.js';
 import { typeOf } from '../names.js';
 import { type PlacedService, PlacementContext, type PlacementNode } from '../placement/context.js';
 import type { CompiledRules } from '../placement/rules.js';
+import type { DownService, Heartbeat, HeldService, LoadReport, LrmReport, LrmResult } from '../protocol/messages.js';
 import {
   type ClusterState,
   type Command,
@@ -21,9 +21,9 @@ import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
-import { bytesPerMiB, memoryLimits } from './memory.js';
-import type { SupplyTrouble } from './supplies.js';
-import { supplyBars, supplyDoubts } from './supply-bars.js';
+import { supplyBars, supplyDoubts } from './health/bars.js';
+import type { SupplyTrouble } from './health/faults.js';
+import { bytesPerMiB, memoryLimits } from './memory/limit.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
 export interface ManagerInput {
@@ -398,7 +398,7 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[])
   });
 }
 
-/** One crash may be an accident. crashes.ts forgets them. */
+/** One crash may be an accident. services/crashes.ts forgets them. */
 export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null {
   return crashes < 2 ? null : `${name} has crashed ${crashes} times, and has not been up for two hours since`;
 }
@@ -408,7 +408,7 @@ export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<numb
   return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
 }
 
-/** True if the service has left a useless node within the last hour. useless-nodes.ts ends that hour. */
+/** True if the service has left a useless node within the last hour. health/evacuation.ts ends that hour. */
 export function hasJustLeft({ rescue }: ServiceRecord): boolean {
   return rescue !== undefined;
 }

@@ -1,18 +1,18 @@
 /**
  * A service that cannot be stopped runs nowhere else, because its node may still be running it. Only a reset of that node
- * proves that it is gone. So the manager moves everything else away from the node (moves.ts), and then the node resets
- * itself (core/node/self-reset.ts). Both ask here which node that is. They know the same log and the same reports, so they
+ * proves that it is gone. So the manager moves everything else away from the node (services/moves.ts), and then the node resets
+ * itself (core/node/shutdown/self-reset.ts). Both ask here which node that is. They know the same log and the same reports, so they
  * agree; if they do not for a moment, the node only waits longer.
  */
 
-import type { Heartbeat, LoadReport } from '../log/messages.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
+import type { Heartbeat, LoadReport } from '../protocol/messages.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, fingerprint, isDeviceQuorum, isQuorum } from '../state/electorate.js';
 import { resourceSettings } from '../state/settings.js';
-import { lacksStorage } from './supplies.js';
+import { lacksStorage } from './health/faults.js';
 
 export interface Unstoppable {
   readonly nodeId: number;

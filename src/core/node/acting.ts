@@ -5,7 +5,6 @@
 
 import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
-import { type Effect, notice } from '../log/effects.js';
 import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
 import { hasCaughtUp, type ViewContext } from '../log/replica.js';
@@ -13,14 +12,15 @@ import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/dupl
 import { follow, lookForForeign, noteHalted, type Permission } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
+import { type Effect, notice } from '../protocol/effects.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
-import { prepareEnd } from './agent-end.js';
-import { forcedStopMs } from './isolation.js';
+import { forcedStopMs } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import { stalledAfterMs } from './progress.js';
-import { hasLooked, isEnding, isLeaving, prepareShutdown } from './shutdown.js';
+import { prepareEnd } from './shutdown/agent-end.js';
+import { hasLooked, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 
 /** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */

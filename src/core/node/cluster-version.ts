@@ -1,8 +1,8 @@
 /** Raises the cluster version once every voter runs a newer agent (§7). From then on, no node can be downgraded. */
 
-import type { Effect } from '../log/effects.js';
 import { isSettledLeader, type ViewContext } from '../log/replica.js';
 import { propose } from '../log/replication.js';
+import type { Effect } from '../protocol/effects.js';
 import { firstRecordedVersion } from '../versions.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 

@@ -7,10 +7,8 @@ import { neededSilenceMs } from '../fencing/takeover.js';
 import { isExposed, isUsable } from '../fencing/watchdog-control.js';
 import { protocolOf } from '../log/compatibility.js';
 import { holdsQuorum, wantsNewView } from '../log/device-views.js';
-import type { Effect } from '../log/effects.js';
 import { forcedIndexField } from '../log/log.js';
 import { heard } from '../log/membership.js';
-import type { Heartbeat, LoadReport, LrmReport } from '../log/messages.js';
 import { proveHold } from '../log/quorum-hold.js';
 import type { ViewContext } from '../log/replica.js';
 import { onRepeated } from '../log/replication.js';
@@ -27,17 +25,19 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
+import type { Effect } from '../protocol/effects.js';
+import type { Heartbeat, LoadReport, LrmReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
-import { noteWaiver, waiveEchoes } from './device-lease.js';
-import { lacksDeviceVote } from './device-vote.js';
-import { recentResets } from './earlier-resets.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import { mayGrant } from './pulses.js';
-import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown.js';
+import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
+import { lacksDeviceVote } from './quorum-device/vote.js';
+import { recentResets } from './shutdown/earlier-resets.js';
+import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown/shutdown.js';
 
 export const heartbeatMs = 1_000;
 /**

@@ -2,17 +2,18 @@ import type { Budget, BudgetInput } from '../fencing/budget.js';
 import type { Grants, Lease } from '../fencing/lease.js';
 import type { WatchdogControl, WatchdogEvent } from '../fencing/watchdog-control.js';
 import type { Aside } from '../links/aside.js';
-import type { DiskLinks, DiskPulse, Isolation } from '../links/disk-pulse.js';
+import type { DiskLinks, DiskPulse, Isolation } from '../links/heartbeat-disk.js';
 import type { Links, Pulse } from '../links/links.js';
-import { type DurableRecord, type Log, openLog } from '../log/log.js';
+import { type Log, openLog } from '../log/log.js';
 import { type Membership, newMembership, type Peers, type RingId } from '../log/membership.js';
-import type { LoadReport, Message } from '../log/messages.js';
 import type { LastView, Replica } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { Standing } from '../lrm/standing.js';
 import type { ManagerMemory } from '../manager/round.js';
 import type { CompiledRules } from '../placement/rules.js';
+import type { DurableRecord } from '../protocol/durable-record.js';
+import type { LoadReport, Message } from '../protocol/messages.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { PowerAnswer } from '../state/fence-devices.js';
@@ -224,7 +225,7 @@ export interface CompiledRulesOf {
 /** With `restart` only the agent ends, and services go on running. With the others, the machine goes down. */
 export type ShutdownKind = 'restart' | 'reboot' | 'poweroff';
 
-/** The progress of a shutdown. shutdown.ts explains the steps. */
+/** The progress of a shutdown. shutdown/shutdown.ts explains the steps. */
 export interface Shutdown {
   readonly kind: ShutdownKind;
   readonly sinceMs: number;
@@ -240,7 +241,7 @@ export interface Shutdown {
   prepared: boolean;
 }
 
-/** The end of an agent that nobody starts again soon. agent-end.ts explains the steps. */
+/** The end of an agent that nobody starts again soon. shutdown/agent-end.ts explains the steps. */
 export interface AgentEnd {
   readonly sinceMs: number;
   /** Heartbeats from this number on say that no watchdog protects this node. */

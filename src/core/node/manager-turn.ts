@@ -2,21 +2,21 @@
 
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
-import type { Effect } from '../log/effects.js';
 import { loadsOf } from '../log/membership.js';
-import type { Heartbeat } from '../log/messages.js';
 import { isSettledLeader, type ViewContext } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decide } from '../manager/manager.js';
 import { decideNodes } from '../manager/nodes.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
-import { reportsNoDeviceVote } from './device-vote.js';
+import type { Effect } from '../protocol/effects.js';
+import type { Heartbeat } from '../protocol/messages.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
+import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
-import { withdrawnFrom } from './isolation.js';
 import type { ClusterPart, CompiledRulesOf, LocalNode } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
+import { reportsNoDeviceVote } from './quorum-device/vote.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;

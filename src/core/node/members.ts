@@ -3,7 +3,7 @@
  * are formed from participants, and a member of the view counts with the report that it has sent in this view.
  */
 
-import type { Heartbeat } from '../log/messages.js';
+import type { Heartbeat } from '../protocol/messages.js';
 import { holdersOf, isHeldByOther } from '../state/cluster-state.js';
 import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
 

@@ -7,10 +7,10 @@ import { lastIndex } from '../log/log.js';
 import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
 import { hasDevice } from '../state/electorate.js';
-import { followsDeviceVote, lacksDeviceVote } from './device-vote.js';
-import { hasCurrentView } from './isolation.js';
+import { hasCurrentView } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { reportOf } from './members.js';
+import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 
 /** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
 export const stalledAfterMs = 10_000;

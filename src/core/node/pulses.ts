@@ -12,7 +12,8 @@ import {
   recentRestarts,
   restartTakesMs,
 } from '../links/aside.js';
-import { forcedStopLeadMs } from '../links/disk-pulse.js';
+import { oddNodes } from '../links/exclusion.js';
+import { forcedStopLeadMs } from '../links/heartbeat-disk.js';
 import { largePacketProblems } from '../links/large-packets.js';
 import {
   badLinks,
@@ -25,13 +26,12 @@ import {
   pulseMs,
   reportsToSend,
 } from '../links/links.js';
-import { oddNodes } from '../links/odd-nodes.js';
 import { lostHere } from '../links/paths.js';
 import { isTooOld } from '../log/compatibility.js';
-import { type Effect, notice } from '../log/effects.js';
 import { noteForcedIndex } from '../log/forced-quorum.js';
 import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
 import { list } from '../names.js';
+import { type Effect, notice } from '../protocol/effects.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
 import type { ClusterPart, LocalNode } from './local-node.js';

@@ -4,10 +4,10 @@
  */
 
 import { isTooOld } from '../log/compatibility.js';
-import { type Effect, notice } from '../log/effects.js';
 import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
 import { list } from '../names.js';
+import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import {
   type Electorate,

@@ -4,10 +4,10 @@ import { isHeld } from '../fencing/lease.js';
 import { declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
-import { isIsolated, othersView } from './isolation.js';
+import { withoutNetworkMs } from './heartbeat-disk/exchange.js';
+import { isIsolated, othersView } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
-import { withoutNetworkMs } from './pulse-disk.js';
-import { stopsAll } from './shutdown.js';
+import { stopsAll } from './shutdown/shutdown.js';
 
 export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Standing {
   if (isIsolated(cluster)) return 'isolated';

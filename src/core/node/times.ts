@@ -5,9 +5,9 @@
 
 import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import { badPulses, countedPulses, pulseMs } from '../links/links.js';
-import { type Effect, notice } from '../log/effects.js';
 import { registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
+import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterPart, Configuration, LocalNode, NodeOptions } from './local-node.js';
 import { linkReports } from './pulses.js';
 

@@ -79,7 +79,7 @@ export interface NodeRecord {
   readonly isEnded?: true;
   /** Absent unless fence devices switch its machine off and on. */
   readonly power?: PowerCycle;
-  /** How often it was lost without a clean shutdown since it last was stable (manager/crashes.ts). Absent if never. */
+  /** How often it was lost without a clean shutdown since it last was stable (manager/services/crashes.ts). Absent if never. */
   readonly crashes?: number;
 }
 
@@ -99,12 +99,12 @@ export interface ServiceMemo {
    */
   readonly rescue?: Rescue;
   /**
-   * It has vanished from its node, and may run on one that could not be asked (manager/adoption.ts). It lasts until the service
+   * It has vanished from its node, and may run on one that could not be asked (manager/services/adoption.ts). It lasts until the service
    * is assigned again, or the operator stops it while it waits. Absent if not.
    */
   readonly hasVanished?: true;
   /**
-   * If a live migration has delivered it paused, a storage error was the cause, so its new node resumes it (manager/pauses.ts).
+   * If a live migration has delivered it paused, a storage error was the cause, so its new node resumes it (manager/services/pauses.ts).
    * It lasts until the service is reported to run. A command clears it with false, which is never stored.
    */
   readonly isToResume?: boolean;

@@ -34,7 +34,7 @@ export type ServiceState =
 
 /**
  * Each state with the states that may follow it, and when they do. The manager decides on a transition
- * (core/manager/services.ts has a function for each state); a command that asks for any other is refused.
+ * (core/manager/services/services.ts has a function for each state); a command that asks for any other is refused.
  *
  * Two commands about nodes also move the services there: `node-fenced` to `fence`, and `node-released` to `recovery`.
  */

@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Mutation } from '../../agent/control.js';
-import type { Preview } from '../../core/manager/preview.js';
+import type { Preview } from '../../core/explain/preview.js';
 import { isHarmless, moveText, questionOf, quietChanges } from '../consequences.js';
 import type { FromSimulator, Reply, ToSimulator } from '../messages.js';
 import type { Send } from './simulator.js';

@@ -2,7 +2,7 @@
 
 import type { AgentDescription, History, Mutation } from '../../agent/control.js';
 import type { AgentEvent } from '../../agent/status-report.js';
-import type { Preview } from '../../core/manager/preview.js';
+import type { Preview } from '../../core/explain/preview.js';
 import type { Incident } from '../../incidents/story.js';
 import { type LiveState, liveView } from '../live.js';
 import { done, type FromSimulator, type Reply } from '../messages.js';

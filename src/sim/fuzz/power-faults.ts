@@ -3,7 +3,8 @@
  * BMC that was validated, and a device that was not and lies.
  */
 
-import { blankRecord, type DurableRecord } from '../../core/log/log.js';
+import { blankRecord } from '../../core/log/log.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { emptyState } from '../../core/state/cluster-state.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
 import type { TimedFault } from '../faults.js';

@@ -1,7 +1,7 @@
 /** Runs the plan of a random run: first under faults, then after the repair until the cluster has settled. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Entry } from '../../core/log/messages.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { type Fault, FaultInjection } from '../faults.js';
 import { Checker } from '../invariants/checker.js';

@@ -1,6 +1,6 @@
 /** Injects the faults of a plan: most by the clock, some within milliseconds of a step of the protocol. */
 
-import type { Message } from '../../core/log/messages.js';
+import type { Message } from '../../core/protocol/messages.js';
 import type { Fault, TimedFault } from '../faults.js';
 import type { World } from '../world/world.js';
 

@@ -1,6 +1,6 @@
 /** The checker of a random run. It passes what happens in the world on to the checks, which share one verdict. */
 
-import type { Entry, Message } from '../../core/log/messages.js';
+import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { Fault, FaultInjection } from '../faults.js';
 import type { Reset, TruthChange } from '../world/options.js';

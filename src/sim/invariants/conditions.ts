@@ -3,7 +3,7 @@
  * simulated machines and the true log, never from what an agent believes.
  */
 
-import type { Entry, Message } from '../../core/log/messages.js';
+import type { Entry, Message } from '../../core/protocol/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isDeviceQuorumWithout, isQuorum, isVoter, votersOf } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';

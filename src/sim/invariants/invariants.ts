@@ -5,9 +5,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { DurableRecord } from '../../core/log/log.js';
-import type { Entry, Snapshot } from '../../core/log/messages.js';
-import { apply } from '../../core/state/apply.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { Entry, Snapshot } from '../../core/protocol/messages.js';
+import { apply } from '../../core/state/apply/apply.js';
 import { type ApplyResult, type ClusterState, emptyState, type ServiceRecord } from '../../core/state/cluster-state.js';
 import type { Electorate } from '../../core/state/electorate.js';
 

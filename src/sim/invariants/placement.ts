@@ -4,8 +4,8 @@
  * service may run or seeks a node.
  */
 
-import type { Entry } from '../../core/log/messages.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { ClusterState, Command, NodeAffinityRule, Rule, ServiceRecord } from '../../core/state/cluster-state.js';
 import { mayRun, seeksNode } from '../../core/state/service-states.js';
 

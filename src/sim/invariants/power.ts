@@ -3,7 +3,7 @@
  * device has powered off is powered on again, and nothing else is.
  */
 
-import type { Entry } from '../../core/log/messages.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import { provedDead } from '../../core/state/cluster-state.js';
 import { provingLevels } from '../../core/state/fence-devices.js';
 import type { Fault } from '../faults.js';

@@ -3,7 +3,7 @@
  * worse. What the nodes can use is taken from the world, and not from their reports.
  */
 
-import type { Entry } from '../../core/log/messages.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../core/state/cluster-state.js';
 import { areQuorate } from '../world/corosync.js';
 import type { Reset } from '../world/options.js';

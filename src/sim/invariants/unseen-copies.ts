@@ -1,6 +1,6 @@
 /** Tracks the resources that Holdfast has placed while they ran by hand on a node that it could not ask. */
 
-import type { Entry } from '../../core/log/messages.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../core/state/cluster-state.js';
 import { mayRun } from '../../core/state/service-states.js';
 import type { SimNode } from '../world/node.js';

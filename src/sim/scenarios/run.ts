@@ -2,11 +2,11 @@
 
 import { describe } from '../../agent/sentences.js';
 import { HoldfastError } from '../../core/errors.js';
+import { whyWaiting } from '../../core/explain/explanation.js';
 import { blankRecord } from '../../core/log/log.js';
-import type { Entry } from '../../core/log/messages.js';
-import { whyWaiting } from '../../core/manager/explanation.js';
 import { isWanted, newRound, type Round } from '../../core/manager/round.js';
 import { managerInput } from '../../core/node/manager-turn.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { ServiceLoad } from '../../core/state/load.js';
 import type { LogLine, TruthChange } from '../world/options.js';

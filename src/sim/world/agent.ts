@@ -2,19 +2,19 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { Agent, type AgentLog, type AgentPorts } from '../../agent/agent.js';
-import type { Effect } from '../../core/log/effects.js';
-import type { DurableRecord } from '../../core/log/log.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
 import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
 import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
-import { decideInFull, goesOn } from '../../core/manager/services.js';
+import { decideInFull, goesOn } from '../../core/manager/services/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
-import { isLeaving } from '../../core/node/shutdown.js';
+import { isLeaving } from '../../core/node/shutdown/shutdown.js';
 import { viewContext } from '../../core/node/step.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { Effect } from '../../core/protocol/effects.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { mayPropose } from '../../core/state/proposers.js';
 import { wireCodec } from '../../wire/codec.js';

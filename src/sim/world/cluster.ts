@@ -1,7 +1,7 @@
 /** The cluster port of a simulated agent, and the form in which its messages travel. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Message } from '../../core/log/messages.js';
+import type { Message } from '../../core/protocol/messages.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
 import type { Cluster, ClusterConfiguration, ClusterEvent, SendResult } from '../../ports/cluster.js';
 import { type Decoded, Decoder, encode, type MessageCodec, type MessageDecoder } from '../../wire/codec.js';

@@ -1,11 +1,12 @@
 /** One simulated machine: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
 
 import type { AgentPorts } from '../../agent/agent.js';
-import { blankRecord, type DurableRecord } from '../../core/log/log.js';
+import { blankRecord } from '../../core/log/log.js';
 import type { LastView } from '../../core/log/replica.js';
-import { recentResets, resetsToRemember } from '../../core/node/earlier-resets.js';
-import { isIsolated } from '../../core/node/isolation.js';
+import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
 import type { AsideMemory, NodeOptions, SelfReset } from '../../core/node/local-node.js';
+import { recentResets, resetsToRemember } from '../../core/node/shutdown/earlier-resets.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';

@@ -1,8 +1,8 @@
 /** The options of a simulated cluster, and what it tells its observer. Durations are milliseconds. */
 
 import type { AgentPorts } from '../../agent/agent.js';
-import type { DurableRecord } from '../../core/log/log.js';
-import type { Entry, Message } from '../../core/log/messages.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';

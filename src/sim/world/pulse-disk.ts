@@ -3,7 +3,7 @@
  * what was written stays there, a write that hangs may still arrive minutes later, and that of a dead machine, too.
  */
 
-import type { DiskPulse } from '../../core/links/disk-pulse.js';
+import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
 import type { DiskCondition, PulseDisk } from '../../ports/pulse-disk.js';
 import type { Random, Timeline } from './time.js';

@@ -1,7 +1,7 @@
 /** The disk of a machine, which survives its agents and its boots, and the store port that writes to it. */
 
 import { HoldfastError } from '../../core/errors.js';
-import type { DurableRecord } from '../../core/log/log.js';
+import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { LoadResult, Store } from '../../ports/store.js';
 import type { Random, Range, Timeline } from './time.js';
 

@@ -3,9 +3,9 @@
 import { HoldfastError } from '../../core/errors.js';
 import { lastingMs } from '../../core/fencing/lease.js';
 import { pulseMs } from '../../core/links/links.js';
-import type { Entry } from '../../core/log/messages.js';
-import { mayGrantOnDisk } from '../../core/node/disk-grants.js';
+import { mayGrantOnDisk } from '../../core/node/heartbeat-disk/grants.js';
 import { linkReports, mayGrant } from '../../core/node/pulses.js';
+import type { Entry } from '../../core/protocol/messages.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import { quorumVotes, votesOf } from '../../core/state/electorate.js';
 import type { ServiceLoad } from '../../core/state/load.js';

@@ -8,7 +8,7 @@ import {
   type WatchdogNeed,
   type WatchdogState,
 } from '../../../src/core/fencing/watchdog-control.js';
-import type { Effect } from '../../../src/core/log/effects.js';
+import type { Effect } from '../../../src/core/protocol/effects.js';
 
 /** Nothing needs protection, and everything committed is known. */
 const quiet: Omit<WatchdogNeed, 'nowMs' | 'leaseDeadlineMs'> = {

@@ -1,6 +1,6 @@
 import t from 'tap';
+import { oddNodes } from '../../../src/core/links/exclusion.js';
 import { badLinks, type LinkReport } from '../../../src/core/links/links.js';
-import { oddNodes } from '../../../src/core/links/odd-nodes.js';
 import { type Electorate, isQuorum } from '../../../src/core/state/electorate.js';
 import { reportOf, reportsOf, voters } from '../../fixtures/link-reports.js';
 import fc from '../../fixtures/seeded-fast-check.js';

@@ -2,9 +2,7 @@
 
 import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
-import type { Effect } from '../../../src/core/log/effects.js';
-import { blankRecord, type DurableRecord, openLog } from '../../../src/core/log/log.js';
-import type { DoViewChange, Entry, Heartbeat, Message, StartView } from '../../../src/core/log/messages.js';
+import { blankRecord, openLog } from '../../../src/core/log/log.js';
 import { newReplica, type Replica, type ViewContext } from '../../../src/core/log/replica.js';
 import { onAck, onAppend, onRepeated, onStartView, propose } from '../../../src/core/log/replication.js';
 import { onSaved } from '../../../src/core/log/saving.js';
@@ -13,6 +11,9 @@ import type { Configuration, NodeEvent } from '../../../src/core/node/local-node
 import { newNode } from '../../../src/core/node/local-node.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { step } from '../../../src/core/node/step.js';
+import type { DurableRecord } from '../../../src/core/protocol/durable-record.js';
+import type { Effect } from '../../../src/core/protocol/effects.js';
+import type { DoViewChange, Entry, Heartbeat, Message, StartView } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/add-resource.js';

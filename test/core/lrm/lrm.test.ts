@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { Effect } from '../../../src/core/log/effects.js';
 import {
   follow,
   type LocalService,
@@ -18,7 +17,8 @@ import {
   results,
   revisionOf,
 } from '../../../src/core/lrm/report.js';
-import { apply } from '../../../src/core/state/apply.js';
+import type { Effect } from '../../../src/core/protocol/effects.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
 import { nodeUp, serviceState } from '../../fixtures/service-commands.js';

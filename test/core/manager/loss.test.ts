@@ -1,5 +1,5 @@
 import t from 'tap';
-import { lossOf } from '../../../src/core/manager/loss.js';
+import { lossOf } from '../../../src/core/explain/loss.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';

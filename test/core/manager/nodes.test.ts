@@ -2,7 +2,7 @@ import t from 'tap';
 import { takeoverMs } from '../../../src/core/fencing/budget.js';
 import { decide } from '../../../src/core/manager/manager.js';
 import { decideNodes } from '../../../src/core/manager/nodes.js';
-import { apply } from '../../../src/core/state/apply.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
 import { heartbeat } from '../../fixtures/heartbeat.js';

@@ -1,11 +1,11 @@
 /** The manager must never propose a command that is refused: it would propose it again and again, and the log would grow. */
 
 import t from 'tap';
-import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core/log/messages.js';
 import { decide } from '../../../src/core/manager/manager.js';
 import { inOrder, type ManagerInput, newManagerMemory } from '../../../src/core/manager/round.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
-import { apply } from '../../../src/core/state/apply.js';
+import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core/protocol/messages.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/add-resource.js';

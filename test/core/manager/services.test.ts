@@ -1,8 +1,8 @@
 import t from 'tap';
-import { explain } from '../../../src/core/manager/explanation.js';
+import { explain } from '../../../src/core/explain/explanation.js';
 import { newRound } from '../../../src/core/manager/round.js';
 import { PlacementContext } from '../../../src/core/placement/context.js';
-import { apply } from '../../../src/core/state/apply.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
 import { waitsFor } from '../../../src/core/state/dependencies.js';
 import type { ServiceState } from '../../../src/core/state/service-states.js';

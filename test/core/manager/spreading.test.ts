@@ -1,5 +1,5 @@
 import t from 'tap';
-import { planSpread, type Spread } from '../../../src/core/manager/spreading.js';
+import { planSpread, type Spread } from '../../../src/core/explain/spreading.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld } from '../../fixtures/manager-world.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
+import { sentenceOn, stayingServices } from '../../../src/core/explain/blocked.js';
 import { newRound } from '../../../src/core/manager/round.js';
-import { sentenceOn, stayingServices } from '../../../src/core/manager/staying.js';
 import type { Command, Rule } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/add-resource.js';
 import { ManagerWorld, obliging } from '../../fixtures/manager-world.js';

@@ -1,10 +1,10 @@
 /** Services that their nodes cannot stop, and the resets that follow. */
 
 import t from 'tap';
-import { explain } from '../../../src/core/manager/explanation.js';
+import { explain } from '../../../src/core/explain/explanation.js';
 import { newRound } from '../../../src/core/manager/round.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
-import { apply } from '../../../src/core/state/apply.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';

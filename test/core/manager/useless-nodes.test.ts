@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { BridgeSupply, LoadReport, StorageSupply, SupplyReport } from '../../../src/core/log/messages.js';
-import { explain } from '../../../src/core/manager/explanation.js';
-import { lossOf } from '../../../src/core/manager/loss.js';
+import { explain } from '../../../src/core/explain/explanation.js';
+import { lossOf } from '../../../src/core/explain/loss.js';
 import { decide } from '../../../src/core/manager/manager.js';
+import type { BridgeSupply, LoadReport, StorageSupply, SupplyReport } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
-import type { DurableRecord } from '../../../src/core/log/log.js';
+import type { DurableRecord } from '../../../src/core/protocol/durable-record.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/add-resource.js';
 import { HostileMember } from '../../fixtures/hostile-member.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { DiskPulse } from '../../../src/core/links/disk-pulse.js';
-import { onDiskPulse } from '../../../src/core/node/pulse-disk.js';
+import type { DiskPulse } from '../../../src/core/links/heartbeat-disk.js';
+import { onDiskPulse } from '../../../src/core/node/heartbeat-disk/exchange.js';
 import { newWorld } from '../../fixtures/simulated-cluster.js';
 
 /** An agent that is in a view, and a pulse of node2 that was written by another agent of the same boot. */

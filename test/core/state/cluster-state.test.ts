@@ -1,5 +1,5 @@
 import t from 'tap';
-import { apply } from '../../../src/core/state/apply.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import {
   type ClusterState,
   type Command,

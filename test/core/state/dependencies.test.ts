@@ -1,5 +1,5 @@
 import t from 'tap';
-import { apply } from '../../../src/core/state/apply.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import { emptyState } from '../../../src/core/state/cluster-state.js';
 import { cycleThrough, lostRequirement } from '../../../src/core/state/dependencies.js';
 import { add } from '../../fixtures/add-resource.js';

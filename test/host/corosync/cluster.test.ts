@@ -2,8 +2,8 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
-import type { Message } from '../../../src/core/log/messages.js';
-import { apply } from '../../../src/core/state/apply.js';
+import type { Message } from '../../../src/core/protocol/messages.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
 import { emptyState, limits } from '../../../src/core/state/cluster-state.js';
 import { createCorosyncCluster } from '../../../src/host/corosync/cluster.js';
 import type { CorosyncLink, CorosyncLinkOptions, LinkEvent } from '../../../src/host/native.js';

@@ -1,6 +1,6 @@
 /** Sends one action to all fence devices of a level, and collects their answers. */
 
-import type { Effect } from '../../log/effects.js';
+import type { Effect } from '../../protocol/effects.js';
 import type { FenceDevice, PowerAction, PowerAnswer } from '../../state/fence-devices.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 import type { Call, Failure, PowerMemory, Round } from './memory.js';

@@ -3,9 +3,9 @@
  * leader asks often, and the others rarely, in case one of them becomes the leader. A node that lives must read `on`.
  */
 
-import type { Effect } from '../../log/effects.js';
 import { isSettledLeader, type ViewContext } from '../../log/replica.js';
 import { propose } from '../../log/replication.js';
+import type { Effect } from '../../protocol/effects.js';
 import { limits } from '../../state/cluster-state.js';
 import type { FenceDevice, PowerAnswer } from '../../state/fence-devices.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';

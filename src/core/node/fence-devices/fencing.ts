@@ -3,9 +3,9 @@
  * then is it declared fenced. power-on.ts brings it back.
  */
 
-import { notice } from '../../log/effects.js';
-import { type Presence, presenceOf, shotLimitMs } from '../../manager/shots.js';
+import { type Presence, presenceOf, shotLimitMs } from '../../manager/fence-devices.js';
 import { list } from '../../names.js';
+import { notice } from '../../protocol/effects.js';
 import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';

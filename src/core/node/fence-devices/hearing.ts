@@ -1,6 +1,6 @@
 /** How long another node has been silent here, on every path. Only time in which this node could have heard it counts (§2.7). */
 
-import type { DiskPulse } from '../../links/disk-pulse.js';
+import type { DiskPulse } from '../../links/heartbeat-disk.js';
 import { isSameMachine } from '../../state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../../state/electorate.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';

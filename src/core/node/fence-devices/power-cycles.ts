@@ -3,9 +3,9 @@
  * stopped. A cycle either fences a lost node (fencing.ts) or validates devices (validation.ts). Both end with power-on.ts.
  */
 
-import type { Effect } from '../../log/effects.js';
 import { isSettledLeader, type ViewContext } from '../../log/replica.js';
 import { propose } from '../../log/replication.js';
+import type { Effect } from '../../protocol/effects.js';
 import type { PowerCycle } from '../../state/fence-devices.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 import type { Turn } from './calls.js';

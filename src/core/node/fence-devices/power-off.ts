@@ -5,7 +5,7 @@
  * because it has succeeded. So the power state is polled afterwards, which is harmless at any time.
  */
 
-import { switchLimitMs } from '../../manager/shots.js';
+import { switchLimitMs } from '../../manager/fence-devices.js';
 import type { FenceDevice } from '../../state/fence-devices.js';
 import { describe, failuresOf, linkOutageMs, send, statusLimitMs, type Turn } from './calls.js';
 import type { PowerMemory, PowerOff } from './memory.js';

@@ -6,10 +6,10 @@
  * own copy of the log. That copy may be stale, so each run ends by itself.
  */
 
-import { notice } from '../../log/effects.js';
 import { acceptedTail, entriesAfter } from '../../log/log.js';
 import { isInquorate } from '../../log/membership.js';
-import { switchLimitMs } from '../../manager/shots.js';
+import { switchLimitMs } from '../../manager/fence-devices.js';
+import { notice } from '../../protocol/effects.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
 import { deviceTimeoutMs, hasDevice } from '../../state/electorate.js';
 import {

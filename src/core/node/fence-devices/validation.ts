@@ -3,8 +3,8 @@
  * node vanishes, and comes back in a new boot after power-on.ts has powered it on.
  */
 
-import { notice } from '../../log/effects.js';
-import { switchLimitMs } from '../../manager/shots.js';
+import { switchLimitMs } from '../../manager/fence-devices.js';
+import { notice } from '../../protocol/effects.js';
 import { type Command, isSameMachine, type NodeRecord } from '../../state/cluster-state.js';
 import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
 import { isInView, memberIds } from '../members.js';

@@ -1,0 +1,107 @@
+/**
+ * Finds the services that cannot leave a node that is to become empty, and says why. Whoever switches the machine off would
+ * end them. A service that is on its way, or that waits its turn, is none of them.
+ */
+
+import { type Cause, whyNoOtherNode } from '../manager/other-nodes.js';
+import { hostOf, isWanted, type ManagerInput, nameOf, type Round } from '../manager/round.js';
+import { pauseLeftMs } from '../manager/services/moves.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
+import { lostRequirement } from '../state/dependencies.js';
+
+export interface StayingService extends Cause {
+  readonly sid: string;
+}
+
+/** Returns the nodes in reach that are in maintenance or about to shut down. */
+export function nodesToEmpty({ members, state }: Pick<ManagerInput, 'members' | 'state'>): number[] {
+  return [...members].flatMap(([nodeId, { lrm }]) =>
+    state.nodes[nodeId]?.maintenance === true || lrm.leaving ? nodeId : [],
+  );
+}
+
+/** Returns the services that cannot leave, by node id. Most nodes need not become empty, and cost nothing. */
+export function stayingServices(round: Round): ReadonlyMap<number, readonly StayingService[]> {
+  const staying = new Map<number, StayingService[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
+  if (staying.size === 0) return staying;
+  for (const service of round.services) {
+    const ofNode = service.nodeId === null ? undefined : staying.get(service.nodeId);
+    const cause = ofNode === undefined ? null : causeOf(service, round);
+    if (cause !== null) ofNode?.push({ sid: service.sid, ...cause });
+  }
+  return staying;
+}
+
+/** Returns why the service cannot leave its node now; null if it can, or if the node need not become empty. */
+export function whyStaying(service: ServiceRecord, round: Round): Cause | null {
+  return nodesToEmpty(round.input).includes(service.nodeId ?? 0) ? causeOf(service, round) : null;
+}
+
+function causeOf(service: ServiceRecord, round: Round): Cause | null {
+  const { state } = round.input;
+  const host = hostOf(round, service);
+  if (host === undefined) return null;
+  switch (service.state) {
+    case 'started':
+    case 'freeze':
+      if (state.disarm !== null) return whileDisarmed(state.disarm.phase);
+      // The shutdown policy wants the services to wait for this node.
+      return host.lrm.mode === 'restart' ? null : whyNotMoved(service, round);
+    case 'error':
+      return whyErrorStays(service, round);
+    case 'ignored':
+      if (state.disarm !== null) return whileDisarmed(state.disarm.phase);
+      return {
+        reason: 'it is not managed, and may still run there',
+        remedy: `stop it there, and run 'holdfast set ${service.sid} --state stopped'`,
+      };
+    default:
+      return null;
+  }
+}
+
+function whileDisarmed(phase: string): Cause {
+  return { reason: `the cluster is ${phase}`, remedy: "run 'holdfast arm'" };
+}
+
+function whyNotMoved(service: ServiceRecord, round: Round): Cause | null {
+  // It is about to be stopped.
+  if (!isWanted(service) || lostRequirement(round.input.state, service) !== null) return null;
+  const cause = whyNoOtherNode(service, round);
+  const isMoved = service.state === 'started' && hostOf(round, service)?.lrm.mode !== 'shutdown';
+  const leftMs = isMoved ? pauseLeftMs(service, round) : 0;
+  if (cause !== null || leftMs === 0) return cause;
+  return { reason: `${lastFailure(service)} and is tried again within ${Math.ceil(leftMs / 1_000)} s` };
+}
+
+/** Puts the cause into parentheses, since only a remedy may follow a colon. */
+function lastFailure({ reason }: ServiceRecord): string {
+  const [, move, cause] = /^(its move to .+? failed): (.*)$/s.exec(reason) ?? [];
+  return move === undefined ? 'its last move failed' : `${move} (${cause})`;
+}
+
+function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {
+  const { sid, stopFailed, nodeId } = service;
+  const { options, disarm } = round.input.state;
+  const host = nameOf(round, nodeId);
+  if (stopFailed && round.toReset?.nodeId === nodeId) {
+    return { reason: `it cannot be stopped, so ${host} is about to reset itself` };
+  }
+  if (stopFailed) {
+    const reason = `it is in error and may still run there, since ${host} could not stop it`;
+    return { reason, remedy: `stop it by hand, or find out with 'holdfast explain ${sid}' what helps` };
+  }
+  const reason = 'it is in error and may still run there';
+  if (!isWanted(service)) return null;
+  const isTriedAgain = options.retryErrors && disarm === null && whyNoOtherNode(service, round) === null;
+  return isTriedAgain
+    ? { reason: `${reason} until it is tried again` }
+    : { reason, remedy: `run 'holdfast disable ${sid}'` };
+}
+
+/** Returns a sentence about a service that stays, with the remedy after the last colon. */
+export function sentenceOn({ sid, reason, remedy }: StayingService, node: string): string {
+  return remedy === undefined
+    ? `${sid} cannot leave ${node} yet, because ${reason}: wait`
+    : `${sid} cannot leave ${node}, because ${reason}: ${remedy}`;
+}

@@ -1,0 +1,285 @@
+/** Explains to people why a service is where it is, and what it waits for. */
+
+import { untilTakeoverMs } from '../fencing/takeover.js';
+import { whatItLacks } from '../manager/health/evacuation.js';
+import {
+  asRequested,
+  hasJustLeft,
+  hostOf,
+  isHalted,
+  isWanted,
+  type ManagerInput,
+  mayRunOutOfReach,
+  nameOf,
+  newRound,
+  type Round,
+} from '../manager/round.js';
+import { whyNotFound } from '../manager/services/adoption.js';
+import { freezeLimitOf } from '../manager/services/freeze-limit.js';
+import { hasLookedFor } from '../manager/services/probes.js';
+import { whyStartWaits } from '../manager/services/requirements.js';
+import { selectStart } from '../manager/services/starts.js';
+import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
+import { list } from '../names.js';
+import { type NodeSelection, selectNode } from '../placement/placement.js';
+import type { ConsideredNode } from '../placement/reasons.js';
+import type { HeldService } from '../protocol/messages.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
+import { lostRequirement } from '../state/dependencies.js';
+import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
+import { sentenceOn, whyStaying } from './blocked.js';
+
+export interface Explanation {
+  readonly sid: string;
+  readonly state: string;
+  readonly node: string | null;
+  /** They say what happens to the service now, why, and what comes next. */
+  readonly sentences: readonly string[];
+  readonly nodes: readonly CandidateNode[];
+}
+
+/** A node as a place for the service. */
+export interface CandidateNode extends Pick<ConsideredNode, 'name' | 'suitability' | 'sentences'> {
+  /** The service is on this node now. */
+  readonly current: boolean;
+}
+
+export function explain(input: ManagerInput, service: ServiceRecord): Explanation {
+  const round = newRound(input);
+  const preference = seeksNode(service.state) ? 'best-score' : 'none';
+  const { sid, failedNodeIds } = service;
+  const selection = selectNode(round.placement, { sid, preference, failedNodeIds, explain: true });
+  const isPlaced = !seeksNode(service.state) && service.state !== 'stopped';
+  return {
+    sid,
+    state: service.state,
+    node: service.nodeId === null ? null : nameOf(round, service.nodeId),
+    sentences: [...present(service, round), ...past(service, round), ...future(service, round, selection)],
+    nodes: selection.considered.map(({ nodeId, name, suitability, sentences }) => ({
+      name,
+      current: isPlaced && nodeId === service.nodeId,
+      suitability,
+      sentences,
+    })),
+  };
+}
+
+function present(service: ServiceRecord, round: Round): string[] {
+  const { state, uid, reason, requested } = service;
+  const waiting = whyWaiting(service, round);
+  const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
+  const staying = whyStaying(service, round);
+  const lines = [
+    `${whatHappens(service, round)}.`,
+    isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
+    staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId))}.`,
+    `Log entry ${uid} says why: ${reason}.`,
+    waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It waits because ${waiting}.`,
+    lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
+    requested === 'started' || reason.includes(asRequested(service)) ? null : `The requested state is ${requested}.`,
+  ];
+  return lines.filter((line) => line !== null);
+}
+
+function isMoving(state: ServiceState): boolean {
+  return state === 'migrate' || state === 'relocate';
+}
+
+function whatHappens(service: ServiceRecord, round: Round): string {
+  const host = nameOf(round, service.nodeId);
+  const target = nameOf(round, service.targetId);
+  const unseen = hostOf(round, service)?.lrm.unseen?.find(({ sid }) => sid === service.sid);
+  if (unseen !== undefined && service.state !== 'error') {
+    return `It is assigned to ${host}, which cannot tell whether it runs (${unseen.detail})`;
+  }
+  const down = hostOf(round, service)?.lrm.down?.find(({ sid }) => sid === service.sid);
+  if (down !== undefined) return `It has ended on ${host} (${down.detail}), and is restarted there`;
+  switch (service.state) {
+    case 'request_start':
+    case 'request_start_balance':
+      return service.hasVanished
+        ? 'It is not known where it runs, or whether'
+        : 'It does not run yet, and is to be started';
+    case 'started':
+      if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is out of reach`;
+      return service.running ? `It runs on ${host}` : `It is being started on ${host}`;
+    case 'request_stop':
+      return `It is being stopped on ${host}`;
+    case 'stopped':
+      return 'It is stopped';
+    case 'migrate':
+      return `It is being moved from ${host} to ${target} while it runs`;
+    case 'relocate':
+      return `It is being stopped on ${host}, and will be started on ${target}`;
+    case 'fence':
+      return `${host} is lost and may still run it, so no other node may start it yet`;
+    case 'recovery':
+      return `It no longer runs on ${host}, and is to be started again`;
+    case 'freeze':
+      return `It is left as it is on ${host}`;
+    case 'error':
+      return failure(service, round);
+    case 'ignored':
+      return 'It is not managed, so it is not known whether it runs';
+  }
+}
+
+function failure({ sid, nodeId, stopFailed }: ServiceRecord, round: Round): string {
+  const host = nameOf(round, nodeId);
+  const { retryErrors } = round.input.state.options;
+  const [what, again] = stopFailed
+    ? [`${host} could not stop it and may still run it, so no other node may start it`, 'The stop']
+    : [`It has failed on ${host}`, 'It'];
+  return retryErrors
+    ? `${what}. ${again} is tried again after a pause`
+    : `${what}. It is left alone until 'holdfast disable ${sid}' clears the error`;
+}
+
+function past(service: ServiceRecord, round: Round): string[] {
+  const { failedNodeIds, failedMoves } = service;
+  const failed = [...new Set(failedNodeIds)].map((nodeId) => nameOf(round, nodeId)).join(', ');
+  const lines = [
+    failed === '' ? null : `It has failed on ${failed}.`,
+    failedMoves === 0 ? null : `Moves that failed since the last success: ${failedMoves}. The next one is delayed.`,
+  ];
+  return lines.filter((line) => line !== null);
+}
+
+function future(service: ServiceRecord, round: Round, selection: NodeSelection): string[] {
+  const { order, removing, requires, after } = service;
+  const lack = whatItLacks(service, round);
+  const lines = [
+    order === null ? null : `A move to ${nameOf(round, order.nodeId)} was requested (${order.kind}).`,
+    removing ? 'It is being removed.' : null,
+    lack === null ? whereNext(service, round, selection) : `${lack}.`,
+    lack === null && service.running && hasJustLeft(service)
+      ? 'It stays on its new node for an hour after that move.'
+      : null,
+    service.stack === '' ? null : `It is part of stack:${service.stack}.`,
+    requires.length === 0 ? null : `It only runs while these services run: ${list(requires)}.`,
+    after.length === 0 ? null : `When it starts together with ${list(after)}, it starts last.`,
+  ];
+  return lines.filter((line) => line !== null);
+}
+
+/** Says where the service belongs if it is to run and its place is not settled by what happens to it now. */
+function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
+  const { state, order } = service;
+  if (!isWanted(service) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
+  if (nodeId === null) {
+    const isSaid = whyWaiting(service, round) === reason || whyStaying(service, round) !== null;
+    return isSaid ? null : `No node can take it now, because ${reason}.`;
+  }
+  if (nodeId === service.nodeId && mayRun(state)) return `It stays there: ${reason}.`;
+  return `The best place for it now is ${nameOf(round, nodeId)}: ${reason}.`;
+}
+
+/**
+ * Returns what keeps the service from running or stopping, as a clause that could follow "because"; null if nothing
+ * does.
+ */
+export function whyWaiting(service: ServiceRecord, round: Round): string | null {
+  const host = nameOf(round, service.nodeId);
+  if (service.removing && !mayRun(service.state)) return whyUnknown(service, round);
+  const notFound = whyNotFound(service, round);
+  if (notFound !== null) return notFound;
+  const held = mayRun(service.state) ? round.held.get(service.sid) : undefined;
+  if (held !== undefined) return whyHeld(held);
+  switch (service.state) {
+    case 'request_start':
+    case 'request_start_balance':
+    case 'recovery':
+      return whyNotStarted(service, round);
+    case 'stopped':
+      return service.requested === 'started' ? lostRequirement(round.input.state, service) : null;
+    case 'fence':
+      return whyNotFenced(service, round);
+    case 'freeze':
+      return whyFrozen(service, round);
+    case 'error':
+      return whyNotReset(service, round);
+    case 'migrate':
+      return `${host} is moving it to ${nameOf(round, service.targetId)}`;
+    case 'relocate':
+      return `${host} has to stop it before ${nameOf(round, service.targetId)} can start it`;
+    default:
+      return null;
+  }
+}
+
+export function whyHeld({ by, role }: HeldService): string {
+  return role === 'dependant'
+    ? `${by}, which requires it, has to stop first`
+    : `it requires ${by}, which is not ready yet`;
+}
+
+function whyNotStarted(service: ServiceRecord, round: Round): string | null {
+  const { state, members, unheard, electorate } = round.input;
+  if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
+  if (unheard.size > 0) return 'some nodes have not reported yet';
+  const looking = [...members].filter(([, { lrm }]) => !hasLookedFor(lrm, service));
+  if (looking.length > 0) {
+    const names = looking.map(([nodeId]) => nameOf(round, nodeId)).join(', ');
+    return `it is not known yet whether it already runs on ${names}`;
+  }
+  const unknown = whyUnknown(service, round);
+  if (unknown !== null) return unknown;
+  const strayOn = round.strays.get(service.sid);
+  if (strayOn !== undefined) return `it already runs on ${nameOf(round, strayOn)}, which is not protected yet`;
+  const dependency = whyStartWaits(service, round);
+  if (dependency !== null) return dependency;
+  const { nodeId: best, reason } = selectStart(service, round, {
+    sid: service.sid,
+    preference: 'best-score',
+    failedNodeIds: service.failedNodeIds,
+  });
+  return best === null && electorate.nodes.length > 0 ? reason : null;
+}
+
+function whyUnknown(service: ServiceRecord, round: Round): string | null {
+  if (!mayRunOutOfReach(service, round)) return null;
+  const name = nameOf(round, service.nodeId);
+  return `it may still run on ${name}, where it was not managed: ${howToProve(name)}`;
+}
+
+function howToProve(name: string): string {
+  return `bring ${name} back, or switch it off and run 'holdfast confirm-off ${name}'`;
+}
+
+function whyNotFenced(service: ServiceRecord, round: Round): string {
+  const { state, silences, electorate } = round.input;
+  const lost = [service.nodeId, service.targetBootId === null ? null : service.targetId].find(
+    (nodeId) => nodeId !== null && !round.input.members.has(nodeId),
+  );
+  if (lost === undefined || lost === null) {
+    const [host, target] = [nameOf(round, service.nodeId), nameOf(round, service.targetId)];
+    return `its move was interrupted, and ${host} and ${target} have not reported yet where it runs`;
+  }
+  const record = state.nodes[lost];
+  const name = nameOf(round, lost);
+  if (record?.power?.phase === 'off') {
+    return `${name} has to be fenced first, and its fence devices are switching it off`;
+  }
+  if (record?.unprotected) {
+    return `${name} had no armed watchdog when it was lost, so nothing has reset it: ${howToProve(name)}`;
+  }
+  const inMs = untilTakeoverMs(electorate, silences.get(lost) ?? [], record?.fenceBoundMs ?? 0);
+  return inMs === null
+    ? `${name} has to be fenced first, and too few nodes are present for that`
+    : `${name} has to be fenced first, which takes another ${Math.ceil(inMs / 1_000)} s`;
+}
+
+/** Says why no node resets itself any more for a service that cannot be stopped. */
+function whyNotReset(service: ServiceRecord, round: Round): string | null {
+  if (!asksForReset(service) || !hadItsResets(round.input.members, service.sid)) return null;
+  const host = nameOf(round, service.nodeId);
+  return `nodes have been reset for it twice within a day, and ${host} cannot stop it either: find out why, then reboot ${host}`;
+}
+
+function whyFrozen(service: ServiceRecord, round: Round): string {
+  const { state } = round.input;
+  if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
+  const limit = freezeLimitOf(state.options);
+  const expected = `${nameOf(round, service.nodeId)} is expected back`;
+  return limit === null ? expected : `${expected} within ${limit} s; after that, another node starts it`;
+}

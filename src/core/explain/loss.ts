@@ -1,0 +1,98 @@
+/**
+ * Foresees the loss of a node: where its services would start, and which of them would find no node, or none with enough free
+ * memory. It asks placement as if the node were already out of reach.
+ */
+
+import { compareSids, isWanted, type ManagerInput, placementOf, servicesOf } from '../manager/round.js';
+import type { PlacementContext } from '../placement/context.js';
+import { selectNode } from '../placement/placement.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
+import { prioritiesOf } from '../state/dependencies.js';
+import { mayRun } from '../state/service-states.js';
+
+export interface DisplacedService {
+  readonly sid: string;
+  /** The node on which it would start; null if none can take it. */
+  readonly nodeId: number | null;
+  /** The node has too little free memory for it. */
+  readonly lacksMemory: boolean;
+  /** The reason for this node, or for none, as a clause that could follow "because". */
+  readonly reason: string;
+}
+
+/** The number of services that one step places. With 32 nodes, each takes up to 0.1 ms. */
+const servicesPerStep = 50;
+
+/**
+ * Foresees the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes the cluster
+ * as it was at the beginning.
+ */
+export class Foresight {
+  readonly nodeId: number;
+  readonly #placed = new Map<string, DisplacedService>();
+  /** For each required service, the displaced services that require it. */
+  readonly #dependants = new Map<string, string[]>();
+  readonly #placement: PlacementContext;
+  readonly #waiting: ServiceRecord[];
+
+  constructor(input: ManagerInput, nodeId: number) {
+    const members = new Map(input.members);
+    members.delete(nodeId);
+    const services = servicesOf(input);
+    const placement = placementOf({ ...input, members }, services);
+    const waiting = services.filter((service) => isDisplaced(service, nodeId));
+    for (const { sid } of waiting) placement.release(sid);
+    const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
+    const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
+    const priorityOf = prioritiesOf(waiting, input.state);
+    // The manager lets the largest ones choose first if memory is short.
+    waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
+    this.nodeId = nodeId;
+    this.#placement = placement;
+    this.#waiting = waiting;
+  }
+
+  get isDone(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  step(): void {
+    for (const { sid, requires } of this.#waiting.splice(0, servicesPerStep)) {
+      const query = { sid, preference: 'none', failedNodeIds: [] } as const;
+      const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
+      if (nodeId !== null) this.#placement.assign(sid, nodeId);
+      this.#placed.set(sid, { sid, nodeId, lacksMemory, reason });
+      for (const each of requires) this.#dependants.set(each, [...(this.#dependants.get(each) ?? []), sid]);
+    }
+  }
+
+  /** Returns the services that would have to start elsewhere, in the order in which they would choose their nodes. */
+  result(): DisplacedService[] {
+    const all = new Map(this.#placed);
+    // The loop also visits what it adds to the set.
+    const off = new Set([...all.values()].flatMap(({ sid, nodeId }) => (nodeId === null ? sid : [])));
+    for (const required of off) {
+      for (const sid of this.#dependants.get(required) ?? []) {
+        if (!off.has(sid)) all.set(sid, stranded(sid, `it requires ${required}, which would not run`));
+        off.add(sid);
+      }
+    }
+    return [...all.values()];
+  }
+}
+
+export function stranded(sid: string, reason: string): DisplacedService {
+  return { sid, nodeId: null, lacksMemory: false, reason };
+}
+
+/** Foresees the loss of a node at once, for somebody who waits for the answer. */
+export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] {
+  const foresight = new Foresight(input, nodeId);
+  while (!foresight.isDone) foresight.step();
+  return foresight.result();
+}
+
+/** One that is moving counts at its target, where it will be in a moment. */
+function isDisplaced(service: ServiceRecord, nodeId: number): boolean {
+  return (service.targetId ?? service.nodeId) === nodeId && mayRun(service.state) && isWanted(service);
+}

@@ -1,0 +1,228 @@
+/**
+ * Previews a change: applies it to a copy of the state and lets the manager decide until nothing is left to do, as if
+ * every node did at once what it is asked.
+ */
+
+import { decide } from '../manager/manager.js';
+import { compareSids, inOrder, isWanted, type ManagerInput, newManagerMemory, newRound } from '../manager/round.js';
+import { compileRules } from '../placement/compiled-rules.js';
+import type { Heartbeat, LrmResult } from '../protocol/messages.js';
+import { apply } from '../state/apply/apply.js';
+import { type ClusterState, type Command, copyState, type ServiceRecord } from '../state/cluster-state.js';
+import { seeksNode } from '../state/service-states.js';
+import { type StayingService, stayingServices } from './blocked.js';
+import { whyWaiting } from './explanation.js';
+
+export interface Place {
+  readonly node: string | null;
+  readonly state: string;
+}
+
+export interface PreviewedMove {
+  readonly sid: string;
+  readonly from: string | null;
+  readonly to: string | null;
+  /** `migrate` moves it while it runs; `relocate` stops it and starts it on the other node. */
+  readonly how: 'start' | 'stop' | 'migrate' | 'relocate';
+  readonly reason: string;
+}
+
+export interface Preview {
+  /** The reason why the change would be refused; null if it would be made. */
+  readonly refused: string | null;
+  /** The services whose node or state would change, as they are now. */
+  readonly before: Readonly<Record<string, Place>>;
+  /** The same services after the change. */
+  readonly after: Readonly<Record<string, Place>>;
+  /** In the order in which they would happen. */
+  readonly moves: readonly PreviewedMove[];
+  /** Services that are requested to run and would find no node. */
+  readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];
+  /** Services that would stay on a node that is to become empty, unless they stay there already. */
+  readonly staying: readonly (StayingService & { readonly node: string })[];
+  /** For instance rules that would no longer be in force. */
+  readonly warnings: readonly string[];
+}
+
+/** If the manager still has something to do after this many rounds, it will never finish. */
+const roundsLimit = 500;
+
+/**
+ * Previews commands. Those of a step are given together, once all that followed from the step before has happened. Time stands
+ * still in a preview, so it does not show what happens only after a pause or a time limit.
+ *
+ * Many changes take seconds. So this pauses after each round of the manager, and the agent can do something else meanwhile.
+ */
+export function* previewSteps(
+  present: ManagerInput,
+  steps: readonly (readonly Command[])[],
+): Generator<undefined, Preview> {
+  // The state of the cluster goes on changing during the pauses.
+  const input = { ...present, state: copyState(present.state) };
+  const state = copyState(input.state);
+  const moves: PreviewedMove[] = [];
+  const nextIndex = counter(state);
+  let hasSettled = true;
+  for (const commands of steps) {
+    for (const command of commands) {
+      const result = apply(state, command, nextIndex());
+      if (!result.ok) return { ...nothing, refused: result.message };
+    }
+    hasSettled = yield* playOut(input, state, nextIndex, moves);
+  }
+  const final = inputFor(input, state);
+  const unsettled = hasSettled ? [] : ['the cluster would not settle: some services would keep moving'];
+  return {
+    refused: null,
+    ...changesOf(input.state, state),
+    moves,
+    unplaced: unplacedOf(final),
+    staying: newlyStaying(input, final),
+    warnings: [...warningsOf(input, final), ...unsettled],
+  };
+}
+
+const nothing: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
+
+/** Returns a counter of log indexes that no command has used yet. */
+function counter(state: ClusterState): () => number {
+  const indexes = Object.values(state.services).flatMap(({ uid, addedIndex }) => [uid, addedIndex]);
+  let last = Math.max(state.configurationIndex, state.armedIndex, state.disarm?.index ?? 0, ...indexes);
+  return () => ++last;
+}
+
+/** Lets the manager decide until it has nothing left to do. Returns false if that does not end. */
+function* playOut(
+  input: ManagerInput,
+  state: ClusterState,
+  nextIndex: () => number,
+  moves: PreviewedMove[],
+): Generator<undefined, boolean> {
+  for (let round = 0; round < roundsLimit; round++) {
+    const commands = decide(inputFor(input, state));
+    if (commands.length === 0) return true;
+    for (const command of commands) {
+      const move = moveOf(state, command);
+      if (apply(state, command, nextIndex()).ok && move !== null) moves.push(move);
+    }
+    yield;
+  }
+  return false;
+}
+
+/** Returns what the leader would know if every node had done what the state asks of it. */
+function inputFor(input: ManagerInput, state: ClusterState): ManagerInput {
+  const answers = answersOf(state);
+  const heartbeatOf = (nodeId: number, heartbeat: Heartbeat): Heartbeat => ({
+    ...heartbeat,
+    commitIndex: Number.MAX_SAFE_INTEGER,
+    lrm: {
+      ...withoutLooks(heartbeat.lrm),
+      results: answers.get(nodeId) ?? [],
+      strays: heartbeat.lrm.strays.filter((sid) => mayStillBeStray(input.state, state, sid)),
+      probedThrough: Number.MAX_SAFE_INTEGER,
+      lookedThrough: Number.MAX_SAFE_INTEGER,
+      active: true,
+      mode:
+        state.disarm?.phase === 'disarmed' ? 'disarm' : heartbeat.lrm.mode === 'disarm' ? 'active' : heartbeat.lrm.mode,
+    },
+  });
+  return {
+    ...input,
+    state,
+    rules: compileRules({
+      rules: Object.values(state.rules),
+      groups: Object.values(state.groups),
+      services: Object.values(state.services),
+      nodeNames: Object.values(state.nodes).map((node) => node.name),
+    }),
+    members: new Map([...input.members].map(([nodeId, heartbeat]) => [nodeId, heartbeatOf(nodeId, heartbeat)])),
+    order: inOrder(state),
+    memory: newManagerMemory(),
+  };
+}
+
+function withoutLooks({ looking: _, ...report }: Heartbeat['lrm']): Heartbeat['lrm'] {
+  return report;
+}
+
+/** A stray remains one until the manager assigns it to a node. */
+function mayStillBeStray(before: ClusterState, now: ClusterState, sid: string): boolean {
+  const [old, present] = [before.services[sid], now.services[sid]];
+  return present !== undefined && (old === undefined || old.nodeId === present.nodeId || seeksNode(present.state));
+}
+
+function answersOf(state: ClusterState): Map<number, LrmResult[]> {
+  const answers = new Map<number, LrmResult[]>();
+  for (const { sid, uid, nodeId, state: at, running } of Object.values(state.services)) {
+    const outcome = at === 'started' && running ? undefined : answerTo[at];
+    if (outcome === undefined || nodeId === null) continue;
+    answers.set(nodeId, [...(answers.get(nodeId) ?? []), { sid, uid, outcome, detail: '' }]);
+  }
+  return answers;
+}
+
+const answerTo: { readonly [state in ServiceRecord['state']]?: LrmResult['outcome'] } = {
+  started: 'running',
+  request_stop: 'stopped',
+  relocate: 'stopped',
+  migrate: 'left',
+};
+
+function moveOf(state: ClusterState, command: Command): PreviewedMove | null {
+  if (command.type !== 'service-state') return null;
+  const service = state.services[command.sid];
+  if (service === undefined) return null;
+  const { sid, reason } = command;
+  const [at, to] = [nameIn(state, service.nodeId), nameIn(state, command.targetId)];
+  if (command.state === 'request_stop') return { sid, from: at, to: null, how: 'stop', reason };
+  if (command.state === 'migrate' || command.state === 'relocate')
+    return { sid, from: at, to, how: command.state, reason };
+  const starts = command.state === 'started' && (seeksNode(service.state) || service.state === 'freeze');
+  return starts ? { sid, from: null, to: nameIn(state, command.nodeId), how: 'start', reason } : null;
+}
+
+function nameIn(state: ClusterState, nodeId: number | null): string | null {
+  return nodeId === null ? null : (state.nodes[nodeId]?.name ?? `node ${nodeId}`);
+}
+
+function changesOf(old: ClusterState, now: ClusterState): Pick<Preview, 'before' | 'after'> {
+  const before: Record<string, Place> = {};
+  const after: Record<string, Place> = {};
+  const sids = new Set([...Object.keys(old.services), ...Object.keys(now.services)]);
+  for (const sid of [...sids].sort(compareSids)) {
+    const [was, is] = [old.services[sid], now.services[sid]];
+    if (was?.state === is?.state && was?.nodeId === is?.nodeId) continue;
+    if (was !== undefined) before[sid] = { node: nameIn(old, was.nodeId), state: was.state };
+    if (is !== undefined) after[sid] = { node: nameIn(now, is.nodeId), state: is.state };
+  }
+  return { before, after };
+}
+
+function unplacedOf(input: ManagerInput): Preview['unplaced'] {
+  const round = newRound(input);
+  return Object.values(input.state.services)
+    .filter((service) => isWanted(service) && (seeksNode(service.state) || service.state === 'stopped'))
+    .sort((a, b) => compareSids(a.sid, b.sid))
+    .map((service) => ({ sid: service.sid, reason: whyWaiting(service, round) ?? 'it is about to be started' }));
+}
+
+function newlyStaying(before: ManagerInput, after: ManagerInput): Preview['staying'] {
+  const known = new Set([...stayingServices(newRound(before)).values()].flat().map(({ sid, reason }) => sid + reason));
+  return [...stayingServices(newRound(after))].flatMap(([nodeId, services]) =>
+    services
+      .filter(({ sid, reason }) => !known.has(sid + reason))
+      .map((service) => ({ ...service, node: nameIn(after.state, nodeId) ?? '' })),
+  );
+}
+
+function warningsOf(before: ManagerInput, after: ManagerInput): string[] {
+  const known = new Set(
+    [...before.rules.dropped, ...before.rules.warnings].map(({ ruleId, reason }) => `${ruleId} ${reason}`),
+  );
+  const fresh = [...after.rules.dropped, ...after.rules.warnings].filter(
+    ({ ruleId, reason }) => !known.has(`${ruleId} ${reason}`),
+  );
+  const unheard = before.unheard.size === 0 ? [] : ['some nodes have not reported yet, so what they run is not known'];
+  return [...fresh.map(({ ruleId, reason }) => `rule ${ruleId}: ${reason}`), ...unheard];
+}

@@ -1,0 +1,245 @@
+/**
+ * Spreads the running services over the nodes again when the operator asks for that, for instance because a node has returned.
+ * Automatic balancing (`balance` in services/moves.ts) makes one move at a time and needs measured loads. This plans all moves at once,
+ * and counts services where their loads are not known.
+ */
+
+import { compareSids, hostOf, isWanted, type ManagerInput, movesLive, newRound, type Round } from '../manager/round.js';
+import { compareText } from '../names.js';
+import type { PlacementNode } from '../placement/context.js';
+import type { Bundle } from '../placement/rules.js';
+import { hasRoom, isOpen, type Situation, situationOf } from '../placement/situation.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
+import type { ServiceLoad } from '../state/load.js';
+
+export interface SpreadMove {
+  /** A rule keeps the others on the same node as the first one, so they move too. */
+  readonly sids: readonly string[];
+  readonly from: string;
+  readonly to: string;
+  /** False if it is stopped and started again. */
+  readonly isLive: boolean;
+  /** A clause that could follow "because". */
+  readonly reason: string;
+}
+
+export interface Spread {
+  readonly moves: readonly SpreadMove[];
+  /** Services whose move would help, each with the reason why they stay, as a clause. */
+  readonly stays: readonly { readonly sid: string; readonly node: string; readonly reason: string }[];
+  /** The number of services on each node that can take some. */
+  readonly nodes: readonly { readonly name: string; readonly before: number; readonly after: number }[];
+}
+
+/** Services that move together. */
+interface Unit {
+  readonly sids: readonly string[];
+  readonly source: PlacementNode;
+  readonly isLive: boolean;
+  /** The reason why it must not move, as a clause; null if it may. */
+  readonly obstacle: string | null;
+  readonly situation: Situation;
+  /** The nodes where it may go. Each planned move can only close more of them, so a closed one is not looked at again. */
+  readonly targets: Set<PlacementNode>;
+}
+
+interface Measure {
+  readonly unit: 'services' | 'load';
+  /** The load of each node now, by node id. It changes with each planned move. */
+  readonly loads: Map<number, number>;
+  /** A smaller gain is no reason to move anything, as a share of the spread between the nodes. */
+  readonly margin: number;
+  weight(unit: Unit, node: PlacementNode): number;
+}
+
+/** With more, the agent would be busy for too long. The command can be repeated. */
+const maxMoves = 100;
+
+/** @param interrupts also moves services that have to be stopped for that */
+export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
+  const round = newRound(input);
+  const { placement } = round;
+  const units = unitsOf(round, interrupts);
+  const measure = measureOf(round);
+  const counts = new Map(placement.available.map(({ nodeId }) => [nodeId, placement.usage.services(nodeId)]));
+  const before = new Map(counts);
+  const moved = new Map<Unit, SpreadMove>();
+  const isOpenNow = ({ situation }: Unit, node: PlacementNode) => isOpen(situation, node) && hasRoom(situation, node);
+  while (moved.size < maxMoves) {
+    const left = units.filter((unit) => unit.obstacle === null && !moved.has(unit));
+    const best = bestMove(left, placement.available, measure, isOpenNow);
+    if (best === null) break;
+    const { unit, target } = best;
+    moved.set(unit, describe(unit, target, measure));
+    shift(measure.loads, unit, target, (node) => measure.weight(unit, node));
+    shift(counts, unit, target, () => unit.sids.length);
+    // The next moves take account of this one.
+    for (const sid of unit.sids) placement.move(sid, target.nodeId);
+  }
+  const rest = units.filter((unit) => !moved.has(unit));
+  return {
+    moves: [...moved.values()],
+    stays: rest.flatMap((unit) => staying(unit, placement.available, measure)),
+    nodes: placement.available.map(({ nodeId, name }) => {
+      return { name, before: before.get(nodeId) ?? 0, after: counts.get(nodeId) ?? 0 };
+    }),
+  };
+}
+
+function shift(
+  loads: Map<number, number>,
+  unit: Unit,
+  to: PlacementNode,
+  weight: (node: PlacementNode) => number,
+): void {
+  loads.set(unit.source.nodeId, (loads.get(unit.source.nodeId) ?? 0) - weight(unit.source));
+  loads.set(to.nodeId, (loads.get(to.nodeId) ?? 0) + weight(to));
+}
+
+function describe({ sids, source, isLive }: Unit, target: PlacementNode, { loads, unit }: Measure): SpreadMove {
+  const shown = (nodeId: number): string => {
+    const load = loads.get(nodeId) ?? 0;
+    return unit === 'services' ? String(load) : `${Math.round(load * 100)} %`;
+  };
+  const [from, to] = [shown(source.nodeId), shown(target.nodeId)];
+  const what = unit === 'services' ? 'services' : 'load';
+  const reason = `${source.name} has ${from}${unit === 'services' ? '' : ' of'} ${what}, and ${target.name} ${to}`;
+  return { sids, from: source.name, to: target.name, isLive, reason };
+}
+
+// ---- what could move ----
+
+function unitsOf(round: Round, interrupts: boolean): Unit[] {
+  const bundles = new Map<string, Bundle>();
+  for (const { sid } of round.services) {
+    const bundle = round.placement.bundle(sid);
+    bundles.set(bundle.sids[0] ?? sid, bundle);
+  }
+  const units = [...bundles.values()].flatMap((bundle) => unitOf(bundle, round, interrupts) ?? []);
+  const nameOf = ({ sids }: Unit): string => sids[0] ?? '';
+  return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(nameOf(a), nameOf(b)));
+}
+
+/** Returns null unless all that belongs together runs on one node that could keep it. */
+function unitOf(bundle: Bundle, round: Round, interrupts: boolean): Unit | null {
+  const { placement, input } = round;
+  const services = bundle.sids.flatMap((sid) => {
+    const service = input.state.services[sid];
+    return service !== undefined && isWanted(service) ? [service] : [];
+  });
+  const [first] = services;
+  const source = first?.nodeId == null ? null : placement.node(first.nodeId);
+  if (first === undefined || source === null || source.unavailable !== null) return null;
+  const isCalm = ({ state, running, order, nodeId }: ServiceRecord): boolean =>
+    state === 'started' && running && order === null && nodeId === source.nodeId;
+  if (!services.every(isCalm)) return null;
+  const isLive = services.every((service) => movesLive(service, hostOf(round, service)));
+  const query = { sid: first.sid, preference: 'none', failedNodeIds: first.failedNodeIds, withBundle: true } as const;
+  const situation = situationOf(placement, query);
+  // It would not stay on a node of another class.
+  const nodes = situation.classes.find((some) => some.includes(source)) ?? [];
+  return {
+    sids: services.map(({ sid }) => sid).sort(compareSids),
+    source,
+    isLive,
+    obstacle: obstacleTo(services, isLive || interrupts),
+    situation,
+    targets: new Set(nodes.filter((node) => node !== source)),
+  };
+}
+
+function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): string | null {
+  if (services.some(({ autoRebalance }) => !autoRebalance)) return 'its setting auto-rebalance is 0';
+  return mayMove ? null : 'it would be interrupted, which only --interrupt allows';
+}
+
+// ---- what a move is worth ----
+
+function measureOf({ placement, input, services }: Round): Measure {
+  const { usage, scheduling, available } = placement;
+  const loadOf = (sid: string): ServiceLoad | null => placement.service(sid)?.load ?? null;
+  const running = services.filter(({ state }) => state === 'started');
+  const isKnown = running.every(({ sid }) => (loadOf(sid)?.maxMemoryBytes ?? 0) > 0);
+  if (scheduling === 'basic' || !usage.known || !isKnown) {
+    const loads = new Map(available.map(({ nodeId }) => [nodeId, usage.services(nodeId)]));
+    return { unit: 'services', loads, margin: 0, weight: ({ sids }) => sids.length };
+  }
+  const share = (cpus: number, memoryBytes: number, { load }: PlacementNode): number =>
+    (cpus / (load?.cpus ?? 1) + memoryBytes / (load?.memoryBytes ?? 1)) / 2;
+  const sum = (sids: readonly string[], of: (load: ServiceLoad) => number): number =>
+    sids.reduce(
+      (total, sid) => total + of(loadOf(sid) ?? { maxCpus: 0, maxMemoryBytes: 0, cpus: 0, memoryBytes: 0 }),
+      0,
+    );
+  const isMeasured = scheduling === 'dynamic';
+  const loads = new Map(
+    available.map((node) => {
+      const used = usage.nodes.find(({ nodeId }) => nodeId === node.nodeId);
+      return [node.nodeId, share(used?.cpus ?? 0, used?.memoryBytes ?? 0, node)];
+    }),
+  );
+  return {
+    unit: 'load',
+    loads,
+    margin: input.state.options.autoRebalanceMargin,
+    weight: ({ sids }, node) =>
+      share(
+        sum(sids, (load) => (isMeasured ? load.cpus : load.maxCpus)),
+        sum(sids, (load) => (isMeasured ? load.memoryBytes : load.maxMemoryBytes)),
+        node,
+      ),
+  };
+}
+
+/**
+ * Returns by how much a move brings the two nodes closer to each other, and 0 if it does not. The sum of the squares of all
+ * loads falls with each move that is made, so a series of moves comes to an end.
+ */
+function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
+  const source = measure.loads.get(unit.source.nodeId) ?? 0;
+  const there = measure.loads.get(target.nodeId) ?? 0;
+  const left = source - measure.weight(unit, unit.source);
+  const joined = there + measure.weight(unit, target);
+  const squares = source ** 2 + there ** 2;
+  const gain = squares - left ** 2 - joined ** 2;
+  const isWorthIt =
+    gain > 1e-9 && Math.abs(source - there) - Math.abs(left - joined) > measure.margin * (source - there);
+  return isWorthIt ? gain : 0;
+}
+
+/**
+ * Returns the best move from the node with the most to do to the one with the least for which there is any. Among equal ones,
+ * the first unit wins.
+ */
+function bestMove(
+  units: readonly Unit[],
+  available: readonly PlacementNode[],
+  measure: Measure,
+  isOpenNow: (unit: Unit, node: PlacementNode) => boolean,
+): { readonly unit: Unit; readonly target: PlacementNode } | null {
+  const loadAt = ({ nodeId }: PlacementNode): number => measure.loads.get(nodeId) ?? 0;
+  const emptiestFirst = [...available].sort((a, b) => loadAt(a) - loadAt(b) || compareText(a.name, b.name));
+  for (const source of emptiestFirst.toReversed()) {
+    const here = units.filter((unit) => unit.source === source);
+    for (const target of emptiestFirst) {
+      const candidates = here
+        .filter((unit) => unit.targets.has(target))
+        .map((unit) => ({ unit, gain: gainOf(unit, target, measure) }))
+        .filter(({ gain }) => gain > 0)
+        .sort((a, b) => b.gain - a.gain);
+      for (const { unit } of candidates) {
+        if (isOpenNow(unit, target)) return { unit, target };
+        unit.targets.delete(target);
+      }
+    }
+  }
+  return null;
+}
+
+function staying(unit: Unit, available: readonly PlacementNode[], measure: Measure): Spread['stays'] {
+  const helping = available.filter((node) => node !== unit.source && gainOf(unit, node, measure) > 0);
+  if (helping.length === 0) return [];
+  const isAllowed = helping.some((node) => unit.targets.has(node));
+  const reason = isAllowed && unit.obstacle !== null ? unit.obstacle : 'no node with less to do can take it';
+  return unit.sids.map((sid) => ({ sid, node: unit.source.name, reason }));
+}

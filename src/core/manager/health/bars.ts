@@ -1,0 +1,83 @@
+/** Keeps services away from nodes that lack their storage or their network. `barredBy` in placement/situation.ts enforces it. */
+
+import type { CompiledRules } from '../../placement/rules.js';
+import type { LoadReport } from '../../protocol/messages.js';
+import type { ClusterState } from '../../state/cluster-state.js';
+import { supplySuspicions, supplyTroubles, wordsForLack } from './faults.js';
+
+/** The services that must not come to one node, each with the reason. `PlacementNode` says how the two kinds differ. */
+export interface SupplyBars {
+  readonly barred: Map<string, string>;
+  readonly lacking: Map<string, string>;
+}
+
+type Loads = ReadonlyMap<number, LoadReport>;
+
+/** Returns the bars by node id. A node that lacks nothing is left out. */
+export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, SupplyBars> {
+  const all = new Map<number, SupplyBars>();
+  for (const { kind, name, nodeId, better, sids, lastsS, error } of supplyTroubles(loads)) {
+    const isElsewhere = better.length > 0 && lastsS !== null;
+    // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
+    if (!isElsewhere && kind !== 'storage') continue;
+    const bars = all.get(nodeId) ?? { barred: new Map(), lacking: new Map() };
+    all.set(nodeId, bars);
+    const trouble = wordsForLack({ kind, name, error });
+    for (const sid of sids) {
+      bars.barred.set(sid, `its ${trouble}`);
+      if (!isElsewhere) continue;
+      bars.lacking.set(sid, `its ${trouble}`);
+      for (const mate of withMates(sid, state, rules)) {
+        if (!bars.lacking.has(mate)) bars.lacking.set(mate, `it is kept together with ${sid}, whose ${trouble}`);
+      }
+    }
+  }
+  return all;
+}
+
+/**
+ * Returns a function that says why a service that runs should not move to a node; null if nothing speaks against that. Most such
+ * moves can wait, so the node has to show first that its storage and its networks work.
+ */
+export function supplyDoubts(
+  loads: Loads,
+  state: ClusterState,
+  rules: CompiledRules,
+  members: ReadonlyMap<number, unknown>,
+): (nodeId: number, sid: string) => string | null {
+  const doubts = new Map<number, Map<string, string>>();
+  const doubt = (nodeId: number, sids: readonly string[], text: string): void => {
+    const ofNode = doubts.get(nodeId) ?? new Map<string, string>();
+    doubts.set(nodeId, ofNode);
+    for (const sid of sids) for (const each of withMates(sid, state, rules)) ofNode.set(each, text);
+  };
+  for (const { name, nodeId, sids } of supplySuspicions(loads)) {
+    const text = `that node's connection to ${name} has failed recently: wait until that has worked for ten minutes`;
+    doubt(nodeId, sids, text);
+  }
+  for (const trouble of supplyTroubles(loads, 0)) {
+    const isWorse = trouble.kind === 'storage' || trouble.better.length > 0;
+    if (isWorse) doubt(trouble.nodeId, trouble.sids, `its ${wordsForLack(trouble)}`);
+  }
+  const isWatched = [...loads.values()].some(
+    ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
+  );
+  const isLooking = (nodeId: number): boolean =>
+    isWatched && (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
+  // A service that is off cannot wait.
+  const runsElsewhere = (sid: string, nodeId: number): boolean => {
+    const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
+    return now === 'started' && running === true && hostId !== null && hostId !== nodeId && members.has(hostId);
+  };
+  return (nodeId, sid) => {
+    const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillLooking : null);
+    return text !== null && runsElsewhere(sid, nodeId) ? text : null;
+  };
+}
+
+const stillLooking = 'that node has not tried the storage and the networks of guests yet: wait a moment';
+
+/** A mate that went to a node would pull the service after it. */
+function withMates(sid: string, { services }: ClusterState, { bundles }: CompiledRules): readonly string[] {
+  return (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
+}

@@ -1,0 +1,265 @@
+/**
+ * Takes services away from nodes that live but are of no use to them: their storage does not answer there, or their network has
+ * gone. It must never make things worse, so each move needs a node that has what is missing, and only a few move at a time. The
+ * next ones move only if the trouble still lasts then.
+ */
+
+import { selectNode } from '../../placement/placement.js';
+import type { Rescue, ServiceRecord } from '../../state/cluster-state.js';
+import { whyNoOtherNode } from '../other-nodes.js';
+import {
+  ageMs,
+  hasJustLeft,
+  hostOf,
+  isHalted,
+  isWanted,
+  type ManagerInput,
+  movesLive,
+  nameOf,
+  presentLoads,
+  type Round,
+} from '../round.js';
+import { isPausing, matesBeside, moveTo } from '../services/moves.js';
+import { lastingS, type SupplyTrouble, supplyTroubles, troublesToTell } from './faults.js';
+
+/** The protocol version that introduced the memo `rescue`. */
+const evacuationSince = 2;
+
+/**
+ * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
+ * one after the other, and the last ones would seem to be useless. Storage is asked every ten seconds, and reported as often.
+ */
+const contrastMs = 25_000;
+/** All nodes that see the same change have reported it within this time. */
+const reportSpreadMs = 3_000;
+/** Storage may come back minutes later on one node than on the others, and a machine that was killed has lost its memory. */
+const killContrastMs = 120_000;
+/** The first failed migration may be the fault of its target, so a second one is tried before a paused VM is killed. */
+const migrationsBeforeKill = 2;
+/** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
+const staysMs = 3_600_000;
+/** With thousands of services that find no room elsewhere, a round would take too long. The next one goes on with the rest. */
+const triesPerRound = 200;
+
+/** A trouble, with what has been seen of it so far. */
+interface Lack extends SupplyTrouble {
+  readonly users: ReadonlySet<string>;
+  /** The nodes that have been better for long enough to kill a service for it. */
+  readonly surelyBetter: readonly number[];
+}
+
+/** A service that can leave its node, and the way in which it does. */
+interface Departure {
+  readonly service: ServiceRecord;
+  readonly rescue: Rescue;
+}
+
+export function leaveUselessNodes(round: Round): void {
+  expireRescues(round);
+  const { state, unheard, memory } = round.input;
+  const { uselessNodes, maxWorkers } = state.options;
+  const lacks = lacksIn(round);
+  if (uselessNodes === 'tell' || state.disarm !== null || unheard.size > 0) return;
+  if (lacks.length === 0 || round.input.usableVersion < evacuationSince) return;
+  let moving = round.services.filter(({ state }) => state === 'migrate' || state === 'relocate').length;
+  const triedBefore = memory.triedRescues;
+  memory.triedRescues = 0;
+  let tried = 0;
+  for (const lack of lacks) {
+    // The bridge may belong to a network of its own if no beacon was ever heard there.
+    if (lack.better.length === 0 || lack.lastsS === null || lack.lastsS < lastingS) continue;
+    for (const sid of lack.sids) {
+      const service = state.services[sid];
+      if (service?.nodeId !== lack.nodeId) continue;
+      const group = departuresWith(service, lacks, round);
+      // A group that is larger than the limit moves when nothing else does.
+      if (group === null || (moving > 0 && moving + group.length > maxWorkers)) continue;
+      if (tried >= triedBefore && leave(service, group, lacks, round)) moving += group.length;
+      else tried++;
+      if (tried < triedBefore + triesPerRound) continue;
+      memory.triedRescues = tried;
+      return;
+    }
+  }
+}
+
+/** The end of the hour goes into the log, because the next leader would count it anew. */
+function expireRescues({ services, input, decided, commands }: Round): void {
+  const since = input.memory.rescuedSince;
+  for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
+  for (const service of services) {
+    if (!hasJustLeft(service) || service.state !== 'started' || decided.has(service.sid)) continue;
+    if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
+    commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });
+  }
+}
+
+function lacksIn({ input }: Round): Lack[] {
+  const { memory, nowMs } = input;
+  const all = supplyTroubles(presentLoads(input), 0);
+  const keyOf = ({ name, nodeId }: SupplyTrouble, betterId: number): string => `${nodeId} ${betterId} ${name}`;
+  const lacking = new Set(all.flatMap((trouble) => trouble.better.map((id) => keyOf(trouble, id))));
+  for (const key of memory.lacksSinceMs.keys()) if (!lacking.has(key)) memory.lacksSinceMs.delete(key);
+  for (const key of lacking) if (!memory.lacksSinceMs.has(key)) memory.lacksSinceMs.set(key, nowMs);
+  return [...all, ...justEnded(all, input)].map((trouble) => {
+    const betterFor = (ms: number): number[] =>
+      trouble.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(trouble, id)) ?? nowMs) >= ms);
+    const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
+    return { ...trouble, better, surelyBetter, users: new Set(trouble.sids) };
+  });
+}
+
+/**
+ * Returns the faults that have ended a moment ago. The first report of a change can hide a fault that the next one reveals: one
+ * node hears beacons again, but it takes two to show that a third is cut off. With no better node, these faults only block moves.
+ */
+function justEnded(current: readonly SupplyTrouble[], { memory, nowMs }: ManagerInput): SupplyTrouble[] {
+  const { recentFaults } = memory;
+  for (const [key, known] of recentFaults) {
+    known.endedMs ??= nowMs;
+    if (nowMs - known.endedMs >= reportSpreadMs) recentFaults.delete(key);
+  }
+  for (const fault of current) recentFaults.set(`${fault.nodeId} ${fault.name}`, { fault, endedMs: null });
+  return [...recentFaults.values()].flatMap(({ fault, endedMs }) =>
+    endedMs === null ? [] : { ...fault, better: [], noWorse: [] },
+  );
+}
+
+/** Returns the departures of the service and of those that a rule keeps on the same node; null if one of them has to stay. */
+function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departure[] | null {
+  const departures: Departure[] = [];
+  for (const service of [first, ...matesBeside(first, round)]) {
+    const own = lacks.filter(({ nodeId, users }) => nodeId === service.nodeId && users.has(service.sid));
+    const way = wayOut(service, own, round);
+    if ('stays' in way || !isAtRest(service, round)) return null;
+    departures.push({ service, rescue: isStranded(service, own, round) ? 'kill' : way.rescue });
+  }
+  return departures;
+}
+
+/**
+ * True if a VM that a storage error has paused is to be killed. QEMU flushes its disks at the end of a live migration, so with an
+ * unflushed write, every migration fails for as long as the storage does. They are still tried until a kill is allowed.
+ */
+function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Round): boolean {
+  if (input.state.options.uselessNodes !== 'all' || service.failedMoves < migrationsBeforeKill) return false;
+  const failing = own.filter(({ kind }) => kind === 'storage');
+  return failing.length > 0 && failing.every(({ surelyBetter }) => surelyBetter.length > 0);
+}
+
+function isAtRest(service: ServiceRecord, round: Round): boolean {
+  const { sid, state, running, nodeId, bootId, order } = service;
+  const isCalm = state === 'started' && running && order === null && round.calmBoots.get(nodeId ?? 0) === bootId;
+  return isCalm && isWanted(service) && !round.decided.has(sid) && !isPausing(service, round);
+}
+
+/**
+ * Returns how the service can leave its node, or why it stays, as the rest of a sentence that begins with the service.
+ * @param own the troubles of its node that concern the service
+ */
+function wayOut(
+  service: ServiceRecord,
+  own: readonly SupplyTrouble[],
+  round: Round,
+): { readonly rescue: Rescue } | { readonly stays: string } {
+  if (hasJustLeft(service))
+    return { stays: "stays there, because it has left another node within the last hour: 'holdfast migrate' moves it" };
+  const mayInterrupt = round.input.state.options.uselessNodes === 'all';
+  const silent = own.filter(({ kind }) => kind === 'storage');
+  if (silent.length === 0 || isHalted(round.input, service)) {
+    if (mayInterrupt || movesLive(service, hostOf(round, service))) return { rescue: 'move' };
+    return { stays: 'stays there, because it cannot move while it runs' };
+  }
+  // Its system may have chosen to get the errors, for instance because it mirrors its disks.
+  if (silent.some(({ error }) => error !== null))
+    return { stays: 'stays there, because the errors have not paused it' };
+  // A live move waits for its last writes, and they never end.
+  return mayInterrupt ? { rescue: 'kill' } : { stays: 'waits for that, because a live move would freeze it' };
+}
+
+/** Moves the group of the service. Returns false if no node is fit for it. */
+function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): boolean {
+  const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
+  const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
+  const isKill = group.some(({ rescue }) => rescue === 'kill');
+  // The last node with an uplink hears nobody, because this one has lost its own.
+  const isExplained = ({ kind, name }: Lack): boolean =>
+    kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
+  // The other node has to have all that they need, and not only what is missing here.
+  const isFit = (id: number): boolean =>
+    here.every(
+      ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
+    ) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
+  const targetId = targetOf(first, isFit, round);
+  if (targetId === null) return false;
+  const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
+  for (const { service, rescue } of group) {
+    const kind = rescue === 'kill' ? 'relocate' : 'migrate';
+    round.decided.add(service.sid);
+    round.commands.push(moveTo(service, round, targetId, reason, { kind, memo: { rescue } }));
+  }
+  return true;
+}
+
+/**
+ * Returns a node that is fit and has room; null if there is none. A move may have failed because of its target, so the nodes take
+ * turns. A service whose mates have already left follows them.
+ */
+function targetOf(
+  { sid, nodeId: hostId, failedMoves }: ServiceRecord,
+  isFit: (nodeId: number) => boolean,
+  { placement }: Round,
+): number | null {
+  const homes = [...placement.mates(sid, placement.bundle(sid)).keys()].filter((id) => id !== hostId);
+  const isTarget = (id: number): boolean => isFit(id) && (homes.length === 0 || homes.includes(id));
+  const unfit = placement.nodes.flatMap(({ nodeId }) => (isTarget(nodeId) ? [] : nodeId));
+  const targets: number[] = [];
+  while (targets.length <= failedMoves) {
+    const query = { sid, preference: 'try-next', failedNodeIds: [...unfit, ...targets], withBundle: true } as const;
+    const { nodeId, lacksMemory } = selectNode(placement, query);
+    if (nodeId === null || lacksMemory) break;
+    targets.push(nodeId);
+  }
+  return targets.length === 0 ? null : (targets[failedMoves % targets.length] ?? null);
+}
+
+/** Such as `node1 has lost its storage /srv/nas`. */
+function loss(here: readonly SupplyTrouble[], round: Round): string {
+  const names = here.map(({ kind, name }) => `${kind === 'storage' ? 'storage' : 'network'} ${name}`);
+  return `${nameOf(round, here[0]?.nodeId ?? null)} has lost its ${names.join(' and its ')}`;
+}
+
+/** Says what its node lacks for a service that runs, and what follows from that; null if it lacks nothing. */
+export function whatItLacks(service: ServiceRecord, round: Round): string | null {
+  const troubles = troublesToTell(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+  const troublesOf = ({ sid }: ServiceRecord): SupplyTrouble[] => troubles.filter(({ sids }) => sids.includes(sid));
+  const own = troublesOf(service);
+  if (own.length === 0 || !service.running) return null;
+  const what = loss(own, round);
+  const nowhere = own.find(
+    ({ better, noWorse = [] }) => better.length === 0 && (own.length === 1 || noWorse.length === 0),
+  );
+  if (nowhere !== undefined)
+    return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
+  if (own.every(({ lastsS }) => lastsS === null))
+    return `${what}, or has a network of its own there, so ${service.sid} stays: 'holdfast migrate' moves it`;
+  if (round.input.state.options.uselessNodes === 'tell')
+    return `${what}, and ${service.sid} stays there, because the option useless-nodes is 'tell'`;
+  for (const each of [service, ...matesBeside(service, round)]) {
+    const way = wayOut(each, troublesOf(each), round);
+    const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
+    if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
+  }
+  const cause = whyNoOtherNode(service, round);
+  if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
+  if (round.input.usableVersion < evacuationSince)
+    return `${what}, and ${service.sid} stays there until all nodes are upgraded`;
+  if (service.failedMoves > 0 && isHalted(round.input, service)) {
+    const next =
+      round.input.state.options.uselessNodes === 'all'
+        ? 'it is restarted on another node if that lasts'
+        : "it waits for the storage, unless you restart it on another node with 'holdfast relocate'";
+    return `${what}, and the live migration of ${service.sid} has failed, as it does while writes cannot be flushed: ${next}`;
+  }
+  return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;
+}

@@ -1,0 +1,92 @@
+/** Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/situation.ts enforces that. */
+
+import type { PlacementNode } from '../../placement/context.js';
+import type { Heartbeat, LoadReport } from '../../protocol/messages.js';
+import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
+import { managesWorkloads } from '../../state/needed-version.js';
+import { mayRun } from '../../state/service-states.js';
+
+export const bytesPerMiB = 1024 * 1024;
+
+export function limitsMemory(state: ClusterState): boolean {
+  return managesWorkloads(state) && !state.options.overcommit;
+}
+
+/** The part of the manager's input that this depends on. */
+interface Measurements {
+  readonly state: ClusterState;
+  readonly members: ReadonlyMap<number, Heartbeat>;
+  readonly loads: ReadonlyMap<number, LoadReport>;
+  readonly memory: { readonly unmeasuredSinceMs: Map<number, number> };
+  readonly nowMs: number;
+}
+
+/** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
+const loadWaitMs = 25_000;
+
+/** Returns the limit of each node. Most rounds place nothing, so the figures are worked out only when they are asked for. */
+export function memoryLimits(
+  input: Measurements,
+  services: readonly ServiceRecord[],
+): (nodeId: number) => Pick<PlacementNode, 'usableBytes'> {
+  const { state, loads, members, memory, nowMs } = input;
+  let hosted: Map<number | null, ServiceRecord[]> | undefined;
+  return (nodeId) => {
+    const report = loads.get(nodeId);
+    const heartbeat = members.get(nodeId);
+    if (report !== undefined || heartbeat === undefined) memory.unmeasuredSinceMs.delete(nodeId);
+    if (!limitsMemory(state) || heartbeat === undefined || report?.node.memoryBytes === 0) return {};
+    if (report === undefined) {
+      const sinceMs = memory.unmeasuredSinceMs.get(nodeId) ?? nowMs;
+      memory.unmeasuredSinceMs.set(nodeId, sinceMs);
+      return nowMs - sinceMs < loadWaitMs ? { usableBytes: () => 0 } : {};
+    }
+    let usable: number | undefined;
+    return {
+      usableBytes: (enoughBytes) => {
+        const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
+        if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
+        hosted ??= byNode(services);
+        usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
+        return usable;
+      },
+    };
+  };
+}
+
+function byNode(services: readonly ServiceRecord[]): Map<number | null, ServiceRecord[]> {
+  const hosted = new Map<number | null, ServiceRecord[]>();
+  for (const service of services) {
+    if (service.memoryMiB === 0 || !mayRun(service.state)) continue;
+    const ofNode = hosted.get(service.nodeId);
+    if (ofNode === undefined) hosted.set(service.nodeId, [service]);
+    else ofNode.push(service);
+  }
+  return hosted;
+}
+
+/**
+ * Returns the memory of a node, less what everything but the resources with a known size uses. Those count with their full size
+ * instead, because a VM that has just booted uses little of it.
+ */
+function usableBytes(
+  { services }: ClusterState,
+  report: LoadReport,
+  hosted: readonly ServiceRecord[],
+  strays: readonly string[],
+): number {
+  const statedBytes = (sid: string): number => (services[sid]?.memoryMiB ?? 0) * bytesPerMiB;
+  const measured = new Set<string>();
+  let otherBytes = report.node.usedMemoryBytes;
+  for (const { sid, memoryBytes, maxMemoryBytes } of report.services) {
+    const service = memoryBytes === 0 ? undefined : services[sid];
+    if (service === undefined || service.state === 'ignored') continue;
+    if (service.memoryMiB > 0) measured.add(sid);
+    else if (maxMemoryBytes === 0) continue;
+    otherBytes -= memoryBytes;
+  }
+  // An OCF resource is not measured, so it is assumed to use what was stated.
+  for (const { sid, memoryMiB } of hosted) if (!measured.has(sid)) otherBytes -= memoryMiB * bytesPerMiB;
+  const strayBytes = strays.reduce((sum, sid) => sum + statedBytes(sid), 0);
+  return report.node.memoryBytes - Math.max(strayBytes, otherBytes);
+}

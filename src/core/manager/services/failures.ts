@@ -1,0 +1,129 @@
+/**
+ * Decides what follows when a service could not be started or stopped.
+ *
+ * The cause is rarely known here: a disk that comes late after a power cut, a device that only one node has, a database that
+ * waits for its storage. So there is one rule for all of them. The other nodes try. When they have failed too, the service is
+ * in `error`, and is tried again on all nodes after a pause, until the cause has ended or somebody no longer wants it to run.
+ */
+
+import { selectNode } from '../../placement/placement.js';
+import type { LrmResult } from '../../protocol/messages.js';
+import { type Command, limits, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
+import {
+  ageMs,
+  asRequested,
+  forget,
+  hostOf,
+  ignore,
+  isToBeIgnored,
+  isWanted,
+  mayRunOutOfReach,
+  nameOf,
+  nodeOf,
+  type Round,
+  rescueOf,
+  transition,
+} from '../round.js';
+import { endsByItself } from '../unstoppable.js';
+import { matesBeside, moveAlong } from './moves.js';
+
+/** Pause before a service in `error` is tried again. It grows with each failed start, up to the longest one. */
+const pausePerStartMs = 15_000;
+const shortestPauseMs = 30_000;
+const longestPauseMs = 180_000;
+/** A stop that has failed takes its full time once more, so it is repeated less often. */
+const stopPauseMs = 120_000;
+
+/**
+ * The node has tried to start the service as often as `maxRestart` allows (core/lrm/outcome.ts), and has given up. The
+ * next node tries, as often as `maxRelocate` allows; if there is no other, the same node tries again. After that the
+ * service is in `error`.
+ */
+export function afterFailedStart(service: ServiceRecord, round: Round, { detail, permanent }: LrmResult): Command {
+  const { nodeId, maxRelocate } = service;
+  const strayOn = round.strays.get(service.sid);
+  // It already runs on a node that was out of reach when this one was chosen, so no other node may try to start it.
+  if (strayOn !== undefined) {
+    const reason = `${detail}; it was found running on ${nameOf(round, strayOn)}`;
+    return transition(service, 'request_stop', nodeId, reason);
+  }
+  const before = service.failedStarts === 0 ? [] : service.failedNodeIds;
+  const failedNodeIds = nodeId === null ? before : [...before, nodeId];
+  const failedStarts = service.failedStarts + 1;
+  const memo = { failedStarts, failedNodeIds: failedNodeIds.slice(-limits.failedNodesKept) };
+  const mates = matesBeside(service, round);
+  const query = { sid: service.sid, preference: 'try-next', failedNodeIds, withBundle: mates.length > 0 } as const;
+  const selection = selectNode(round.placement, query);
+  const isUntried = selection.nodeId !== null && !failedNodeIds.includes(selection.nodeId);
+  // A node that cannot run it at all says nothing about the others. After the first `error`, each round tries all nodes.
+  const isUnlimited = permanent || service.failedStarts > maxRelocate;
+  if (failedStarts > maxRelocate && !(isUnlimited && isUntried)) {
+    const tried = [...new Set(failedNodeIds)].map((id) => nameOf(round, id)).join(', ');
+    return transition(service, 'error', nodeId, `${detail}; tried on ${tried}`, { memo });
+  }
+  const name = nameOf(round, nodeId);
+  if (selection.nodeId === null || selection.nodeId === nodeId) {
+    const reason = `${detail}; no other node can take it, so ${name} tries again`;
+    return transition(service, 'started', nodeId, reason, { memo });
+  }
+  round.placement.move(service.sid, selection.nodeId);
+  moveAlong(mates, round, selection.nodeId, `it is kept together with ${service.sid}, which does not start on ${name}`);
+  const reason = `${detail}; ${selection.reason}`;
+  return transition(service, 'relocate', nodeId, reason, { targetId: selection.nodeId, memo });
+}
+
+export function whileInError(service: ServiceRecord, round: Round): Command | null {
+  if (isToBeIgnored(service)) return ignore(service);
+  if (service.removing && service.stopFailed && !mayRunOutOfReach(service, round)) return forget(service, round);
+  const isCleared = service.requested === 'disabled' || service.removing;
+  const { retryErrors } = round.input.state.options;
+  if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
+    return afterReset(service, round);
+  }
+  const failedMs = failedForMs(service, round);
+  if (hostOf(round, service) === undefined || nodeOf(round, service.nodeId)?.state !== 'online') return null;
+  // Parts of it may still run, so it is stopped first.
+  if (isCleared && !service.stopFailed) {
+    return transition(service, 'request_stop', service.nodeId, `the error is cleared because ${asRequested(service)}`);
+  }
+  // The reset of its node is about to end what another stop would only try.
+  if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;
+  const reason = `${service.stopFailed ? 'the stop' : 'it'} is tried again`;
+  // If it cannot be stopped although its storage is back, it is treated like any other service.
+  const rescue = endsByItself(service, round.input.loads) ? {} : rescueOf(service);
+  return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
+}
+
+/** Whatever was left of it has gone with the machine. A node that could not stop it is used again only if no other can take it. */
+function afterReset(service: ServiceRecord, round: Round): Command {
+  const { sid, nodeId, stopFailed } = service;
+  const failedNodeIds = stopFailed && nodeId !== null ? [nodeId] : [];
+  const query = { sid, preference: 'try-next', failedNodeIds } as const;
+  const startsElsewhere = stopFailed && isWanted(service);
+  const nextId = startsElsewhere ? (selectNode(round.placement, query).nodeId ?? nodeId) : nodeId;
+  const memo = { failedNodeIds, ...(startsElsewhere && rescueOf(service)) };
+  return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
+}
+
+/** A start that failed under another leader may have failed long ago, and one early attempt costs little. */
+function failedForMs(service: ServiceRecord, { input: { memory, nowMs } }: Round): number {
+  const { sid, uid, stopFailed } = service;
+  const isInherited = uid <= memory.baseIndex && memory.failedSince.get(sid)?.uid !== uid;
+  if (isInherited && !stopFailed) memory.failedSince.set(sid, { uid, atMs: nowMs - longestPauseMs });
+  return ageMs({ since: memory.failedSince }, service, nowMs);
+}
+
+/** True if a node could take the service now, and the pause since the last attempt is over. */
+function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boolean {
+  const { sid, failedStarts, stopFailed } = service;
+  const { memory, nowMs, state, loads } = round.input;
+  if (stopFailed && endsByItself(service, loads) && state.disarm === null) return true;
+  // The pause begins again in each view, and an unknown part of it has passed in earlier ones.
+  const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
+  const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
+  const isPausing =
+    ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
+  if (isPausing || state.disarm !== null) return false;
+  if (stopFailed || !isWanted(service)) return true;
+  return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;
+}

@@ -1,0 +1,90 @@
+/**
+ * The manager's part in `requires`: it stops the dependants of a service that is down or about to be, and starts them again when
+ * it is ready. The nodes keep the order of the operations themselves (lrm/order.ts).
+ */
+
+import { typeOf } from '../../names.js';
+import { selectNode } from '../../placement/placement.js';
+import type { ServiceRecord } from '../../state/cluster-state.js';
+import { waitsFor } from '../../state/dependencies.js';
+import { mayRun, seeksNode } from '../../state/service-states.js';
+import { ageMs, hostOf, nameOf, type Round } from '../round.js';
+import { isKnownToBeStopped } from './probes.js';
+
+/** `after` waits this long for a service that finds no node. In a cold start, its node may still be booting. */
+const noNodePatienceMs = 300_000;
+
+/** Returns why the service has to stop for the time being, as a clause that could follow "because"; null if it need not. */
+export function interruptedRequirement(service: ServiceRecord, round: Round): string | null {
+  const { services } = round.input.state;
+  // The loop also visits what it adds to the map: each service, with whether all on the path to it share one node.
+  const all = new Map([[service, true]]);
+  for (const [dependant, isOnOneNode] of all) {
+    for (const required of dependant.requires.flatMap((sid) => services[sid] ?? [])) {
+      const isLocal = isOnOneNode && required.nodeId === service.nodeId;
+      const what = interruptionOf(required, isLocal, round);
+      if (what !== null) return `it requires ${required.sid}, which ${what}`;
+      if (!all.has(required)) all.set(required, isLocal);
+    }
+  }
+  return null;
+}
+
+/** @param isLocal it shares a node with the dependant. That node deals with its own crashes and its own shutdown. */
+function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round): string | null {
+  const { sid, state, hasVanished } = required;
+  const host = hostOf(round, required);
+  if (isLocal && (state === 'started' || state === 'freeze')) return null;
+  const isWaiting = mayRun(state) && state !== 'relocate' && round.held.get(sid)?.role === 'dependant';
+  if (isWaiting) return 'has to be stopped or restarted';
+  switch (state) {
+    case 'started':
+    case 'freeze':
+      if (round.down.has(sid)) return 'is down';
+      return state === 'freeze' && host === undefined ? `waits for ${nameOf(round, required.nodeId)}` : null;
+    case 'relocate':
+      return `moves to ${nameOf(round, required.targetId)}`;
+    case 'request_stop':
+      return hasVanished ? null : 'is being stopped';
+    case 'fence':
+      // After an interrupted migration, it may run on the target.
+      return required.targetBootId === null ? 'was on a node that is lost' : null;
+    case 'recovery':
+    case 'stopped':
+    case 'request_start':
+    case 'request_start_balance': {
+      const mayBeUp =
+        hasVanished || round.strays.has(sid) || (state !== 'recovery' && !isKnownToBeStopped(required, round));
+      return mayBeUp ? null : 'is not running';
+    }
+    default:
+      return null;
+  }
+}
+
+/** Returns why the service must not be started yet, as a clause that could follow "because"; null if it may be. */
+export function whyStartWaits(service: ServiceRecord, round: Round): string | null {
+  const { state } = round.input;
+  const waits =
+    waitsFor(state, service, (other) => findsNoNode(other, round)) ?? interruptedRequirement(service, round);
+  if (waits !== null) return waits;
+  const unready = [...service.requires, ...service.after].find((sid) => round.warmingUp.has(sid));
+  if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
+  const unsettled = service.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));
+  if (unsettled !== undefined) return `it requires ${unsettled}, which is not running yet`;
+  const { maxBooting } = state.options;
+  if (maxBooting === 0 || typeOf(service.sid) !== 'vm') return null;
+  return round.booting.size < maxBooting ? null : `other VMs are booting, and max-booting is ${maxBooting}`;
+}
+
+function findsNoNode(service: ServiceRecord, { input, placement }: Round): boolean {
+  if (!seeksNode(service.state) || ageMs(input.memory, service, input.nowMs) < noNodePatienceMs) return false;
+  return selectNode(placement, { sid: service.sid, preference: 'none', failedNodeIds: [] }).nodeId === null;
+}
+
+/** Returns what the service requires on its own node: the lower parts of its stack, or what a rule keeps together with it. */
+export function basesOf({ sid, requires }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
+  if (requires.length === 0) return [];
+  const { sids } = placement.bundle(sid);
+  return requires.filter((each) => sids.includes(each)).flatMap((each) => input.state.services[each] ?? []);
+}

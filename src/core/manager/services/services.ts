@@ -1,0 +1,504 @@
+import { typeOf } from '../../names.js';
+import { selectNode } from '../../placement/placement.js';
+import {
+  type Command,
+  isCalledBack,
+  provedDead,
+  type ServiceMemo,
+  type ServiceRecord,
+} from '../../state/cluster-state.js';
+import { lostRequirement } from '../../state/dependencies.js';
+import { type ServiceState, seeksNode } from '../../state/service-states.js';
+import {
+  ageMs,
+  answerOfHost,
+  answerOfTarget,
+  asRequested,
+  bundleOf,
+  forget,
+  hasJustLeft,
+  hostOf,
+  ignore,
+  isProtected,
+  isToBeIgnored,
+  isWanted,
+  nameOf,
+  nodeOf,
+  type Round,
+  rescueOf,
+  spreadsStarts,
+  transition,
+} from '../round.js';
+import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
+import { leaveAfterCrashes } from './crashes.js';
+import { afterFailedStart, whileInError } from './failures.js';
+import { freezeLimitOf } from './freeze-limit.js';
+import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, originOf, settle } from './moves.js';
+import { noResume, resumeAtArrival } from './pauses.js';
+import { hasLookedFor, isKnownToBeStopped } from './probes.js';
+import { basesOf, interruptedRequirement, whyStartWaits } from './requirements.js';
+import { selectStart } from './starts.js';
+
+/**
+ * Decides what happens next to one service. core/state/service-states.ts lists all transitions and when they happen;
+ * here is a function for each state that picks one of them, or null if the service has to wait.
+ */
+const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Round) => Command | null>> = {
+  request_start: whileSeekingNode,
+  request_start_balance: whileSeekingNode,
+  started: whileStarted,
+  request_stop: whileStopping,
+  stopped: whileStopped,
+  migrate: whileMigrating,
+  relocate: whileRelocating,
+  fence: whileFencing,
+  recovery: whileRecovering,
+  freeze: whileFrozen,
+  error: whileInError,
+  ignored: whileIgnored,
+};
+
+export function nextStep(service: ServiceRecord, round: Round): Command | null {
+  return goesOn(service, round) ? null : decideInFull(service, round);
+}
+
+export function decideInFull(service: ServiceRecord, round: Round): Command | null {
+  return nextFrom[service.state](service, round) ?? dropImpossibleOrder(service);
+}
+
+/**
+ * True if the service runs as requested, and nothing calls for a change. That holds for most services at most times, and
+ * `decideInFull` would need much longer to say the same.
+ */
+export function goesOn(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
+  const { sid, state, running, nodeId, bootId, order, requires, maintenanceNodeId, failedMoves } = service;
+  if (state !== 'started' || !running || nodeId === null || bootId === null || calmBoots.get(nodeId) !== bootId)
+    return false;
+  // After a failed move, `decideInFull` has to note since when the service has stayed.
+  if (failedMoves > 0 || down.has(sid)) return false;
+  const isBusy = order !== null || requires.length > 0 || maintenanceNodeId !== null || !isWanted(service);
+  return !isBusy && answers.get(nodeId)?.has(sid) !== true && placement.mayStay(sid, nodeId);
+}
+
+/**
+ * The operator's order to move a service is carried out when the service is `started` or `stopped`. It is kept only in
+ * states that lead there by themselves.
+ */
+function dropImpossibleOrder(service: ServiceRecord): Command | null {
+  const { state, order } = service;
+  if (order === null || state === 'started' || state === 'stopped' || seeksNode(state)) return null;
+  // Its node sees this order, and ends the move.
+  if (isCalledBack(service)) return null;
+  return dropOrder(service, `its state is ${state}`);
+}
+
+/** True if its node has lost its lease for good, or is proved dead. */
+function isLost(service: ServiceRecord, round: Round): boolean {
+  const state = nodeOf(round, service.nodeId)?.state;
+  return state === 'fence' || provedDead(round.input.state, service.nodeId, service.bootId);
+}
+
+function fence(service: ServiceRecord, round: Round): Command {
+  return transition(service, 'fence', service.nodeId, `${nameOf(round, service.nodeId)} is lost`);
+}
+
+/** The service is known to be on that node: it goes on there, or is stopped if it is no longer requested to run. */
+function resume(
+  service: ServiceRecord,
+  nodeId: number | null,
+  reason: string,
+  more: { readonly memo?: Partial<ServiceMemo> } = {},
+): Command {
+  if (isWanted(service)) return transition(service, 'started', nodeId, reason, more);
+  return transition(service, 'request_stop', nodeId, `${reason}; ${asRequested(service)}`, more);
+}
+
+// ---- to be started ----
+
+function whileSeekingNode(service: ServiceRecord, round: Round): Command | null {
+  if (service.removing) return forget(service, round);
+  if (isToBeIgnored(service)) return ignore(service);
+  if (!isWanted(service)) return transition(service, 'stopped', service.nodeId, asRequested(service));
+  if (round.input.state.disarm !== null || !isKnownToBeStopped(service, round)) return null;
+  const remainsOn = round.remains.get(service.sid);
+  if (remainsOn !== undefined) {
+    return transition(service, 'stopped', service.nodeId, `parts of it still run on ${nameOf(round, remainsOn)}`);
+  }
+  const found = takeOver(service, round);
+  if (found !== undefined) return found;
+  if (whyStartWaits(service, round) !== null || whyNotFound(service, round) !== null) return null;
+  const hasFailed = service.failedNodeIds.length > 0;
+  const spreads = spreadsStarts(round.input.state) && service.state === 'request_start' && !hasFailed;
+  const preference = spreads ? 'best-score' : 'none';
+  const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
+  const selection = selectStart(service, round, query);
+  if (selection.nodeId === null) return null;
+  if (spreads && service.nodeId !== null && selection.nodeId !== service.nodeId) {
+    round.placement.assign(service.sid, selection.nodeId);
+    return transition(service, 'request_start_balance', selection.nodeId, selection.reason);
+  }
+  return start(service, round, selection.nodeId, selection.reason);
+}
+
+function start(service: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
+  round.placement.assign(service.sid, nodeId);
+  if (typeOf(service.sid) === 'vm') round.booting.add(service.sid);
+  const memo = { ...forgetOrigin(service, nodeId), ...rescueOf(service) };
+  return transition(service, 'started', nodeId, reason, { memo });
+}
+
+/** Forgets the node that the service left because of maintenance, if the service is back there. */
+function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
+  return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
+}
+
+/**
+ * Assigns a stray to the node on which it was found running. Returns undefined if the service runs nowhere, and null if
+ * it has to wait until its node is protected: before that, the node could be lost and go on running it.
+ */
+function takeOver(service: ServiceRecord, round: Round): Command | null | undefined {
+  const nodeId = round.strays.get(service.sid);
+  if (nodeId === undefined) return undefined;
+  if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);
+  return start(service, round, nodeId, `it was found running on ${nameOf(round, nodeId)}`);
+}
+
+/** Writes into the log where a stray runs, in case its node is lost before it is protected. */
+function noteFound(service: ServiceRecord, nodeId: number, round: Round): Command | null {
+  const node = nodeOf(round, nodeId);
+  const isNoted = service.nodeId === nodeId && service.bootId === node?.bootId;
+  if (isNoted || node?.state !== 'online' || !isKnownToBeStopped(service, round)) return null;
+  return { type: 'service-found', sid: service.sid, expectUid: service.uid, nodeId };
+}
+
+// ---- started ----
+
+function whileStarted(service: ServiceRecord, round: Round): Command | null {
+  if (isLost(service, round)) return fence(service, round);
+  const answer = answerOfHost(round, service);
+  const isEnding = hostOf(round, service)?.lrm.mode === 'shutdown';
+  if (answer?.outcome === 'left' && !isToBeIgnored(service)) return afterVanishing(service, round);
+  if (answer?.outcome === 'error' && isWanted(service) && !isEnding) {
+    // If it went on alone now, neither of the two could join the other one where that has failed.
+    return awaitsMate(service, round) ? null : afterFailedStart(service, round, answer);
+  }
+  if (answer?.outcome === 'running' && !service.running) {
+    return { type: 'service-running', sid: service.sid, uid: service.uid };
+  }
+  const host = hostOf(round, service);
+  if (host === undefined) return null;
+  if (isToBeIgnored(service)) return ignore(service);
+  const stop = stopIfNeeded(service, round);
+  if (stop !== undefined) return stop;
+  if (host.lrm.mode === 'restart') {
+    return transition(service, 'freeze', service.nodeId, `${nameOf(round, service.nodeId)} restarts`);
+  }
+  if (isEnding) return handOver(service, round);
+  if (service.order !== null) return carryOutOrder(service, round);
+  if (!service.running) return giveUpOnNode(service, round);
+  return leaveAfterCrashes(service, round) ?? settle(service, round);
+}
+
+/** Returns undefined if the service is to keep running, and null if its dependants have to be stopped first. */
+function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | undefined {
+  const { sid, nodeId } = service;
+  const lasting = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
+  // An agent before cluster version 3 stops in any order.
+  if (lasting !== null) return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
+  const reason = interruptedRequirement(service, round);
+  if (reason === null) return undefined;
+  const base = basesOf(service, round).find((each) => each.state === 'relocate' && each.nodeId === nodeId);
+  if (base?.targetId != null && obstacleOn(service, round, base.targetId) === null) {
+    return moveTo(service, round, base.targetId, reason, {
+      kind: 'relocate',
+      memo: { maintenanceNodeId: base.maintenanceNodeId },
+    });
+  }
+  return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
+}
+
+/** True if its node shuts down. What cannot be stopped there ends with the machine, and is recovered after that. */
+function endsWithItsNode(service: ServiceRecord, round: Round): boolean {
+  return hostOf(round, service)?.lrm.leaving === true;
+}
+
+/**
+ * Its node shuts down and stops its services, which other nodes start as soon as the node has gone. If an operation
+ * failed there, that may take until the node is fenced, so the services that can be stopped are moved away before that.
+ */
+function handOver(service: ServiceRecord, round: Round): Command | null {
+  const { sid, nodeId, failedNodeIds } = service;
+  const ofHost = [...(round.answers.get(nodeId ?? 0)?.values() ?? [])];
+  if (!ofHost.some(({ outcome }) => outcome === 'error')) return null;
+  const { nodeId: targetId, reason } = selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds });
+  if (targetId !== null) {
+    const why = `${nameOf(round, nodeId)} shuts down; ${reason}`;
+    return moveTo(service, round, targetId, why, { kind: 'relocate' });
+  }
+  // No other node can take it, but what is left of its failed start still has to be stopped.
+  const hasFailed = answerOfHost(round, service)?.outcome === 'error';
+  return hasFailed ? transition(service, 'request_stop', nodeId, reason) : null;
+}
+
+/** Stops a service that its node has not started and can no longer start, so that another node can start it. */
+function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
+  const host = hostOf(round, service);
+  const node = round.placement.node(service.nodeId ?? 0);
+  if (host === undefined || host.lrm.canRun || node === null || node.unavailable === null) return null;
+  // It may run there after a move that failed. The node reports that as soon as it knows the present request.
+  if (answerOfHost(round, service) !== undefined || host.commitIndex < service.uid) return null;
+  return transition(service, 'request_stop', service.nodeId, `${node.name} ${node.unavailable}`);
+}
+
+// ---- to be stopped, stopped ----
+
+function whileStopping(service: ServiceRecord, round: Round): Command | null {
+  if (isLost(service, round)) return fence(service, round);
+  const answer = answerOfHost(round, service);
+  const memo = { ...rescueOf(service), ...vanishingOf(service, round) };
+  if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
+  const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
+  return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;
+}
+
+function whileStopped(service: ServiceRecord, round: Round): Command | null {
+  if (service.removing) return forget(service, round);
+  if (isToBeIgnored(service)) return ignore(service);
+  if (service.order !== null) {
+    const { nodeId } = service.order;
+    const obstacle = obstacleToLeave(service, round) ?? obstacleOn(service, round, nodeId);
+    if (obstacle !== null) return dropOrder(service, obstacle);
+    const reason = `a move was requested, so its next start is on ${nameOf(round, nodeId)}`;
+    // Otherwise it would join them at their next start.
+    for (const mate of bundleOf(service, round)) {
+      if (
+        mate === service ||
+        mate.state !== 'stopped' ||
+        round.decided.has(mate.sid) ||
+        obstacleToLeave(mate, round) !== null
+      )
+        continue;
+      round.decided.add(mate.sid);
+      round.commands.push(transition(mate, 'stopped', nodeId, reason));
+    }
+    return transition(service, 'stopped', nodeId, reason);
+  }
+  const remainsOn = round.remains.get(service.sid);
+  if (remainsOn !== undefined && round.input.state.disarm === null) {
+    const reason = `parts of it were found on ${nameOf(round, remainsOn)}, which has to stop them first`;
+    return transition(service, 'request_stop', remainsOn, reason);
+  }
+  const hindrance = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
+  if (hindrance === null) {
+    if (round.input.state.disarm !== null) return null;
+    return transition(service, 'request_start', service.nodeId, asRequested(service), { memo: rescueOf(service) });
+  }
+  const strayOn = round.strays.get(service.sid);
+  if (strayOn !== undefined && round.input.state.disarm === null) {
+    if (!isProtected(strayOn, round)) return noteFound(service, strayOn, round);
+    const reason = `it was found running on ${nameOf(round, strayOn)}, but ${hindrance}`;
+    return transition(service, 'request_stop', strayOn, reason);
+  }
+  return service.requested === 'stopped' ? rehome(service, round) : null;
+}
+
+/**
+ * Returns why a stopped service has to stay assigned to its node, as a clause; null if it need not. The record of a
+ * service that may still run there would be lost with another node in its place.
+ */
+function obstacleToLeave(service: ServiceRecord, round: Round): string | null {
+  if (service.bootId === null || isKnownToBeStopped(service, round)) return null;
+  return `it may still run on ${nameOf(round, service.nodeId)}, where it was not managed`;
+}
+
+/** Finds another node for the next start of a stopped service whose node was fenced. */
+function rehome(service: ServiceRecord, round: Round): Command | null {
+  const node = nodeOf(round, service.nodeId);
+  const dead = node?.fencedBootIds.includes(node.bootId) === true;
+  // Services that are to run choose their nodes first.
+  if (!dead || service.bootId !== null || round.isFencing) return null;
+  const { nodeId } = selectNode(round.placement, { sid: service.sid, preference: 'best-score', failedNodeIds: [] });
+  if (nodeId === null || nodeId === service.nodeId) return null;
+  round.placement.assign(service.sid, nodeId);
+  const reason = `${node.name} was fenced, so its next start is on ${nameOf(round, nodeId)}`;
+  return transition(service, 'stopped', nodeId, reason);
+}
+
+// ---- on the move ----
+
+function whileMigrating(service: ServiceRecord, round: Round): Command | null {
+  const { nodeId, targetId, targetBootId } = service;
+  const [host, target] = [nameOf(round, nodeId), nameOf(round, targetId)];
+  if (isLost(service, round)) {
+    const reason = `${host} was lost during the move to ${target}`;
+    return transition(service, 'fence', nodeId, reason, { targetId, memo: rescueOf(service) });
+  }
+  const answer = answerOfHost(round, service);
+  if (answer?.outcome === 'left') {
+    if (answer.hasVanished && answerOfTarget(round, service)?.hasArrived !== true) return awaitArrival(service, round);
+    if (provedDead(round.input.state, targetId, targetBootId)) {
+      return transition(service, 'recovery', targetId, `${target} was fenced after the move from ${host}`);
+    }
+    // Its new node looks whether it runs before it does anything else.
+    const reason = isCalledBack(service) ? 'it had already left when its move was cancelled' : service.reason;
+    return resume(service, targetId, reason, {
+      memo: {
+        failedMoves: 0,
+        ...forgetOrigin(service, targetId),
+        ...rescueOf(service),
+        ...resumeAtArrival(service, answer, round),
+      },
+    });
+  }
+  if (answer?.outcome === 'running') return stay(service, round, answer.detail);
+  // Only its node knows whether the move has begun. It gives up by itself if the target is not ready in time.
+  return null;
+}
+
+/** The move has failed, and the service still runs on its node. */
+function stay(service: ServiceRecord, round: Round, detail: string): Command {
+  const memo = { failedMoves: service.failedMoves + 1, ...forgetOrigin(service, service.nodeId), ...noResume(service) };
+  const what = isCalledBack(service) ? 'was cancelled' : `failed: ${detail}`;
+  const reason = `its move to ${nameOf(round, service.targetId)} ${what}`;
+  return resume(service, service.nodeId, reason, { memo });
+}
+
+function whileRelocating(service: ServiceRecord, round: Round): Command | null {
+  if (isLost(service, round)) return fence(service, round);
+  const answer = answerOfHost(round, service);
+  if (answer !== undefined && answer.outcome !== 'stopped') {
+    if (endsWithItsNode(service, round)) return null;
+    if (answer.outcome === 'running') return stay(service, round, answer.detail);
+    return transition(service, 'error', service.nodeId, answer.detail, { memo: rescueOf(service) });
+  }
+  if (answer === undefined) return null;
+  if (!isWanted(service)) return transition(service, 'stopped', service.targetId, asRequested(service));
+  const strayOn = round.strays.get(service.sid);
+  if (strayOn !== undefined) {
+    return transition(service, 'request_start', service.nodeId, `it was found running on ${nameOf(round, strayOn)}`);
+  }
+  if (answer.hasVanished) {
+    const memo = vanishingOf(service, round);
+    return transition(service, 'request_start', service.targetId, vanishedFrom(service, round), { memo });
+  }
+  const { targetId } = service;
+  const target = targetId === null ? null : round.placement.node(targetId);
+  const memo = rescueOf(service);
+  // Minutes pass after a kill, in which the target may have become useless, too.
+  if (target === null || target.unavailable !== null || (hasJustLeft(service) && target.lacking.has(service.sid))) {
+    const reason = `its move to ${nameOf(round, targetId)} failed: that node can no longer take it`;
+    return transition(service, 'request_start', service.nodeId, reason, { memo });
+  }
+  const isApart = basesOf(service, round).some(({ nodeId }) => nodeId !== targetId);
+  const waits = whyStartWaits(service, round) ?? (isApart ? `what it requires is not on ${target.name}` : null);
+  if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });
+  return start(service, round, target.nodeId, service.reason);
+}
+
+// ---- its node is lost ----
+
+function whileFencing(service: ServiceRecord, round: Round): Command | null {
+  const { state, members } = round.input;
+  const hostDead = provedDead(state, service.nodeId, service.bootId);
+  if (service.targetBootId !== null) return whileFencingBoth(service, round, hostDead);
+  if (hostDead) return recover(service, round);
+  const node = nodeOf(round, service.nodeId);
+  const back = node?.state === 'online' && node.bootId === service.bootId && members.has(node.nodeId);
+  return back ? resume(service, service.nodeId, `${node.name} came back before it was fenced`) : null;
+}
+
+function recover(service: ServiceRecord, round: Round): Command {
+  return transition(service, 'recovery', service.nodeId, `${nameOf(round, service.nodeId)} was fenced`);
+}
+
+/**
+ * The node was lost during a move, so the service may be on either node. Each of them has to be proved dead, or to
+ * report whether the service runs there.
+ */
+function whileFencingBoth(service: ServiceRecord, round: Round, hostDead: boolean): Command | null {
+  const { nodeId, targetId, targetBootId } = service;
+  const targetDead = provedDead(round.input.state, targetId, targetBootId);
+  const onHost = hostDead ? 'stopped' : answerOfHost(round, service)?.outcome;
+  const onTarget = targetDead ? 'stopped' : answerOfTarget(round, service)?.outcome;
+  if (onTarget === 'running' && onHost === 'stopped') {
+    return resume(service, targetId, `its move to ${nameOf(round, targetId)} was complete`, {
+      memo: { ...forgetOrigin(service, targetId), ...rescueOf(service) },
+    });
+  }
+  if (onTarget !== 'stopped') return null;
+  if (hostDead) return recover(service, round);
+  const back = nodeOf(round, nodeId)?.state === 'online' && onHost !== undefined;
+  if (!back) return null;
+  return resume(service, nodeId, `${nameOf(round, nodeId)} came back before it was fenced`, {
+    memo: noResume(service),
+  });
+}
+
+function whileRecovering(service: ServiceRecord, round: Round): Command | null {
+  if (service.removing) return forget(service, round);
+  if (isToBeIgnored(service)) return ignore(service);
+  if (round.input.state.disarm?.phase === 'disarmed') return null;
+  // If its node is back already, in a new boot, the service can start there again.
+  const isBack = round.placement.node(service.nodeId ?? 0)?.unavailable === null;
+  const preference = isBack ? 'none' : 'best-score';
+  const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
+  if (!isWanted(service)) {
+    const home = service.requested === 'stopped' ? selectNode(round.placement, query).nodeId : service.nodeId;
+    return transition(service, 'stopped', home ?? service.nodeId, `${service.reason}; ${asRequested(service)}`);
+  }
+  const found = takeOver(service, round);
+  if (found !== undefined) return found;
+  // Only `request_start` has all nodes look for it.
+  if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
+  if (whyStartWaits(service, round) !== null || round.input.unheard.size > 0) return null;
+  if (awaitsProbe(service, round)) return null;
+  const { nodeId, reason } = selectStart(service, round, query);
+  return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);
+}
+
+/** A failover waits this long for a probe. One hung driver must not keep the service down on all nodes. */
+const probeWaitMs = 10_000;
+
+/**
+ * True while a member does not know whether the service runs there, as after it has joined the view. The other members have
+ * probed it long before, so an ordinary failover does not wait.
+ */
+function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
+  if (reports.every((report) => hasLookedFor(report, service))) return false;
+  return ageMs(input.memory, service, input.nowMs) < probeWaitMs;
+}
+
+// ---- left alone ----
+
+function whileFrozen(service: ServiceRecord, round: Round): Command | null {
+  const { state, memory, nowMs, members } = round.input;
+  if (state.disarm !== null) return null;
+  // Its node shuts down, and has not stopped it yet. What it requires waits for that.
+  const lost = hostOf(round, service) && (lostRequirement(state, service) ?? interruptedRequirement(service, round));
+  if (lost) return transition(service, 'request_stop', service.nodeId, lost);
+  const strayOn = round.strays.get(service.sid);
+  // It was migrated just before its node went down. That node must not start it when it is back.
+  if (strayOn !== undefined && provedDead(state, service.nodeId, service.bootId)) {
+    return transition(service, 'recovery', service.nodeId, `it was found running on ${nameOf(round, strayOn)}`);
+  }
+  const node = nodeOf(round, service.nodeId);
+  const heartbeat = service.nodeId === null ? undefined : members.get(service.nodeId);
+  const managesServices =
+    heartbeat?.lrm.mode === 'active' || (heartbeat?.lrm.mode === 'maintenance' && !heartbeat.lrm.leaving);
+  if (node?.state === 'online' && heartbeat?.bootId === node.bootId && managesServices && !node.unprotected) {
+    return resume(service, service.nodeId, `${node.name} manages its services again`);
+  }
+  if (heartbeat !== undefined) return null;
+  const limitS = freezeLimitOf(state.options);
+  const ageSoFarMs = ageMs(memory, service, nowMs);
+  if (limitS === null || ageSoFarMs < limitS * 1_000 || node?.unprotected) return null;
+  const reason = `${nameOf(round, service.nodeId)} has not come back within ${limitS} s`;
+  const dead = provedDead(state, service.nodeId, service.bootId);
+  return transition(service, dead ? 'recovery' : 'fence', service.nodeId, reason);
+}
+
+function whileIgnored(service: ServiceRecord, round: Round): Command | null {
+  if (service.removing) return forget(service, round);
+  if (service.requested === 'ignored' || round.input.state.disarm !== null) return null;
+  return transition(service, 'request_start', service.nodeId, 'it is managed again');
+}

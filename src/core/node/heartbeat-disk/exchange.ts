@@ -1,0 +1,139 @@
+/**
+ * Pulses over a disk that all nodes share (§2.6). They only ever add grants. If the disk fails, hangs or is slow, that costs
+ * nobody anything as long as the network works.
+ */
+
+import { grant, noteEcho } from '../../fencing/lease.js';
+import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../../links/heartbeat-disk.js';
+import { noteForcedIndex } from '../../log/forced-quorum.js';
+import { forcedIndexField } from '../../log/log.js';
+import { isLive } from '../../log/membership.js';
+import { leads } from '../../log/replica.js';
+import type { Effect } from '../../protocol/effects.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import { isHolder, isInView, memberIds } from '../members.js';
+import { cannotRestart, mayGrantOnDisk } from './grants.js';
+import { hearOfView, withdrawal } from './isolation.js';
+
+/** Writes a pulse with the number `seq`, which was stamped just now. */
+export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
+  if (node.options.pulseDisk === null) return;
+  const { disk, grants, electorate, replica, otherIds } = cluster;
+  const { incarnation, bootId } = node.options;
+  const { view } = replica;
+  const echoes = [...grants.echoes].flatMap(([nodeId, echo]) =>
+    otherIds.includes(nodeId) ? [{ nodeId, ...echo }] : [],
+  );
+  disk.written++;
+  disk.hearing = listen(cluster, cluster.links.sentMs);
+  effects.push({
+    type: 'disk-pulse',
+    pulse: {
+      incarnation,
+      bootId,
+      number: disk.written,
+      seq,
+      electorate: electorate.version ?? '',
+      echoes,
+      leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
+      withdrawn: withdrawal(node, cluster),
+      ...(cannotRestart(cluster) && { cannotRestart: true }),
+      ...forcedIndexField(node.log),
+      hearing: disk.hearing,
+    },
+  });
+  if (view !== null && view.epoch > disk.rememberedEpoch) {
+    disk.rememberedEpoch = view.epoch;
+    effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
+  }
+}
+
+function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView {
+  const isTarget = (nodeId: number): boolean =>
+    Object.values(node.log.committed.services).some(
+      ({ targetId, targetBootId }) => targetId === nodeId && targetBootId !== null,
+    );
+  const outsideIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId));
+  const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
+  return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
+}
+
+/** Notes which agents are running, and returns which of the nodes this agent hears through the disk. */
+function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): DiskHearing {
+  const heardIds: number[] = [];
+  const missedIds: number[] = [];
+  for (const nodeId of otherIds) {
+    const peer = peers.get(nodeId);
+    if (peer === undefined || !isLive(peer, selfId, nowMs)) disk.present.delete(nodeId);
+    else if (disk.present.get(nodeId)?.incarnation !== peer.incarnation) {
+      disk.present.set(nodeId, { incarnation: peer.incarnation, sinceMs: nowMs });
+    }
+    if (isFresh(disk.slots.get(nodeId), nowMs)) heardIds.push(nodeId);
+    else if (nowMs - (disk.present.get(nodeId)?.sinceMs ?? nowMs) >= slotLifeMs) missedIds.push(nodeId);
+  }
+  return { heardIds, missedIds };
+}
+
+/**
+ * Handles what is in the slot of another node. It counts for the leases like a heartbeat.
+ *
+ * A slot keeps its content for years. So what this agent finds there first is no sign of life: its writer may have died
+ * long ago.
+ */
+export function onDiskPulse(
+  node: LocalNode,
+  cluster: ClusterPart,
+  fromId: number,
+  pulse: DiskPulse,
+  nowMs: number,
+): void {
+  const { disk, selfId, otherIds, grants, lease } = cluster;
+  if (!otherIds.includes(fromId)) return;
+  const { incarnation, number } = pulse;
+  const known = disk.slots.get(fromId);
+  const numbers = known?.numbers ?? new Map<string, number>();
+  if (number <= (numbers.get(incarnation) ?? 0)) return;
+  numbers.set(incarnation, number);
+  disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
+  noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
+  if (known === undefined) return;
+  if (mayGrantOnDisk(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, incarnation, pulse.seq, nowMs);
+  const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);
+  if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, pulse.electorate);
+  hearOfView(node, cluster, fromId, pulse, nowMs);
+}
+
+/** A slot that has not changed for longer than this says nothing about now. A slow disk may need some seconds. */
+export const slotLifeMs = 12_000;
+
+function isFresh(slot: DiskSlot | undefined, nowMs: number): boolean {
+  return slot?.atMs != null && nowMs - slot.atMs < slotLifeMs;
+}
+
+/** Heartbeats and pulses come every second. */
+const networkSilentMs = 5_000;
+
+/**
+ * Returns for how long no other node was heard over the network, if some are heard over the disk now; null if one of the two
+ * is not so.
+ */
+export function withoutNetworkMs({ disk, links, heardMs, otherIds }: ClusterPart, nowMs: number): number | null {
+  if (![...disk.slots.values()].some((slot) => isFresh(slot, nowMs))) return null;
+  const lastMs = Math.max(
+    links.startedMs,
+    ...otherIds.map((id) => Math.max(heardMs.get(id) ?? 0, links.heard.get(id)?.atMs ?? 0)),
+  );
+  return nowMs - lastMs < networkSilentMs ? null : nowMs - lastMs;
+}
+
+/** The last pulses of a dying node arrive this long after its last heartbeat at most. */
+const lastPulsesMs = 5_000;
+
+/**
+ * True if the agent of a node is certain to live although corosync does not reach it: its pulses go on, over the network or
+ * over the disk.
+ */
+export function livesOutside({ disk, links, heardMs }: ClusterPart, nodeId: number, nowMs: number): boolean {
+  const pulseMs = Math.max(disk.slots.get(nodeId)?.atMs ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+  return nowMs - pulseMs < slotLifeMs && pulseMs - (heardMs.get(nodeId) ?? 0) > lastPulsesMs;
+}

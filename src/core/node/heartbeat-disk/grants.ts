@@ -1,0 +1,82 @@
+/** Which nodes get leases over the heartbeat disk (§2.6). Besides the members of the last view, some nodes outside it are kept. */
+
+import { silenceMs, slowRenewalMs } from '../../fencing/lease.js';
+import { hasCaughtUp } from '../../log/replica.js';
+import type { ServiceRecord } from '../../state/cluster-state.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import { isHolder } from '../members.js';
+import { isBarred, mayGrant } from '../pulses.js';
+
+/**
+ * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it, or if it keeps the sender. That
+ * is safe for the same reason as `isGranting`: the break is shorter than the silence after which the sender is declared fenced.
+ *
+ * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first has to catch
+ * up in a view, which settles any declaration that rests on that report.
+ */
+export function mayGrantOnDisk(
+  node: LocalNode,
+  cluster: ClusterPart,
+  fromId: number,
+  sender: { readonly incarnation: string; readonly bootId: string },
+  nowMs: number,
+): boolean {
+  if (mayGrant(node, cluster, fromId, sender, nowMs)) return true;
+  const known = node.log.committed.nodes[fromId];
+  if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
+  if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
+  if (isReleasedArmed(node, cluster, fromId)) return true;
+  const isKept = isStalled(cluster) || isKeptByOption(node, cluster, fromId);
+  return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
+}
+
+/**
+ * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long then,
+ * because nobody waits for the silence of this boot.
+ */
+export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
+  return cluster.disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !isHolder(node, cluster, nodeId);
+}
+
+/** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */
+function isStalled({ replica, progress, lease }: ClusterPart): boolean {
+  const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
+  return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
+}
+
+/**
+ * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them would run
+ * nowhere: the node cannot restart it, or it is between two nodes, about to start or waits for the node to be fenced, of which
+ * the node may never have heard.
+ */
+export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
+  if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
+  if (nodeId === cluster.selfId ? cannotRestart(cluster) : cluster.disk.slots.get(nodeId)?.pulse.cannotRestart)
+    return false;
+  const isPending = ({ state, running }: ServiceRecord): boolean =>
+    state === 'relocate' || state === 'request_stop' || state === 'fence' || (state === 'started' && !running);
+  return !Object.values(log.committed.services).some(
+    (service) => service.nodeId === nodeId && service.requested === 'started' && isPending(service),
+  );
+}
+
+/** Returns how long the longest break between two grants to a node outside the view may be. 0: no node is kept. */
+export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): number {
+  if (options.pulseDisk === null) return 0;
+  if (isStalled(cluster)) return cluster.lease.leaseMs;
+  return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
+}
+
+/**
+ * Outside a view, an agent restarts only what it has seen running (lrm/standing.ts), and only until it gives up or begins to hand
+ * its resources over.
+ */
+export function cannotRestart({ replica, lrm, isolation }: ClusterPart): boolean {
+  const isDown = ({ sid, state }: ServiceRecord): boolean => {
+    const local = lrm.services.get(sid);
+    if (state !== 'started' || local === undefined || local.condition === 'running') return false;
+    if (isolation.phase !== 'none') return true;
+    return local.failure !== null || (local.condition === 'stopped' && local.runningSinceMs === 0);
+  };
+  return !hasCaughtUp(replica) && lrm.mine.some(isDown);
+}

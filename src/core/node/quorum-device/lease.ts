@@ -1,0 +1,65 @@
+/**
+ * A lease by the vote of a quorum device needs the echo of every participant (§3). An agent that is frozen or has no view echoes
+ * nothing, and must not cost more than one that is off. So its echo is waived where it cannot be counting this node's silence.
+ *
+ * Both sides judge by the order in which corosync delivers heartbeats, which is the same for them while the ring works. A
+ * corosync that wakes may hand back a node's own old heartbeats alone, so nothing from before the present hold is evidence.
+ */
+
+import { isHeld } from '../../fencing/lease.js';
+import { protocolOf } from '../../log/compatibility.js';
+import { type Peer, silentAfterMs } from '../../log/membership.js';
+import { unprovedMs } from '../../log/quorum-hold.js';
+import { deviceCounts, type ViewContext } from '../../log/replica.js';
+import type { Heartbeat } from '../../protocol/messages.js';
+import { isHeldByOther } from '../../state/cluster-state.js';
+import { hasDevice } from '../../state/electorate.js';
+import { firstRecordedVersion } from '../../versions.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+
+/** After `silentAfterMs` without a proof of quorum, an agent restarts its takeover timers. The margin covers clock drift. */
+const frozenMs = silentAfterMs + 500;
+
+/** Returns the agents that have to echo a heartbeat beside the vote of the device; null if that vote gives no lease now. */
+export function echoersOf({ electorate, replica, lease }: ClusterPart, context: ViewContext): number[] | null {
+  const { view, hold } = replica;
+  // During a gap, the others may have declared this node fenced. They need not be there to tell it.
+  const isStale = view !== null && hold.brokenEpoch >= view.epoch && !isHeld(lease, context.nowMs);
+  return deviceCounts(electorate, context) && !isStale ? [...context.participants.keys()] : null;
+}
+
+/** Must be called when a heartbeat of this node has proved its quorum. */
+export function waiveEchoes(
+  { lease, replica, peers, electorate }: ClusterPart,
+  { seq }: Heartbeat,
+  nowMs: number,
+): void {
+  const { view, hold } = replica;
+  if (!hasDevice(electorate)) return;
+  // After a lapse, the members of its view may have declared this node fenced, and it would start what that view assigns to it.
+  const objectors = view === null || isHeld(lease, nowMs) ? [] : view.members;
+  for (const peer of peers.values()) {
+    if (peer.nodeId === lease.selfId || objectors.some(({ nodeId }) => nodeId === peer.nodeId)) continue;
+    const isListening = grantsByListening(peer) && Math.min(hold.provedMs, peer.heardMs) > (hold.sinceMs ?? nowMs);
+    if (isListening || unprovedMs(hold, peer) > frozenMs) lease.waived.set(peer.nodeId, seq);
+  }
+}
+
+/** Must be called for each heartbeat of another node. While this agent has no view, hearing one counts as a grant. */
+export function noteWaiver(
+  { log }: LocalNode,
+  cluster: ClusterPart,
+  fromId: number,
+  heartbeat: Heartbeat,
+  nowMs: number,
+): void {
+  const self = cluster.peers.get(cluster.selfId);
+  if (self === undefined || !grantsByListening(self) || protocolOf(heartbeat) < firstRecordedVersion) return;
+  // The silence towards a node id has to count for the machine that had it before. The new one runs nothing.
+  if (hasDevice(cluster.electorate) && !isHeldByOther(log.committed, fromId, heartbeat.bootId))
+    cluster.grants.waivedMs.set(fromId, nowMs);
+}
+
+function grantsByListening({ heartbeat }: Peer): boolean {
+  return heartbeat?.epoch === 0 && protocolOf(heartbeat) >= firstRecordedVersion;
+}

@@ -1,0 +1,83 @@
+import type { ErrorCode } from '../errors.js';
+import type { DiskPulse } from '../links/heartbeat-disk.js';
+import type { Pulse } from '../links/links.js';
+import type { ApplyResult, ServiceRecord } from '../state/cluster-state.js';
+import type { FenceDevice, PowerAction } from '../state/fence-devices.js';
+import type { DurableRecord } from './durable-record.js';
+import type { Entry, Message, ViewMember } from './messages.js';
+
+/**
+ * A thing that the core asks the agent to do. The core has no I/O of its own: `step` returns a list of effects, and the
+ * agent carries them out in that order.
+ */
+export type Effect =
+  /** Send the message to all agents, this one included. */
+  | { readonly type: 'send'; readonly message: Message }
+  /** Send the pulse to that node, directly and not through corosync. */
+  | { readonly type: 'pulse'; readonly toId: number; readonly pulse: Pulse }
+  /** Write the pulse into this node's slot on the pulse disk. */
+  | { readonly type: 'disk-pulse'; readonly pulse: DiskPulse }
+  /** Store the view for the next agent (`LastView`). If that fails, it is only missing. */
+  | { readonly type: 'remember-view'; readonly epoch: number; readonly members: readonly ViewMember[] }
+  /** Stop corosync on this node. `returns` has to survive a reset, together with corosync's configuration. */
+  | { readonly type: 'corosync-stop'; readonly returns: number }
+  | { readonly type: 'corosync-start' }
+  /** Write the record to disk. Then report `saved` with the same record, or `save-failed`. */
+  | { readonly type: 'save'; readonly record: DurableRecord }
+  /** A command was committed and applied on this node. */
+  | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult }
+  /** A request of this node was not taken and will never be in the log. */
+  | { readonly type: 'refused'; readonly requestId: string; readonly code: ErrorCode; readonly message: string }
+  /** Start, stop, monitor or migrate a resource. Then report the `outcome`. */
+  | {
+      readonly type: 'operate';
+      readonly operationId: number;
+      readonly operation: Operation;
+      readonly service: ServiceRecord;
+      /** Longest time that the operation may take; null for the default of the resource agent. */
+      readonly timeoutMs: number | null;
+      /** The node to migrate to; null for other operations. */
+      readonly targetId: number | null;
+      /** The service has arrived by a move while an error of its storage had paused it, and has to go on. */
+      readonly isToResume: boolean;
+    }
+  /** Cancel a migration. Its `outcome` is still expected. This may come more than once. */
+  | { readonly type: 'cancel'; readonly operationId: number }
+  /** This node is ready to go down. `clean` tells that nothing runs on it any more. */
+  | { readonly type: 'prepared'; readonly clean: boolean }
+  | { readonly type: 'watchdog-arm'; readonly leaseDeadlineMs: number }
+  | { readonly type: 'watchdog-extend'; readonly leaseDeadlineMs: number }
+  | { readonly type: 'watchdog-release' }
+  /** Have a fence device switch a machine, or read its state. Then report `powered`. */
+  | {
+      readonly type: 'power';
+      readonly callId: number;
+      readonly device: Pick<FenceDevice, 'agent' | 'parameters'>;
+      readonly action: PowerAction;
+      readonly limitMs: number;
+    }
+  /** Reset this machine now. */
+  | { readonly type: 'watchdog-reset'; readonly reason: string }
+  /** Write down why this node may be reset soon, while there is still time. */
+  | { readonly type: 'last-words' }
+  | { readonly type: 'notice'; readonly notice: Notice };
+
+export type Operation = 'start' | 'stop' | 'monitor' | 'migrate';
+
+/** One sentence for the log and for the event stream of the status socket. */
+export interface Notice {
+  readonly kind: 'service' | 'node' | 'lease' | 'watchdog' | 'view' | 'cluster' | 'store';
+  readonly level: 'info' | 'warn' | 'error';
+  readonly text: string;
+  readonly detail: Readonly<Record<string, string | number | boolean | null>>;
+}
+
+export function notice(
+  effects: Effect[],
+  kind: Notice['kind'],
+  level: Notice['level'],
+  text: string,
+  detail: Notice['detail'] = {},
+): void {
+  effects.push({ type: 'notice', notice: { kind, level, text, detail } });
+}

@@ -1,0 +1,162 @@
+/**
+ * Applies the commands of the log to the state, one at a time and in place. A refused command changes nothing. The
+ * result depends on nothing but the arguments of `apply`, so the same log gives the same state on every node.
+ */
+
+import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
+import { judgeDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
+import {
+  exposeNode,
+  fenceNode,
+  forgetCrashes,
+  forgetNode,
+  protectNode,
+  raiseNode,
+  releaseNode,
+  setMaintenance,
+  setNodeState,
+} from './nodes.js';
+import {
+  arm,
+  disarm,
+  finishDisarm,
+  raiseVersion,
+  removeGroup,
+  removeRule,
+  setGroup,
+  setOptions,
+  setRule,
+} from './policies.js';
+import {
+  addResource,
+  dropOrder,
+  forgetService,
+  orderMove,
+  removeResource,
+  setResource,
+  stopResource,
+} from './resources.js';
+import { expireRescue, markRunning, moveService, noteFound, recordDisks } from './services.js';
+
+export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
+  const result = dispatch(state, command, index);
+  if (result.ok && configurationCommands.has(command.type)) state.configurationIndex = index;
+  if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
+  return result;
+}
+
+/** Applies a command to a copy of the state. */
+export function tryOut(
+  state: ClusterState,
+  command: Command,
+): { readonly result: ApplyResult; readonly after: ClusterState } {
+  // A flat copy is enough, because commands replace records and never modify them.
+  const after: ClusterState = {
+    ...state,
+    nodes: { ...state.nodes },
+    services: { ...state.services },
+    groups: { ...state.groups },
+    rules: { ...state.rules },
+  };
+  return { result: apply(after, command, Number.MAX_SAFE_INTEGER), after };
+}
+
+/** Commands that may change the result of `compileRules`, or other input of placement. */
+const configurationCommands: ReadonlySet<Command['type']> = new Set<Command['type']>([
+  'resource-add',
+  'resource-set',
+  'resource-remove',
+  'service-forget',
+  'group-set',
+  'group-remove',
+  'rule-set',
+  'rule-remove',
+  'options-set',
+]);
+
+/** Commands after which a service may run, or no longer run, on some node. */
+const placementCommands: ReadonlySet<Command['type']> = new Set<Command['type']>([
+  'node-fenced',
+  'node-released',
+  'service-state',
+  'service-running',
+  'service-forget',
+]);
+
+function dispatch(state: ClusterState, command: Command, index: number): ApplyResult {
+  switch (command.type) {
+    case 'resource-add':
+      return addResource(state, command, index);
+    case 'resource-set':
+      return setResource(state, command, index);
+    case 'resource-remove':
+      return removeResource(state, command);
+    case 'resource-stop':
+      return stopResource(state, command);
+    case 'resource-move':
+      return orderMove(state, command);
+    case 'group-set':
+      return setGroup(state, command);
+    case 'group-remove':
+      return removeGroup(state, command.name);
+    case 'rule-set':
+      return setRule(state, command);
+    case 'rule-remove':
+      return removeRule(state, command.id);
+    case 'options-set':
+      return setOptions(state, command.changes);
+    case 'node-maintenance':
+      return setMaintenance(state, command.nodeId, command.enabled);
+    case 'disarm':
+      return disarm(state, command.mode, index);
+    case 'disarmed':
+      return finishDisarm(state, command.expectIndex);
+    case 'arm':
+      return arm(state, index);
+    case 'cluster-version':
+      return raiseVersion(state, command.version);
+    case 'quorum-forced':
+      return done;
+    case 'electorate':
+      state.electorate = command.electorate;
+      return done;
+    case 'node-up':
+      return raiseNode(state, command);
+    case 'node-state':
+      return setNodeState(state, command.nodeId, command.state);
+    case 'node-fenced':
+      return fenceNode(state, command, index);
+    case 'node-released':
+      return releaseNode(state, command.nodeId, command.bootId, index);
+    case 'node-protected':
+      return protectNode(state, command.nodeId, command.bootId);
+    case 'node-unprotected':
+      return exposeNode(state, command);
+    case 'node-forget':
+      return forgetNode(state, command.nodeId);
+    case 'node-stable':
+      return forgetCrashes(state, command.nodeId);
+    case 'node-power':
+      return stepPower(state, command);
+    case 'fence-device-set':
+      return setDevice(state, command.device, command.mode);
+    case 'fence-device-remove':
+      return removeDevice(state, command.id);
+    case 'fence-device-judged':
+      return judgeDevices(state, command);
+    case 'service-state':
+      return moveService(state, command, index);
+    case 'service-order-dropped':
+      return dropOrder(state, command);
+    case 'service-found':
+      return noteFound(state, command);
+    case 'service-rescue-expired':
+      return expireRescue(state, command.sid, command.expectUid);
+    case 'service-disks-located':
+      return recordDisks(state, command);
+    case 'service-running':
+      return markRunning(state, command.sid, command.uid);
+    case 'service-forget':
+      return forgetService(state, command.sid, command.expectUid);
+  }
+}

@@ -1,0 +1,204 @@
+/** Commands about nodes: they come up, are lost, are declared fenced, shut down, and go into maintenance. */
+
+import {
+  type ApplyResult,
+  type ClusterState,
+  type Command,
+  done,
+  isHeldByOther,
+  limits,
+  type NodeRecord,
+  provedDead,
+  refuse,
+  type ServiceRecord,
+} from '../cluster-state.js';
+import { devicesOf } from '../fence-devices.js';
+import { managesWorkloads } from '../needed-version.js';
+import { mayRun, needsFencing } from '../service-states.js';
+import { powerUnderWay, removeDevice } from './fence-devices.js';
+
+export function noSuchNode(nodeId: number): ApplyResult {
+  return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}: 'holdfast status' lists the nodes`);
+}
+
+export function raiseNode(state: ClusterState, command: Command & { type: 'node-up' }): ApplyResult {
+  const { nodeId, name, bootId, fenceBoundMs } = command;
+  const old = state.nodes[nodeId];
+  if (old?.fencedBootIds.includes(bootId)) {
+    return refuse('HF_CONFLICT', `${name} was declared fenced in this boot (${bootId}): it has to reboot first`);
+  }
+  if (isHeldByOther(state, nodeId, bootId)) {
+    return refuse('HF_CONFLICT', `another machine had the node id of ${name}, and may still run services`);
+  }
+  const lost = Object.values(state.services).some((service) => mayRunInOtherBoot(state, service, nodeId, bootId));
+  if (lost)
+    return refuse('HF_CONFLICT', `${name} held services in an earlier boot, which has to be declared fenced first`);
+  const sameBoot = old?.bootId === bootId;
+  state.nodes[nodeId] = {
+    nodeId,
+    name,
+    bootId,
+    fenceBoundMs,
+    state: 'online',
+    fencedBootIds: old?.fencedBootIds ?? [],
+    // A node that was removed from the cluster has been emptied for that, and begins anew.
+    maintenance: old !== undefined && old.state !== 'gone' && old.maintenance,
+    releasedBootId: null,
+    // Nothing runs in a new boot yet, and nothing will be started in it without a watchdog.
+    unprotected: sameBoot && (old?.unprotected ?? false),
+    ...(old?.power === undefined ? {} : { power: old.power }),
+    ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
+  };
+  if (old !== undefined && !sameBoot) forgetFailures(state, nodeId);
+  return done;
+}
+
+/** A service that failed to start on the node may start there after the reboot. */
+function forgetFailures(state: ClusterState, nodeId: number): void {
+  for (const service of Object.values(state.services)) {
+    if (service.failedStarts > 0 || !service.failedNodeIds.includes(nodeId)) continue;
+    const failedNodeIds = service.failedNodeIds.filter((id) => id !== nodeId);
+    state.services[service.sid] = { ...service, failedNodeIds };
+  }
+}
+
+/** True if the service may still run in another boot of the node, which is not proved dead. */
+function mayRunInOtherBoot(state: ClusterState, service: ServiceRecord, nodeId: number, bootId: string): boolean {
+  if (!needsFencing(service.state)) return false;
+  const asHost = service.nodeId === nodeId && service.bootId !== bootId && !provedDead(state, nodeId, service.bootId);
+  const asTarget =
+    service.targetId === nodeId &&
+    service.targetBootId !== null &&
+    service.targetBootId !== bootId &&
+    !provedDead(state, nodeId, service.targetBootId);
+  return asHost || asTarget;
+}
+
+export function setNodeState(state: ClusterState, nodeId: number, to: 'unknown' | 'fence' | 'gone'): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined) return noSuchNode(nodeId);
+  state.nodes[nodeId] = { ...node, state: to };
+  return done;
+}
+
+export function fenceNode(state: ClusterState, command: Command & { type: 'node-fenced' }, index: number): ApplyResult {
+  const { nodeId, bootId, proof } = command;
+  const node = state.nodes[nodeId];
+  if (node === undefined || node.bootId !== bootId) {
+    return refuse('HF_NOT_FOUND', `node ${nodeId} is no longer in boot ${bootId}`);
+  }
+  if (proof === 'takeover' && node.unprotected) {
+    return refuse(
+      'HF_CONFLICT',
+      `${node.name} had no armed watchdog when it was lost, so waiting does not prove that it was reset`,
+    );
+  }
+  if (proof === 'operator' && node.state === 'online') {
+    return refuse('HF_CONFLICT', `${node.name} is online, so its machine is not off: check the name of the node`);
+  }
+  if (proof === 'device' && node.state === 'online') {
+    return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices say that it is off`);
+  }
+  const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
+  const isCrash = managesWorkloads(state) && !node.maintenance && !provedDead(state, nodeId, bootId);
+  state.nodes[nodeId] = {
+    ...node,
+    state: node.state === 'gone' ? 'gone' : 'unknown',
+    fencedBootIds,
+    ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
+  };
+  for (const service of Object.values(state.services)) {
+    if (service.nodeId === nodeId && service.bootId === bootId && needsFencing(service.state)) {
+      // The new uid makes the target of a move check again, because the service may have arrived since its last answer.
+      state.services[service.sid] = { ...service, state: 'fence', uid: index, running: false };
+    }
+    // A service that is not managed had no watchdog, so waiting does not prove that it stopped. The other proofs do.
+    const isUnmanaged = service.nodeId === nodeId && service.bootId === bootId && !mayRun(service.state);
+    if (isUnmanaged && proof !== 'takeover') state.services[service.sid] = { ...service, bootId: null };
+  }
+  return done;
+}
+
+/**
+ * The node has said that it runs nothing, so its services can be recovered without fencing. Frozen services stay as
+ * they are and wait for the node.
+ */
+export function releaseNode(state: ClusterState, nodeId: number, bootId: string, index: number): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
+  // A node that goes down usually says so while it is in the view. One that is cut off says so over the pulse disk.
+  const why = node.state === 'unknown' ? 'runs nothing any more' : 'has shut down with nothing running';
+  const reason = `${node.name} ${why}`;
+  state.nodes[nodeId] = { ...node, state: 'unknown', releasedBootId: bootId };
+  for (const service of Object.values(state.services)) {
+    if (service.nodeId !== nodeId || service.bootId !== bootId || !needsFencing(service.state)) continue;
+    if (service.state === 'migrate') continue;
+    if (service.targetBootId !== null) {
+      // It may already have arrived on the target of its move. The new uid makes the target check again.
+      state.services[service.sid] = { ...service, uid: index };
+      continue;
+    }
+    state.services[service.sid] = {
+      ...service,
+      state: 'recovery',
+      bootId: null,
+      targetId: null,
+      uid: index,
+      running: false,
+      reason,
+    };
+  }
+  return done;
+}
+
+export function protectNode(state: ClusterState, nodeId: number, bootId: string): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
+  if (state.disarm?.phase === 'disarmed') return refuse('HF_CONFLICT', 'the cluster is disarmed');
+  const { isEnded: _, ...rest } = node;
+  state.nodes[nodeId] = { ...rest, unprotected: false };
+  return done;
+}
+
+export function exposeNode(state: ClusterState, command: Command & { type: 'node-unprotected' }): ApplyResult {
+  const { nodeId, bootId, isEnded } = command;
+  const node = state.nodes[nodeId];
+  if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
+  state.nodes[nodeId] = { ...node, unprotected: true, ...(isEnded === undefined ? {} : { isEnded }) };
+  return done;
+}
+
+export function setMaintenance(state: ClusterState, nodeId: number, enabled: boolean): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined) return noSuchNode(nodeId);
+  // Services would move there just before it is switched off.
+  if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
+  state.nodes[nodeId] = { ...node, maintenance: enabled };
+  // Whoever ends a maintenance has repaired the node.
+  return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;
+}
+
+export function forgetCrashes(state: ClusterState, nodeId: number): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined) return noSuchNode(nodeId);
+  const { crashes: _, ...rest } = node;
+  state.nodes[nodeId] = rest;
+  return done;
+}
+
+export function forgetNode(state: ClusterState, nodeId: number): ApplyResult {
+  const node: NodeRecord | undefined = state.nodes[nodeId];
+  if (node === undefined) return noSuchNode(nodeId);
+  if (node.state !== 'gone' || isMentioned(state, nodeId))
+    return refuse('HF_CONFLICT', `${node.name} is still in corosync's node list, or has services`);
+  delete state.nodes[nodeId];
+  for (const { id } of devicesOf(state, nodeId)) removeDevice(state, id);
+  return done;
+}
+
+/** True if a service was there last, is moving there, or will return there. */
+export function isMentioned(state: ClusterState, nodeId: number): boolean {
+  return Object.values(state.services).some(
+    (service) => service.nodeId === nodeId || service.targetId === nodeId || service.maintenanceNodeId === nodeId,
+  );
+}

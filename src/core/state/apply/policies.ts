@@ -1,0 +1,113 @@
+/** Commands about groups, rules and options, and the commands that disarm and arm the cluster. */
+
+import {
+  type ApplyResult,
+  type ClusterState,
+  type Command,
+  done,
+  limits,
+  refuse,
+  refuseTooLarge,
+  sizeOfGroup,
+  sizeOfRule,
+} from '../cluster-state.js';
+import { managesWorkloads } from '../needed-version.js';
+import type { ClusterOptions } from '../settings.js';
+
+export function setGroup(state: ClusterState, { group, mode }: Command & { type: 'group-set' }): ApplyResult {
+  const exists = state.groups[group.name] !== undefined;
+  if (mode === 'add' && exists) {
+    return refuse('HF_EXISTS', `group ${group.name} already exists: change it with 'holdfast groupset ${group.name}'`);
+  }
+  if (mode === 'set' && !exists) return noSuchGroup(group.name);
+  if (!exists && Object.keys(state.groups).length >= limits.groups) {
+    return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.groups} groups: remove one first`);
+  }
+  const former = state.groups[group.name];
+  const tooLarge = refuseTooLarge(state, former === undefined ? 0 : sizeOfGroup(former), sizeOfGroup(group));
+  if (tooLarge !== null) return tooLarge;
+  state.groups[group.name] = group;
+  return done;
+}
+
+function noSuchGroup(name: string): ApplyResult {
+  return refuse('HF_NOT_FOUND', `there is no group ${name}: 'holdfast groupconfig' lists them`);
+}
+
+export function removeGroup(state: ClusterState, name: string): ApplyResult {
+  if (state.groups[name] === undefined) return noSuchGroup(name);
+  const user = Object.values(state.services).find((service) => service.group === name);
+  if (user !== undefined) {
+    return refuse('HF_CONFLICT', `${user.sid} is in group ${name}: run 'holdfast set ${user.sid} --unset group' first`);
+  }
+  delete state.groups[name];
+  return done;
+}
+
+export function setRule(state: ClusterState, { rule, mode }: Command & { type: 'rule-set' }): ApplyResult {
+  const exists = state.rules[rule.id] !== undefined;
+  if (mode === 'add' && exists) {
+    return refuse('HF_EXISTS', `rule ${rule.id} already exists: change it with 'holdfast rules set'`);
+  }
+  if (mode === 'set' && !exists) return noSuchRule(rule.id);
+  if (!exists && Object.keys(state.rules).length >= limits.rules) {
+    return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.rules} rules: remove one first`);
+  }
+  const former = state.rules[rule.id];
+  const tooLarge = refuseTooLarge(state, former === undefined ? 0 : sizeOfRule(former), sizeOfRule(rule));
+  if (tooLarge !== null) return tooLarge;
+  state.rules[rule.id] = rule;
+  return done;
+}
+
+function noSuchRule(id: string): ApplyResult {
+  return refuse('HF_NOT_FOUND', `there is no rule ${id}: 'holdfast rules list' shows them`);
+}
+
+export function removeRule(state: ClusterState, id: string): ApplyResult {
+  if (state.rules[id] === undefined) return noSuchRule(id);
+  delete state.rules[id];
+  return done;
+}
+
+export function setOptions(state: ClusterState, changes: Partial<ClusterOptions>): ApplyResult {
+  state.options = { ...state.options, ...changes };
+  return done;
+}
+
+export function disarm(state: ClusterState, mode: 'freeze' | 'ignore', index: number): ApplyResult {
+  if (state.disarm !== null) {
+    return refuse(
+      'HF_EXISTS',
+      `the cluster is already ${state.disarm.phase} (${state.disarm.mode}): run 'holdfast arm' first`,
+    );
+  }
+  state.disarm = { mode, phase: 'disarming', index };
+  return done;
+}
+
+/**
+ * From now on nodes may release their watchdogs although services run. Until a node has armed its watchdog again,
+ * waiting does not prove that it was reset.
+ */
+export function finishDisarm(state: ClusterState, expectIndex: number): ApplyResult {
+  if (state.disarm?.index !== expectIndex) return refuse('HF_CONFLICT', 'the cluster was armed in the meantime');
+  state.disarm = { ...state.disarm, phase: 'disarmed' };
+  for (const node of Object.values(state.nodes)) state.nodes[node.nodeId] = { ...node, unprotected: true };
+  return done;
+}
+
+export function arm(state: ClusterState, index: number): ApplyResult {
+  if (state.disarm === null) return refuse('HF_EXISTS', 'the cluster is already armed');
+  state.disarm = null;
+  state.armedIndex = index;
+  return done;
+}
+
+export function raiseVersion(state: ClusterState, version: number): ApplyResult {
+  // Its resources were placed without a memory limit, and their owner may rely on that.
+  if (!managesWorkloads(state) && Object.keys(state.services).length > 0)
+    state.options = { ...state.options, overcommit: true };
+  state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
+  return done;
+}

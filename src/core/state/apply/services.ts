@@ -1,0 +1,195 @@
+/**
+ * Commands about the state of services: the manager's decisions. Every node checks them against the safety rule (§2)
+ * here, so a wrong decision of the manager is refused instead of carried out.
+ */
+
+import {
+  type ApplyResult,
+  type ClusterState,
+  type Command,
+  done,
+  isToBeKilled,
+  provedDead,
+  refuse,
+  refuseTooLarge,
+  type ServiceRecord,
+  sizeOfResource,
+  unmanagedIsGone,
+} from '../cluster-state.js';
+import { tracksOwnership } from '../needed-version.js';
+import { isTransition, mayRun } from '../service-states.js';
+import { noSuchResource } from './resources.js';
+
+type Move = Command & { type: 'service-state' };
+
+export function moveService(state: ClusterState, command: Move, index: number): ApplyResult {
+  const service = state.services[command.sid];
+  if (service === undefined) return noSuchResource(command.sid);
+  if (service.uid !== command.expectUid) return refuse('HF_CONFLICT', `${command.sid} has changed in the meantime`);
+  if (!isTransition(service.state, command.state)) {
+    return refuse('HF_ARGUMENT', `${command.sid} cannot change from ${service.state} to ${command.state}`);
+  }
+  const breach = breachOf(state, service, command);
+  if (breach !== null) return refuse('HF_ARGUMENT', breach);
+  const bootId = bootFor(state, service, command);
+  if (mayRun(command.state) && bootId === null) {
+    return refuse('HF_ARGUMENT', `node ${command.nodeId} cannot run ${command.sid}, because it is not online`);
+  }
+  const target = targetFor(state, service, command);
+  if (command.state === 'migrate' && target.targetBootId === null) {
+    return refuse('HF_ARGUMENT', `node ${command.targetId} cannot take ${command.sid}, because it is not online`);
+  }
+  const { hasVanished, isToResume: wasToResume } = service;
+  const { isToResume = wasToResume, ...memo } = command.memo;
+  state.services[command.sid] = {
+    ...without(service, ['rescue', 'hasVanished', 'isToResume']),
+    ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
+    ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
+    ...memo,
+    ...target,
+    state: command.state,
+    nodeId: command.nodeId,
+    bootId,
+    uid: index,
+    running: false,
+    reason: command.reason,
+    order: null,
+    stopTimeoutS: command.state === 'stopped' ? null : service.stopTimeoutS,
+    stopFailed: command.state === 'error' && (service.state === 'request_stop' || isToBeKilled(service)),
+    // While it was ignored it may have been started anywhere, so the nodes have to check again.
+    addedIndex: service.state === 'ignored' ? index : service.addedIndex,
+  };
+  return done;
+}
+
+/** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
+function without(service: ServiceRecord, names: readonly ('rescue' | 'hasVanished' | 'isToResume')[]): ServiceRecord {
+  if (names.every((name) => service[name] === undefined)) return service;
+  const copy = { ...service };
+  for (const name of names) delete copy[name];
+  return copy;
+}
+
+function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {
+  const isStoppedByOperator = state === 'request_start' && command.state === 'stopped' && requested !== 'started';
+  return command.state === 'started' || command.state === 'ignored' || isStoppedByOperator;
+}
+
+/** From here on, a pause may be the operator's. */
+function isLeftToOperator({ requested }: ServiceRecord, { state }: Move): boolean {
+  return state === 'ignored' || (state === 'stopped' && requested !== 'started');
+}
+
+/** Returns how the command would break the safety rule (§2), or null if it does not. */
+function breachOf(state: ClusterState, service: ServiceRecord, command: Move): string | null {
+  const { sid, nodeId, bootId, targetId } = service;
+  if (command.state === 'recovery') return breachOfRecovery(state, service);
+  const staysOnNode = command.nodeId === nodeId && mayRun(command.state);
+  if (!mayRun(service.state) || staysOnNode) {
+    const isRevived = service.state === 'fence' && staysOnNode && provedDead(state, nodeId, bootId);
+    return isRevived ? `node ${nodeId} was declared fenced: ${sid} can only be recovered` : null;
+  }
+  if (service.state === 'error' && command.state === 'stopped') {
+    return provedDead(state, nodeId, bootId) ? null : `${sid} may still run on node ${nodeId}`;
+  }
+  // The manager sends these commands when the node has answered that it no longer runs the service.
+  if (!mayRun(command.state)) return null;
+  const isMoving = service.state === 'migrate' || service.state === 'relocate' || service.state === 'fence';
+  if (!isMoving || command.nodeId !== targetId) return `${sid} may still run on node ${nodeId}`;
+  if (service.state !== 'fence' || provedDead(state, nodeId, bootId)) return null;
+  // The node is back, so it has answered that the service has left it.
+  return state.nodes[nodeId ?? 0]?.state === 'online' ? null : `${sid} may still run on node ${nodeId}`;
+}
+
+/**
+ * A service can be recovered when neither its node nor the target of its move can run it. In `migrate` the node has
+ * already answered that the service has left. In `fence` a target that is online has answered that it never arrived.
+ */
+function breachOfRecovery(state: ClusterState, service: ServiceRecord): string | null {
+  const { sid, nodeId, bootId, targetId, targetBootId } = service;
+  const targetDead = targetBootId === null || provedDead(state, targetId, targetBootId);
+  const targetAnswers = targetId !== null && state.nodes[targetId]?.state === 'online';
+  if (service.state !== 'migrate' && !provedDead(state, nodeId, bootId)) return `node ${nodeId} is not declared fenced`;
+  return targetDead || (targetAnswers && service.state === 'fence') ? null : `${sid} may run on node ${targetId}`;
+}
+
+/** Returns the new value of the service's `bootId`. */
+function bootFor(state: ClusterState, service: ServiceRecord, command: Move): string | null {
+  const isGone = mayRun(service.state) ? provedDead : unmanagedIsGone;
+  const known = isGone(state, service.nodeId, service.bootId) ? null : service.bootId;
+  if (command.nodeId === null) return null;
+  if (command.state === 'ignored') return known;
+  // A service that was ignored may still run on its node until the node has checked.
+  if (!mayRun(command.state)) return mayRun(service.state) || command.nodeId !== service.nodeId ? null : known;
+  if (command.state === 'fence') return service.bootId;
+  if (mayRun(service.state) && service.nodeId === command.nodeId && service.state !== 'error' && known !== null)
+    return known;
+  if (service.targetBootId !== null && service.targetId === command.nodeId) {
+    return provedDead(state, service.targetId, service.targetBootId) ? null : service.targetBootId;
+  }
+  return canHold(state, command.nodeId) ? (state.nodes[command.nodeId]?.bootId ?? null) : null;
+}
+
+function canHold(state: ClusterState, nodeId: number): boolean {
+  const node = state.nodes[nodeId];
+  return node?.state === 'online' && !node.fencedBootIds.includes(node.bootId);
+}
+
+type Target = Pick<ServiceRecord, 'targetId' | 'targetBootId'>;
+
+function targetFor(state: ClusterState, service: ServiceRecord, command: Move): Target {
+  const none = { targetId: null, targetBootId: null };
+  if (command.targetId === null) return none;
+  if (command.state === 'relocate') return { targetId: command.targetId, targetBootId: null };
+  if (command.state === 'fence') return { targetId: service.targetId, targetBootId: service.targetBootId };
+  if (command.state !== 'migrate') return none;
+  const bootId = canHold(state, command.targetId) ? (state.nodes[command.targetId]?.bootId ?? null) : null;
+  return { targetId: command.targetId, targetBootId: bootId };
+}
+
+/** Notes that a service runs on a node to which it is not assigned. This prevents a start on another node. */
+export function noteFound(state: ClusterState, command: Command & { type: 'service-found' }): ApplyResult {
+  const { sid, expectUid, nodeId } = command;
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const node = state.nodes[nodeId];
+  if (mayRun(service.state) || node === undefined) {
+    return refuse('HF_ARGUMENT', `${sid} is in state ${service.state}, so it is known where it runs`);
+  }
+  state.services[sid] = { ...service, nodeId, bootId: node.bootId };
+  return done;
+}
+
+/** The service runs, so earlier failures to start no longer count. */
+export function markRunning(state: ClusterState, sid: string, uid: number): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== uid || service.state !== 'started')
+    return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const { nodeId, definition } = service;
+  const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
+  const kept = without(service, ['isToResume']);
+  state.services[sid] = { ...kept, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
+  return done;
+}
+
+export function expireRescue(state: ClusterState, sid: string, uid: number): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== uid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  state.services[sid] = without(service, ['rescue']);
+  return done;
+}
+
+export function recordDisks(state: ClusterState, command: Command & { type: 'service-disks-located' }): ApplyResult {
+  const { sid, expectUid, diskLocations } = command;
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const changed = { ...service, diskLocations };
+  const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
+  if (tooLarge !== null) return tooLarge;
+  state.services[sid] = changed;
+  return done;
+}
