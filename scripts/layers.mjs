@@ -30,6 +30,8 @@ const core = {
   ],
 };
 const allOfCore = Object.keys(core);
+/** A running agent, with what it reports and what can be asked of it. */
+const running = ['status', 'agent', 'control'];
 
 /** Each layer, a folder of src/, and what it may import besides itself. */
 const layers = {
@@ -40,12 +42,15 @@ const layers = {
   host: [...allOfCore, 'ports', 'wire'],
   resets: [...allOfCore, 'ports', 'host'],
   incidents: [...allOfCore, 'ports'],
-  agent: [...allOfCore, 'ports', 'wire', 'resets', 'incidents'],
-  api: [...allOfCore, 'agent', 'resets', 'incidents'],
-  sim: [...allOfCore, 'ports', 'wire', 'pve', 'agent'],
-  page: [...allOfCore, 'ports', 'incidents', 'agent', 'sim'],
-  daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', 'agent', 'api'],
-  cli: [...allOfCore, 'pve', 'host', 'resets', 'incidents', 'agent', 'api', 'sim', 'page'],
+  status: [...allOfCore, 'ports', 'wire', 'resets', 'incidents'],
+  agent: [...allOfCore, 'ports', 'wire', 'resets', 'incidents', 'status'],
+  control: [...allOfCore, 'ports', 'wire', 'resets', 'incidents', 'status', 'agent'],
+  notify: [...allOfCore, 'ports', 'resets', 'incidents', 'status', 'agent'],
+  api: [...allOfCore, ...running, 'resets', 'incidents'],
+  sim: [...allOfCore, 'ports', 'wire', 'pve', ...running],
+  page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
+  daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api'],
+  cli: [...allOfCore, 'pve', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
 };
 
 const root = process.argv[2] ?? dirname(dirname(fileURLToPath(import.meta.url)));

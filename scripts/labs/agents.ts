@@ -2,7 +2,7 @@
 
 import { request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StatusReport } from '../../src/agent/status-report.js';
+import type { StatusReport } from '../../src/status/report.js';
 import { until } from './command.js';
 
 export interface Answer {

@@ -34,21 +34,21 @@ import type { StartGuard } from '../ports/start-guard.js';
 import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
 import type { Watchdog } from '../ports/watchdog.js';
+import { EventCounts } from '../status/event-counts.js';
+import { storageReport } from '../status/heartbeat-disk/report.js';
+import { LossForecast } from '../status/losses.js';
+import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
 import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
-import { EventCounts } from './event-counts.js';
+import { SupplyWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { EventHistory } from './history.js';
-import { LossForecast } from './losses.js';
 import { PendingRequests } from './pending-requests.js';
-import { storageReport } from './pulse-disk.js';
 import { RecordSaver } from './record-saver.js';
 import { describe, flat } from './sentences.js';
-import { StartRulings } from './start-rulings.js';
-import type { AgentEvent } from './status-report.js';
-import { SupplyWatch } from './supply-watch.js';
+import { StartRulings } from './start-guard.js';
 
 export interface AgentPorts {
   readonly clock: Clock;

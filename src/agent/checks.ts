@@ -10,7 +10,7 @@ import { type ClusterState, type Command, limits, type ServiceRecord } from '../
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
-import { nextRecord, sharingFindings } from './shared-disks.js';
+import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
 /** One resource is checked in this time, so that a thousand cost next to nothing. */
 const gapMs = 1_000;

@@ -1,4 +1,4 @@
-import type { AgentEvent } from './status-report.js';
+import type { AgentEvent } from '../status/report.js';
 
 /** A committed command, described for people. */
 export interface Decision {

@@ -1,10 +1,17 @@
 /** Lets many clients use one agent: limits for all of them, changes that end in time, and one stream of events. */
 
 import type { ServerResponse } from 'node:http';
-import type { AgentControl, AgentDescription, Committed, ListPreview, Mutation, Rehearsal } from '../agent/control.js';
-import type { AgentEvent } from '../agent/status-report.js';
+import type {
+  AgentControl,
+  AgentDescription,
+  Committed,
+  ListPreview,
+  Mutation,
+  Rehearsal,
+} from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
+import type { AgentEvent } from '../status/report.js';
 
 export const serverLimits = {
   /** Connections whose requests are served. */

@@ -16,7 +16,13 @@ import type {
   RuleReport,
   ShownResource,
   StoredDefinition,
-} from '../agent/control.js';
+} from '../control/control.js';
+import type { Explanation } from '../core/explain/explanation.js';
+import type { Spread } from '../core/explain/spreading.js';
+import type { Group } from '../core/state/cluster-state.js';
+import type { ClusterOptions } from '../core/state/settings.js';
+import type { Incident } from '../incidents/story.js';
+import type { ResetsReport } from '../resets/report.js';
 import type {
   DiskReport,
   FenceDeviceStatus,
@@ -24,13 +30,7 @@ import type {
   NodeStatus,
   StatusReport,
   TimingReport,
-} from '../agent/status-report.js';
-import type { Explanation } from '../core/explain/explanation.js';
-import type { Spread } from '../core/explain/spreading.js';
-import type { Group } from '../core/state/cluster-state.js';
-import type { ClusterOptions } from '../core/state/settings.js';
-import type { Incident } from '../incidents/story.js';
-import type { ResetsReport } from '../resets/report.js';
+} from '../status/report.js';
 import type { NameKind } from './requests.js';
 
 /** The answers to GET. */

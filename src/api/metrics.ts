@@ -3,7 +3,7 @@
  * a label for single resources, so ten thousand of them make no more time series than one.
  */
 
-import type { NodePulseDisk, StatusSummary } from '../agent/status-report.js';
+import type { NodePulseDisk, StatusSummary } from '../status/report.js';
 
 export const metricsMediaType = 'text/plain; version=0.0.4; charset=utf-8';
 

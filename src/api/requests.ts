@@ -4,8 +4,8 @@
  */
 
 import { z } from 'zod';
-import type { CheckRequest, Mutation, Rehearsal } from '../agent/control.js';
-import { newSid, settingOf } from '../agent/known-names.js';
+import type { CheckRequest, Mutation, Rehearsal } from '../control/control.js';
+import { newSid, settingOf } from '../control/known-names.js';
 import { HoldfastError } from '../core/errors.js';
 import {
   bareNamePattern,

@@ -3,12 +3,12 @@
  * drivers write `(password)` there for the value of the parameter `password` (host/drivers/ocf/resource-agent.ts).
  */
 
-import type { AgentControl, ResourceConfig } from '../agent/control.js';
-import type { StatusReport } from '../agent/status-report.js';
+import type { AgentControl, ResourceConfig } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import { publicProbe } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
+import type { StatusReport } from '../status/report.js';
 
 type Secrets = Pick<ResourceConfig, 'parameters' | 'probe'>;
 

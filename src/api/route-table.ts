@@ -1,12 +1,12 @@
 /** Everything that clients of the status server can ask for: one row per request. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AgentControl, History, Mutation, ShownResource, StoredDefinition } from '../agent/control.js';
-import type { StatusReport } from '../agent/status-report.js';
+import type { AgentControl, History, Mutation, ShownResource, StoredDefinition } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import { resourceSettings } from '../core/state/settings.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { StatusReport } from '../status/report.js';
 import { type Changes, serverLimits } from './agent-access.js';
 import type { Acts, Reads } from './answers.js';
 import { metricsMediaType, metricsText } from './metrics.js';

@@ -1,7 +1,7 @@
 /** Finds the route of a request and answers it. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { AgentControl } from '../agent/control.js';
+import type { AgentControl } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';

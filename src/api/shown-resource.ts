@@ -1,6 +1,6 @@
 /** Leaves out of a resource's settings what only those who may change it should see. */
 
-import type { ResourceConfig, ShownResource } from '../agent/control.js';
+import type { ResourceConfig, ShownResource } from '../control/control.js';
 import { publicProbe } from '../core/state/settings.js';
 
 /** Any parameter may be a password: resource agents do not say which ones are. The others see only their names. */

@@ -6,7 +6,7 @@
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { AgentControl } from '../agent/control.js';
+import type { AgentControl } from '../control/control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import { createChanges, createEventStream, serverLimits } from './agent-access.js';
 import { HttpRefusal, rawAnswer, sendError } from './http-messages.js';

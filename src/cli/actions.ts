@@ -1,8 +1,8 @@
 /** The commands that ask the agent: they send a request and print the answer. */
 
-import type { RuleReport } from '../agent/control.js';
-import { stackNamed } from '../agent/stacks.js';
 import type { ChangeAnswer, Reads } from '../api/answers.js';
+import { stackNamed } from '../control/changes/stacks.js';
+import type { RuleReport } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import { nearestName } from '../core/names.js';

@@ -3,12 +3,12 @@
 import { statSync } from 'node:fs';
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AgentEvent } from '../agent/status-report.js';
 import type { Acts, ChangeAnswer, Reads } from '../api/answers.js';
 import { matchPath } from '../api/paths.js';
 import { versionHeader } from '../api/version.js';
 import { type ErrorCode, errorCodes, HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
+import type { AgentEvent } from '../status/report.js';
 import {
   actCompletions,
   completePreview,

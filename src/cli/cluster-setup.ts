@@ -5,7 +5,6 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
-import type { NodeStatus, StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { tokenForMs } from '../core/fencing/budget.js';
 import { list, loggedNodeNamePattern } from '../core/names.js';
@@ -35,6 +34,7 @@ import {
   readRing,
   refuseProxmox,
 } from '../host/corosync/setup.js';
+import type { NodeStatus, StatusReport } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';
 import {
   type ExitCode,

@@ -3,11 +3,11 @@
  * not checked again. Each of them names the check that it belongs to.
  */
 
-import { isUnderWay, runningOf } from '../agent/running.js';
-import type { StatusReport, Warning } from '../agent/status-report.js';
-import { protectionLevel, protectionWarning } from '../agent/warnings.js';
 import { list } from '../core/names.js';
 import { type CorosyncConf, isDebianDefault } from '../host/corosync/conf.js';
+import type { StatusReport, Warning } from '../status/report.js';
+import { isUnderWay, runningOf } from '../status/running.js';
+import { protectionLevel, protectionWarning } from '../status/warnings.js';
 import type { CorosyncFacts } from './corosync-facts.js';
 import type { WatchdogList } from './render-watchdogs.js';
 import { upgradeSentence } from './upgrade.js';

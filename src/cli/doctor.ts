@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { typeOf } from '../core/names.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../host/config.js';
@@ -13,6 +12,7 @@ import { findMoveProblems } from '../host/drivers/libvirt/moves.js';
 import { volatileWarning } from '../host/machine.js';
 import { storageProblems } from '../host/storage-problems.js';
 import { deviceKey } from '../host/watchdog/devices.js';
+import type { StatusReport } from '../status/report.js';
 import { AgentClient } from './agent-client.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
 import { checks, diagnose, type Facts, type FileFacts, type Finding } from './doctor-checks.js';

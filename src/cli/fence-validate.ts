@@ -1,9 +1,9 @@
 /** `holdfast fence validate NODE`: empties a node, has its fence devices switch it off and on, and says what that has proved. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { list } from '../core/names.js';
+import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../status/report.js';
 import { interruptibly } from './actions.js';
 import { AgentClient, type CommonOptions, segment } from './agent-client.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from './output.js';

@@ -3,9 +3,9 @@
  * `holdfast`.
  */
 
-import type { NodeStatus, ServiceStatus, StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { sidRule } from '../core/names.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { printable } from './output.js';
 

@@ -9,7 +9,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { RuleReport, ShownResource } from '../agent/control.js';
+import type { RuleReport, ShownResource } from '../control/control.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import { type RuledService, togetherSets } from '../core/placement/rules.js';
 import type { Group, ResourceAffinityRule, Rule } from '../core/state/cluster-state.js';

@@ -1,9 +1,9 @@
 /** `holdfast incidents`: tells what has happened, such as during the last night, and who has changed something. */
 
-import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { localTime } from '../host/local-time.js';
 import type { Incident } from '../incidents/story.js';
+import type { StatusReport } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';
 import {
   type ExitCode,

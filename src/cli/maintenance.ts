@@ -1,11 +1,11 @@
 /** `holdfast maintenance enable NODE --wait`: empties a node, and says whether it may be switched off. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServiceStatus, StatusReport } from '../agent/status-report.js';
 import type { ChangeAnswer } from '../api/answers.js';
 import { HoldfastError } from '../core/errors.js';
 import { type StayingService, sentenceOn } from '../core/explain/blocked.js';
 import { list } from '../core/names.js';
+import type { ServiceStatus, StatusReport } from '../status/report.js';
 import { type ChangeOptions, interruptibly } from './actions.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from './output.js';

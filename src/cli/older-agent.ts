@@ -3,12 +3,12 @@
  * Its answers are completed where that is possible. Everything else ends in one error that says to restart the agent.
  */
 
-import type { CheckReport, DecisionAnswer } from '../agent/control.js';
-import type { NodeStatus, StatusReport, Warning } from '../agent/status-report.js';
 import type { Acts, Reads } from '../api/answers.js';
 import { packageVersion } from '../api/version.js';
+import type { CheckReport, DecisionAnswer } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
+import type { NodeStatus, StatusReport, Warning } from '../status/report.js';
 
 /** @param announced the value of the version header */
 export function isOlderVersion(announced: unknown): boolean {

@@ -1,7 +1,7 @@
 /** The fence devices as text. */
 
-import type { FenceDeviceStatus, StatusReport } from '../agent/status-report.js';
 import { list } from '../core/names.js';
+import type { FenceDeviceStatus, StatusReport } from '../status/report.js';
 import { type Paint, printable } from './output.js';
 
 /** True if the device would help now. */

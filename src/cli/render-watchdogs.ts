@@ -1,9 +1,9 @@
 /** Watchdogs and the verdicts of their validations as text. */
 
-import type { StatusReport } from '../agent/status-report.js';
 import { localTime } from '../host/local-time.js';
 import type { KnownWatchdog } from '../host/watchdog/choice.js';
 import { type Board, unknownBoard, type Validation } from '../host/watchdog/validation-record.js';
+import type { StatusReport } from '../status/report.js';
 import { type Paint, printable } from './output.js';
 import { seconds, section } from './render.js';
 

@@ -3,18 +3,8 @@
  * The forms are those of `ha-manager`: lines such as `service vm:100 (node1, started)`, and sections as in its files.
  */
 
-import type { CheckReport, ListPreview, RuleReport, ShownResource } from '../agent/control.js';
 import type { Decision } from '../agent/history.js';
-import { isOutdated, isUnderWay, runningOf } from '../agent/running.js';
-import type {
-  AgentEvent,
-  LossReport,
-  NodeStatus,
-  PulseDiskStatus,
-  ServiceStatus,
-  StatusReport,
-  TimingReport,
-} from '../agent/status-report.js';
+import type { CheckReport, ListPreview, RuleReport, ShownResource } from '../control/control.js';
 import { sentenceOn } from '../core/explain/blocked.js';
 import type { CandidateNode, Explanation } from '../core/explain/explanation.js';
 import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
@@ -23,6 +13,16 @@ import type { Group, NodePriority } from '../core/state/cluster-state.js';
 import { type ClusterOptions, type ResourceSetting, resourceSettings, showValue } from '../core/state/settings.js';
 import { localTime } from '../host/local-time.js';
 import { shownOptions } from '../pve/datacenter.js';
+import type {
+  AgentEvent,
+  LossReport,
+  NodeStatus,
+  PulseDiskStatus,
+  ServiceStatus,
+  StatusReport,
+  TimingReport,
+} from '../status/report.js';
+import { isOutdated, isUnderWay, runningOf } from '../status/running.js';
 import { renderUnseen } from './incidents.js';
 import { type Paint, printable, type Tone } from './output.js';
 import { fenceLine, hasFenceDevice } from './render-fence.js';

@@ -1,7 +1,7 @@
 /** The commands that add, change, start, stop and move resources. */
 
 import { type Command, Option } from 'commander';
-import { stackNamed } from '../agent/stacks.js';
+import { stackNamed } from '../control/changes/stacks.js';
 import { HoldfastError } from '../core/errors.js';
 import {
   allowedValues,

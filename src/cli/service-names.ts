@@ -1,10 +1,10 @@
 /** Finds the resources that are meant by the names and patterns of a command. */
 
-import { sidNamed } from '../agent/known-names.js';
-import { noSuchStack, stackNamed } from '../agent/stacks.js';
-import type { ServiceStatus } from '../agent/status-report.js';
+import { noSuchStack, stackNamed } from '../control/changes/stacks.js';
+import { sidNamed } from '../control/known-names.js';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
+import type { ServiceStatus } from '../status/report.js';
 
 type Known = readonly Pick<ServiceStatus, 'sid' | 'stack'>[];
 

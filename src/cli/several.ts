@@ -3,9 +3,9 @@
  * Each of them is a command of its own in the log, so some may be made and others refused.
  */
 
-import type { ListPreview } from '../agent/control.js';
-import { stackNamed } from '../agent/stacks.js';
 import type { ChangeAnswer } from '../api/answers.js';
+import { stackNamed } from '../control/changes/stacks.js';
+import type { ListPreview } from '../control/control.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { type ChangeOptions, change, made } from './actions.js';
 import { AgentClient, type Change } from './agent-client.js';

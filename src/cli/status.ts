@@ -1,10 +1,10 @@
 /** `holdfast status`: shows the cluster, or only some of its services. */
 
-import type { ServiceStatus, StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { compareSids } from '../core/manager/round.js';
 import { compareText, nearestName } from '../core/names.js';
 import { type ServiceState, serviceStates } from '../core/state/service-states.js';
+import type { ServiceStatus, StatusReport } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';
 import { renderManagerStatus } from './ha-manager.js';
 import { type ExitCode, exitCodes, paintFor, print, printJson, warn, withProgress } from './output.js';

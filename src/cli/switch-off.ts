@@ -1,10 +1,10 @@
 /** Answers the question whether a node may be switched off now, from the status of the cluster. */
 
-import { isKept } from '../agent/running.js';
-import type { NodeStatus, ServiceStatus, StatusReport } from '../agent/status-report.js';
 import { type StayingService, sentenceOn } from '../core/explain/blocked.js';
 import { list } from '../core/names.js';
 import { mayRun, serviceStates } from '../core/state/service-states.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
+import { isKept } from '../status/running.js';
 import { isReported, olderAgentSentence } from './older-agent.js';
 
 /** The command prints this with --json. */

@@ -3,10 +3,10 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ShownResource } from '../agent/control.js';
 import type { Reads } from '../api/answers.js';
 import { type PageRequest, PageServer, type PageServerOptions, readPage } from '../api/page-server.js';
 import { withoutValues } from '../api/shown-resource.js';
+import type { ShownResource } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import { storeError, writeDurably } from '../host/files.js';
 import { longestRecording, parseRecording } from '../sim/recording.js';

@@ -1,8 +1,8 @@
 /** `holdfast upgrade`: shows how far a rolling upgrade is, and finishes it. */
 
 import type { Command } from 'commander';
-import type { StatusReport, VersionStatus } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
+import type { StatusReport, VersionStatus } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';
 import { changing, common, type Finish, run } from './command-line.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from './output.js';

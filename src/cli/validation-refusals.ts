@@ -1,7 +1,6 @@
 /** Checks whether a watchdog may be validated now. No service may run here, and the record must survive the reset. */
 
 import { access } from 'node:fs/promises';
-import type { StatusReport } from '../agent/status-report.js';
 import { HoldfastError } from '../core/errors.js';
 import { lastIndex, openLog } from '../core/log/log.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
@@ -9,6 +8,7 @@ import { FileStore } from '../host/file-store.js';
 import { isVolatile } from '../host/machine.js';
 import type { KnownWatchdog } from '../host/watchdog/choice.js';
 import { heldBy, refusalToArm } from '../host/watchdog/devices.js';
+import type { StatusReport } from '../status/report.js';
 import { AgentClient } from './agent-client.js';
 
 function howToEmpty(node: string): string {

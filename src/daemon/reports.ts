@@ -1,15 +1,15 @@
 /** Puts together the reports for the status socket that need more than the agent: its watchdog and earlier resets. */
 
 import type { Agent } from '../agent/agent.js';
-import type { Reports } from '../agent/local-control.js';
-import { statusReport, statusSummary, timingReport } from '../agent/status.js';
-import type { StatusSummary, Warning } from '../agent/status-report.js';
-import type { ReportInput } from '../agent/warnings.js';
+import type { Reports } from '../control/local-control.js';
 import type { HostNotifier } from '../host/notifier.js';
 import type { IncidentBook, OwnReset } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResetHistory } from '../resets/history.js';
 import { isIntended, resetWarnings } from '../resets/report.js';
+import type { StatusSummary, Warning } from '../status/report.js';
+import { statusReport, statusSummary, timingReport } from '../status/status.js';
+import type { ReportInput } from '../status/warnings.js';
 import type { LocalWatchdog } from './watchdog.js';
 
 /** Returns what this node knows about its resets, for the incidents of the cluster. */

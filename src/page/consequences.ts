@@ -1,6 +1,6 @@
 /** Says what follows from a change, before a person makes it. */
 
-import type { Mutation } from '../agent/control.js';
+import type { Mutation } from '../control/control.js';
 import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
 
 /** The changes that delete something which a person would have to write again. */

@@ -1,10 +1,10 @@
 /** Describes a live cluster for the page, from what one of its agents knows. */
 
-import type { RuleReport, ShownResource } from '../agent/control.js';
-import { isKept } from '../agent/running.js';
-import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../agent/status-report.js';
+import type { RuleReport, ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Group } from '../core/state/cluster-state.js';
+import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
+import { isKept } from '../status/running.js';
 import { cutOffStates, withdrawn } from './outage.js';
 import { groupText, ruleText } from './policies.js';
 import { fenced, tellStory } from './story.js';

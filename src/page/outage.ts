@@ -1,7 +1,7 @@
 /** Tells of nodes that hear no other over the network, and of what the pulse disk does for them. */
 
-import type { CutOff } from '../agent/status-report.js';
 import { list } from '../core/names.js';
+import type { CutOff } from '../status/report.js';
 import { seconds } from './times.js';
 import type { NodeView, Story } from './view.js';
 

@@ -1,6 +1,6 @@
 /** The requests of the agent's socket for the changes that the page offers. */
 
-import type { Mutation } from '../agent/control.js';
+import type { Mutation } from '../control/control.js';
 
 /** Returns the request of the agent's socket for a change that the page offers. */
 export function requestOf(mutation: Mutation): { readonly path: string; readonly change: unknown } {

@@ -1,6 +1,6 @@
 /** Lets a service in error start again in the simulator, whose agents carry out one command at a time. */
 
-import type { Mutation } from '../agent/control.js';
+import type { Mutation } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 
 const lookEveryMs = 300;

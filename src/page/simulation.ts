@@ -1,7 +1,7 @@
 /** The simulator behind the page: lets time pass at the wanted speed, and does to the cluster what people want. */
 
-import type { Mutation, ShownResource } from '../agent/control.js';
-import { type ControlledAgent, LocalControl } from '../agent/local-control.js';
+import type { Mutation, ShownResource } from '../control/control.js';
+import { type ControlledAgent, LocalControl } from '../control/local-control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Preview } from '../core/explain/preview.js';

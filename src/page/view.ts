@@ -1,9 +1,9 @@
 /** The data that the page shows. It is plain, so that the simulator can send it from another thread. */
 
-import type { ShownResource } from '../agent/control.js';
-import type { CutOff, StatusReport, Warning } from '../agent/status-report.js';
+import type { ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { ServiceState } from '../core/state/service-states.js';
+import type { CutOff, StatusReport, Warning } from '../status/report.js';
 
 /** Entries of the log that the page keeps. */
 export const mostEntries = 500;

@@ -1,8 +1,6 @@
 /** Watches a simulated cluster, and describes it for the page. */
 
-import { cutOffOf } from '../agent/cut-off.js';
 import { describe } from '../agent/sentences.js';
-import type { CutOff } from '../agent/status-report.js';
 import { untilTakeoverMs } from '../core/fencing/takeover.js';
 import { compareSids, type ManagerInput, newManagerMemory } from '../core/manager/round.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -13,6 +11,8 @@ import type { Fault } from '../sim/faults.js';
 import type { SimNode } from '../sim/world/node.js';
 import type { Reset, TruthChange, WorldObserver } from '../sim/world/options.js';
 import type { World } from '../sim/world/world.js';
+import { cutOffOf } from '../status/isolation.js';
+import type { CutOff } from '../status/report.js';
 import { deedOf } from './deeds.js';
 import { cutOffStates, withdrawn } from './outage.js';
 import { groupText, ruleText } from './policies.js';

@@ -1,6 +1,6 @@
 /** What a careful operator does when the cluster cannot continue by itself. */
 
-import { forcedQuorumPlan, planForcedQuorum } from '../agent/forced-quorum.js';
+import { forcedQuorumPlan, planForcedQuorum } from '../control/changes/forced-quorum.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { SimNode } from './world/node.js';

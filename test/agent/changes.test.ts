@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
-import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/agent/cluster-changes.js';
-import { type ChangeContext, ruleInput } from '../../src/agent/planned-change.js';
+import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/control/changes/nodes.js';
+import { type ChangeContext, ruleInput } from '../../src/control/changes/planned-change.js';
 import {
   planGroup,
   planGroupRemove,
@@ -11,8 +11,8 @@ import {
   planRuleRemove,
   shownGroup,
   shownRule,
-} from '../../src/agent/policy-changes.js';
-import { planAdd, planRemove, planSet, planStop } from '../../src/agent/resource-changes.js';
+} from '../../src/control/changes/policies.js';
+import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';

@@ -2,13 +2,13 @@
 
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
-import type { Mutation, ResourceConfig, ResourceOptions } from '../../src/agent/control.js';
-import { LocalControl } from '../../src/agent/local-control.js';
-import { statusReport } from '../../src/agent/status.js';
-import type { StatusReport, TimingReport } from '../../src/agent/status-report.js';
-import type { ReportInput } from '../../src/agent/warnings.js';
+import type { Mutation, ResourceConfig, ResourceOptions } from '../../src/control/control.js';
+import { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import type { Finding, ResourceDefinition } from '../../src/ports/resource-driver.js';
+import type { StatusReport, TimingReport } from '../../src/status/report.js';
+import { statusReport } from '../../src/status/status.js';
+import type { ReportInput } from '../../src/status/warnings.js';
 import { plainResource } from '../fixtures/fake-agent-control.js';
 import { type World, world } from '../fixtures/fake-ports.js';
 import { noFenceDevices } from '../fixtures/no-fence-devices.js';

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { pulseDiskStatus } from '../../src/agent/disk-status.js';
-import { pulseDiskWarnings } from '../../src/agent/pulse-disk.js';
 import type { World } from '../../src/sim/world/world.js';
+import { pulseDiskWarnings } from '../../src/status/heartbeat-disk/report.js';
+import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { newWorld } from '../fixtures/simulated-cluster.js';
 
 // The simulated disk never reports a fault to its agent. So all that is found here is found by listening.

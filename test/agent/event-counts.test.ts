@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { EventCounts } from '../../src/agent/event-counts.js';
 import type { World } from '../../src/sim/world/world.js';
+import type { EventCounts } from '../../src/status/event-counts.js';
 import { add } from '../fixtures/add-resource.js';
 import { world } from '../fixtures/fake-ports.js';
 import { clusterWithService } from '../fixtures/simulated-cluster.js';

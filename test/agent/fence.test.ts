@@ -1,15 +1,20 @@
 /** Carries out the requests of users about fence devices. */
 
 import t from 'tap';
-import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from '../../src/agent/fence-changes.js';
-import { fenceDeviceStatus, fenceWarnings } from '../../src/agent/fence-status.js';
-import type { ChangeContext } from '../../src/agent/planned-change.js';
+import {
+  planFenceAdd,
+  planFenceRemove,
+  planFenceSet,
+  planFenceValidate,
+} from '../../src/control/changes/fence-devices.js';
+import type { ChangeContext } from '../../src/control/changes/planned-change.js';
 import { blankRecord } from '../../src/core/log/log.js';
 import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { FenceDevices, PoweredBy } from '../../src/ports/fence-devices.js';
+import { fenceDeviceStatus, fenceWarnings } from '../../src/status/fence-devices.js';
 import { add } from '../fixtures/add-resource.js';
 
 const someOptions: NodeOptions = {

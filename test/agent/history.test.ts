@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { EventHistory } from '../../src/agent/history.js';
-import type { AgentEvent } from '../../src/agent/status-report.js';
+import type { AgentEvent } from '../../src/status/report.js';
 
 const event = (text: string, detail: AgentEvent['detail'] = {}, type: AgentEvent['type'] = 'service') =>
   ({ type, bootMs: 1, wallMs: 2, level: 'info', text, detail }) as const;

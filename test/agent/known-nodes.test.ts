@@ -1,7 +1,7 @@
 import t from 'tap';
-import { planConfirmOff, planMaintenance } from '../../src/agent/cluster-changes.js';
-import { knownNode } from '../../src/agent/known-nodes.js';
-import type { ChangeContext } from '../../src/agent/planned-change.js';
+import { planConfirmOff, planMaintenance } from '../../src/control/changes/nodes.js';
+import type { ChangeContext } from '../../src/control/changes/planned-change.js';
+import { knownNode } from '../../src/control/known-nodes.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { add } from '../fixtures/add-resource.js';

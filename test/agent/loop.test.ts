@@ -2,12 +2,12 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
-import { statusReport } from '../../src/agent/status.js';
-import type { AgentEvent, StatusReport } from '../../src/agent/status-report.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { lastIndex } from '../../src/core/log/log.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { Finding } from '../../src/ports/resource-driver.js';
+import type { AgentEvent, StatusReport } from '../../src/status/report.js';
+import { statusReport } from '../../src/status/status.js';
 import { add as addWith } from '../fixtures/add-resource.js';
 import { codeOf, configuration, type World, world } from '../fixtures/fake-ports.js';
 

@@ -1,9 +1,9 @@
 /** Warnings about the loss of a node before it happens, in simulated clusters. */
 
 import t from 'tap';
-import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/agent/losses.js';
 import { renderLoss } from '../../src/cli/render.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
+import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/status/losses.js';
 import { add } from '../fixtures/add-resource.js';
 import { clusterWithService } from '../fixtures/simulated-cluster.js';
 

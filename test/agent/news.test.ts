@@ -1,8 +1,8 @@
 /** The news that people get in a simulated cluster. A machine that was reset stays off until it is switched on. */
 
 import t from 'tap';
-import { News } from '../../src/agent/news.js';
 import { transition } from '../../src/core/manager/round.js';
+import { News } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';

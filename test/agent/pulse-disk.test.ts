@@ -1,11 +1,11 @@
 import t from 'tap';
-import { pulseDiskStatus } from '../../src/agent/disk-status.js';
-import { News } from '../../src/agent/news.js';
-import { diskReport, pulseDiskWarnings, storageReport } from '../../src/agent/pulse-disk.js';
-import { timingReport } from '../../src/agent/status.js';
 import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
+import { News } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import type { DiskCondition, PulseDisk } from '../../src/ports/pulse-disk.js';
+import { diskReport, pulseDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
+import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
+import { timingReport } from '../../src/status/status.js';
 import { Decoder, encode } from '../../src/wire/codec.js';
 import { add } from '../fixtures/add-resource.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';

@@ -1,7 +1,7 @@
 /** The second part of a retry, which must not leave a resource disabled without saying so. */
 
 import t from 'tap';
-import { finishRetry, planRetry } from '../../src/agent/retry.js';
+import { finishRetry, planRetry } from '../../src/control/retry.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { add } from '../fixtures/add-resource.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { runningOf } from '../../src/agent/running.js';
-import type { ServiceStatus } from '../../src/agent/status-report.js';
+import type { ServiceStatus } from '../../src/status/report.js';
+import { runningOf } from '../../src/status/running.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';
 
 t.test('services count that should run, and as running only if that is known', async (t) => {

@@ -3,9 +3,9 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
-import type { ResourceOptions } from '../../src/agent/control.js';
-import type { ChangeContext } from '../../src/agent/planned-change.js';
-import { planAdd } from '../../src/agent/resource-changes.js';
+import type { ChangeContext } from '../../src/control/changes/planned-change.js';
+import { planAdd } from '../../src/control/changes/resources.js';
+import type { ResourceOptions } from '../../src/control/control.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type Command, emptyState, type ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { DiskLocation } from '../../src/core/state/disk-locations.js';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { movedFor, stackedRequires } from '../../src/agent/stacks.js';
+import { movedFor, stackedRequires } from '../../src/control/changes/stacks.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import { add } from '../fixtures/add-resource.js';

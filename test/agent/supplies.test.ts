@@ -1,6 +1,6 @@
 import t from 'tap';
-import { lostSupplies, supplyObstacles, supplyWarnings } from '../../src/agent/supplies.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../src/core/protocol/messages.js';
+import { lostSupplies, supplyObstacles, supplyWarnings } from '../../src/status/health.js';
 import { add } from '../fixtures/add-resource.js';
 import { ManagerWorld } from '../fixtures/manager-world.js';
 

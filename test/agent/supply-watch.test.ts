@@ -1,6 +1,6 @@
 import t from 'tap';
-import { ruleInput } from '../../src/agent/planned-change.js';
-import { SupplyWatch } from '../../src/agent/supply-watch.js';
+import { SupplyWatch } from '../../src/agent/health/watch.js';
+import { ruleInput } from '../../src/control/changes/planned-change.js';
 import type { Peer, Peers } from '../../src/core/log/membership.js';
 import { supplyTroubles, troublesToTell } from '../../src/core/manager/health/faults.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { LocalControl } from '../../src/agent/local-control.js';
-import { statusReport, timingReport } from '../../src/agent/status.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { AgentClient } from '../../src/cli/agent-client.js';
+import { LocalControl } from '../../src/control/local-control.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { loadNative } from '../../src/host/native.js';
+import { statusReport, timingReport } from '../../src/status/status.js';
 import { add } from '../fixtures/add-resource.js';
 import { type World, world } from '../fixtures/fake-ports.js';
 

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import type { Mutation } from '../../src/agent/control.js';
-import type { AgentEvent } from '../../src/agent/status-report.js';
 import { createEventStream, serverLimits } from '../../src/api/agent-access.js';
 import { routes as allRoutes, prepareShutdown } from '../../src/api/route-table.js';
 import { type ClientCredentials, mayChange } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
+import type { Mutation } from '../../src/control/control.js';
 import { AssertionError, HoldfastError } from '../../src/core/errors.js';
+import type { AgentEvent } from '../../src/status/report.js';
 import {
   FakeAgentControl,
   fittingTiming,

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { DiskReport, NodePulseDisk, PulseDiskStatus } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { renderDisks } from '../../src/cli/disk.js';
 import { plain } from '../../src/cli/output.js';
 import { renderStatus } from '../../src/cli/render.js';
+import type { DiskReport, NodePulseDisk, PulseDiskStatus } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { runHoldfast as run } from '../fixtures/run-holdfast.js';
 

@@ -2,13 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type {
-  FenceDeviceStatus,
-  NodeStatus,
-  ServiceStatus,
-  StatusReport,
-  Warning,
-} from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { exitCodeFor, renderFindings } from '../../src/cli/doctor.js';
 import { checks, diagnose, type Facts, type Finding } from '../../src/cli/doctor-checks.js';
@@ -16,6 +9,7 @@ import { plain } from '../../src/cli/output.js';
 import { allowedSleepModes } from '../../src/cli/sleep-modes.js';
 import { deriveBudget } from '../../src/core/fencing/budget.js';
 import { parseConf } from '../../src/host/corosync/conf.js';
+import type { FenceDeviceStatus, NodeStatus, ServiceStatus, StatusReport, Warning } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Committed, Mutation } from '../../src/agent/control.js';
-import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { listFenceDevices } from '../../src/cli/fence.js';
 import { validateFence } from '../../src/cli/fence-validate.js';
 import { output } from '../../src/cli/output.js';
 import { fenceLine } from '../../src/cli/render-fence.js';
+import type { Committed, Mutation } from '../../src/control/control.js';
+import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 
 // A path in a socket address has at most 107 bytes.

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { NodeStatus, StatusReport } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { emptyAndWait } from '../../src/cli/maintenance.js';
 import { output } from '../../src/cli/output.js';
 import { HoldfastError } from '../../src/core/errors.js';
+import type { NodeStatus, StatusReport } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';
 

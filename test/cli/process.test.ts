@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import type { AgentEvent } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
+import type { AgentEvent } from '../../src/status/report.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
 import { type Ended, type Running, startProgram } from '../fixtures/node-program.js';
 

@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/agent/status-report.js';
 import { coloured, output, plain, printable, printJson } from '../../src/cli/output.js';
 import {
   renderDecision,
@@ -15,6 +14,7 @@ import {
   ruleLine,
 } from '../../src/cli/render.js';
 import { defaultOptions } from '../../src/core/state/settings.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/status/report.js';
 import {
   fittingTiming,
   healthyReport,

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import t from 'tap';
-import type { ServiceStatus } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { terminal } from '../../src/cli/question.js';
 import { HoldfastError } from '../../src/core/errors.js';
+import type { ServiceStatus } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { runHoldfast as run } from '../fixtures/run-holdfast.js';
 

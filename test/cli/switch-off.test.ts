@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/agent/status-report.js';
 import { maySwitchOff } from '../../src/cli/switch-off.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/status/report.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';
 
 const [plainNode] = healthyReport.nodes;

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { StatusReport, VersionStatus } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { upgradeSentence } from '../../src/cli/upgrade.js';
+import type { StatusReport, VersionStatus } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';
 

@@ -13,7 +13,6 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import type { StatusReport } from '../../src/agent/status-report.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { plain } from '../../src/cli/output.js';
 import { renderValidation, renderWatchdogs } from '../../src/cli/render-watchdogs.js';
@@ -35,6 +34,7 @@ import { chooseWatchdog, findConfiguredWatchdog, knownWatchdogs, trustIn } from 
 import { busyCause } from '../../src/host/watchdog/devices.js';
 import { readBoard, type Step, type Validation, ValidationFiles } from '../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../src/host/watchdog/validation-verdict.js';
+import type { StatusReport } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import type { Ended } from '../fixtures/node-program.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';

@@ -108,7 +108,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
-    file: 'src/agent/local-control.ts',
+    file: 'src/control/local-control.ts',
     code: 'const tooNew = this.#agent.whyTooNew(change.command);',
     replacement: 'const tooNew = isReal ? this.#agent.whyTooNew(change.command) : null;',
   },
@@ -422,7 +422,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'useless-everywhere': {
     flaw: 'A node reports lost storage only while it has a machine that waits for it, so others seem to be better.',
-    file: 'src/agent/supply-watch.ts',
+    file: 'src/agent/health/watch.ts',
     code: 'const isSilent = silentMs >= silentAfterMs;',
     replacement: 'const isSilent = silentMs >= silentAfterMs && this.#paused.size > 0;',
     needs: 'supplies',

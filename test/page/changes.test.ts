@@ -1,7 +1,7 @@
 /** Tests how the page reads a preview, and the settings that a person enters. */
 
 import t from 'tap';
-import type { Mutation, ShownResource } from '../../src/agent/control.js';
+import type { Mutation, ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
 import { isHarmless, moveText, quietChanges } from '../../src/page/consequences.js';

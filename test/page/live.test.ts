@@ -1,11 +1,11 @@
 /** The page's view of a live cluster, from what one agent knows. */
 
 import t from 'tap';
-import type { AgentEvent, CutOff, FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/agent/status-report.js';
 import { lifeOf } from '../../src/page/life.js';
 import { liveView } from '../../src/page/live.js';
 import { timeText } from '../../src/page/times.js';
 import type { Silence } from '../../src/page/view.js';
+import type { AgentEvent, CutOff, FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/status/report.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';
 import { someNode as node, someService } from '../fixtures/live-page.js';
 

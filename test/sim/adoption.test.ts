@@ -3,8 +3,8 @@
 import { deepStrictEqual } from 'node:assert';
 import t, { type Test } from 'tap';
 import { diskXml, factsOf } from '../../scripts/labs/guests/random-admin/hosts.js';
-import { runningOf } from '../../src/agent/running.js';
 import { explain } from '../../src/core/explain/explanation.js';
+import { runningOf } from '../../src/status/running.js';
 import { domainStates } from '../fixtures/fake-libvirt.js';
 import { SimulatedHosts } from '../fixtures/simulated-hosts.js';
 import { statusOf } from '../fixtures/simulated-status.js';

@@ -1,8 +1,8 @@
 /** What counts as the silence of a lost node. */
 
 import t from 'tap';
-import { fenceTimes } from '../../src/agent/fence-status.js';
 import type { World } from '../../src/sim/world/world.js';
+import { fenceTimes } from '../../src/status/fence-devices.js';
 import { isAtHome, untilElsewhere } from '../fixtures/cluster-at-home.js';
 import { ask, withDevices } from '../fixtures/cluster-with-devices.js';
 

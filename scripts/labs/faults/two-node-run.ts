@@ -1,7 +1,7 @@
 /** One run of a fault in a cluster of two servers with a third vote: what is done to it, and what is seen from outside. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TimingReport } from '../../../src/agent/status-report.js';
+import type { TimingReport } from '../../../src/status/report.js';
 import type { Lab } from '../cluster/lab.js';
 import { type Instance, ResourceRecord, WatchdogRecord } from '../cluster/records.js';
 import { until } from '../command.js';

@@ -1,7 +1,7 @@
 /** What happens in a cluster of any size while faults last: resets, interrupted services and the leases of all nodes. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StatusReport } from '../../../src/agent/status-report.js';
+import type { StatusReport } from '../../../src/status/report.js';
 import { numberOf } from '../agents.js';
 import type { Lab } from '../cluster/lab.js';
 import { ResourceRecord, WatchdogRecord } from '../cluster/records.js';

@@ -6,8 +6,8 @@
  * figures for each message that it gets. The message `arm` also arms the watchdog, after the figures were taken.
  */
 
-import type { AgentControl } from '../../../src/agent/control.js';
 import { createStatusServer } from '../../../src/api/status-server.js';
+import type { AgentControl } from '../../../src/control/control.js';
 import { loadNative } from '../../../src/host/native.js';
 import type { Lateness } from '../../../src/host/watchdog/keeper.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';

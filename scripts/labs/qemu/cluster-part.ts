@@ -1,8 +1,8 @@
 /** The part `cluster`: three guests form a cluster, and the one that runs the resource is cut off, panics or hangs. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StatusReport } from '../../../src/agent/status-report.js';
 import type { ResetsReport } from '../../../src/resets/report.js';
+import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { cases, type Driver, drivers, predict, timesFor } from './drivers.js';

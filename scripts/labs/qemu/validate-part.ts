@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StatusReport } from '../../../src/agent/status-report.js';
 import type { ResetsReport } from '../../../src/resets/report.js';
+import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { Bench, boundMs, type Choice, type EndOfBoot, isChosen, patienceMs } from './bench.js';

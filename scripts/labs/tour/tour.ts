@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServiceStatus, StatusReport } from '../../../src/agent/status-report.js';
+import type { ServiceStatus, StatusReport } from '../../../src/status/report.js';
 import { numberOf } from '../agents.js';
 import { type Lab, machines, type Outcome } from '../cluster/lab.js';
 import { type Instance, LogTail, ResourceRecord, type Visit, WatchdogRecord } from '../cluster/records.js';

@@ -3,7 +3,7 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StatusReport } from '../../../src/agent/status-report.js';
+import type { StatusReport } from '../../../src/status/report.js';
 import { numberOf } from '../agents.js';
 import type { Lab, Outcome } from '../cluster/lab.js';
 import { ResourceRecord, WatchdogRecord } from '../cluster/records.js';

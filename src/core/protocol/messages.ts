@@ -217,7 +217,7 @@ export interface LoadReport {
   readonly incidents?: IncidentNews;
   /** The fence devices that this node cannot use, each with the reason as a clause. For people only. Absent if there are none. */
   readonly fenceProblems?: readonly { readonly id: string; readonly problem: string }[];
-  /** For people only (src/agent/pulse-disk.ts). Older agents do not send it. */
+  /** For people only (src/status/heartbeat-disk/report.ts). Older agents do not send it. */
   readonly storage?: StorageReport;
   /** Absent if the node watches nothing, and from older agents. */
   readonly supplies?: SupplyReport;

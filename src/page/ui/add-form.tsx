@@ -1,7 +1,7 @@
 /** Adds a resource of any type. */
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { AgentDescription } from '../../agent/control.js';
+import type { AgentDescription } from '../../control/control.js';
 import { changeFrom } from '../entered-settings.js';
 import type { View } from '../view.js';
 import type { Propose } from './changes.js';

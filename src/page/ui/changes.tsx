@@ -1,7 +1,7 @@
 /** Makes changes of the cluster, after a person has seen what follows from them. */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Mutation } from '../../agent/control.js';
+import type { Mutation } from '../../control/control.js';
 import type { Preview } from '../../core/explain/preview.js';
 import { isHarmless, moveText, questionOf, quietChanges } from '../consequences.js';
 import type { FromSimulator, Reply, ToSimulator } from '../messages.js';

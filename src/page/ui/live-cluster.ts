@@ -1,9 +1,9 @@
 /** Follows a live cluster, and asks its agent for changes. */
 
-import type { AgentDescription, History, Mutation } from '../../agent/control.js';
-import type { AgentEvent } from '../../agent/status-report.js';
+import type { AgentDescription, History, Mutation } from '../../control/control.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Incident } from '../../incidents/story.js';
+import type { AgentEvent } from '../../status/report.js';
 import { type LiveState, liveView } from '../live.js';
 import { done, type FromSimulator, type Reply } from '../messages.js';
 import { requestOf } from '../requests.js';

@@ -1,6 +1,6 @@
 /** The chosen node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
 
-import type { Mutation } from '../../agent/control.js';
+import type { Mutation } from '../../control/control.js';
 import type { NodeView } from '../view.js';
 import { BmcOfNode } from './bmc-panel.js';
 import type { Changes } from './changes.js';

@@ -1,7 +1,7 @@
 /** The fields for the settings of a resource, and for the parameters of its resource agent. */
 
 import type { ComponentChildren } from 'preact';
-import type { AgentDescription, ShownResource } from '../../agent/control.js';
+import type { AgentDescription, ShownResource } from '../../control/control.js';
 import { type ResourceSetting, showValue } from '../../core/state/settings.js';
 import { type Entered, labelOf, settingRows, shownSetting } from '../entered-settings.js';
 import type { View } from '../view.js';

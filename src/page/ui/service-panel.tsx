@@ -1,7 +1,7 @@
 /** The chosen service: why it runs where it does, and everything that a person can do with it. */
 
 import { useMemo, useState } from 'preact/hooks';
-import type { ShownResource } from '../../agent/control.js';
+import type { ShownResource } from '../../control/control.js';
 import { changeFrom, labelOf, settingRows, shownSetting } from '../entered-settings.js';
 import type { ServiceView, View } from '../view.js';
 import { type Catalogue, Described, useDescription } from './add-form.js';

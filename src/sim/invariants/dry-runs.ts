@@ -1,6 +1,6 @@
 /** Checks that a dry run refuses an option that the agent would refuse because a node has an older version. */
 
-import { LocalControl } from '../../agent/local-control.js';
+import { LocalControl } from '../../control/local-control.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { noReports } from '../world/no-reports.js';

@@ -1,6 +1,6 @@
 /** For a `LocalControl` on a simulated agent, which has no daemon around it to make these reports. */
 
-import type { Reports } from '../../agent/local-control.js';
+import type { Reports } from '../../control/local-control.js';
 import { AssertionError } from '../../core/errors.js';
 
 function notHere(): never {

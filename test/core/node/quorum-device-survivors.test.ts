@@ -1,9 +1,9 @@
 /** Clusters that need the vote of their quorum device keep deciding whenever their stores show that they have the newest log. */
 
 import t from 'tap';
-import { timingReport } from '../../../src/agent/status.js';
 import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
+import { timingReport } from '../../../src/status/status.js';
 import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
 import { statusOf } from '../../fixtures/simulated-status.js';

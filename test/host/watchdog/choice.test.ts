@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { protectionWarning } from '../../../src/agent/warnings.js';
 import {
   chooseWatchdog,
   findConfiguredWatchdog,
@@ -20,6 +19,7 @@ import {
   ValidationChanges,
   ValidationFiles,
 } from '../../../src/host/watchdog/validation-record.js';
+import { protectionWarning } from '../../../src/status/warnings.js';
 import { type FakeRoot, fakeRoot, i6300esb, itco, softdog } from '../../fixtures/watchdog-trees.js';
 
 const noLoading = () => Promise.reject(new Error('softdog must not be loaded'));

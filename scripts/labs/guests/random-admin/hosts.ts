@@ -1,8 +1,8 @@
 /** What the random administrator needs of a cluster, real or simulated. Nodes are numbered from 1. */
 
-import type { StatusReport } from '../../../../src/agent/status-report.js';
 import { childOf, devicesOf } from '../../../../src/host/drivers/libvirt/domain.js';
 import { parseXml } from '../../../../src/host/drivers/xml.js';
+import type { StatusReport } from '../../../../src/status/report.js';
 
 /** What is on a node, read without asking Holdfast or libvirt. */
 export interface HostView {

@@ -1,7 +1,7 @@
 /** Checks from outside what must hold of each VM: at every moment, and once the cluster has settled after a step. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ServiceStatus, StatusReport } from '../../../../src/agent/status-report.js';
+import type { ServiceStatus, StatusReport } from '../../../../src/status/report.js';
 import { numberOf } from '../../agents.js';
 import { type Facts, factsOf, type Hosts, type HostView } from './hosts.js';
 

@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoredDefinition } from '../../../../src/agent/control.js';
+import type { StoredDefinition } from '../../../../src/control/control.js';
 import { withCache } from '../../images.js';
 import { print, type Step } from '../../steps.js';
 import type { GuestLab } from '../lab.js';

@@ -3,7 +3,7 @@
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
-import { firstRecord } from '../../../../src/agent/shared-disks.js';
+import { firstRecord } from '../../../../src/agent/health/shared-disks.js';
 import { compareLocations, type DiskOwner } from '../../../../src/core/state/disk-locations.js';
 import { identifyDevice } from '../../../../src/host/device-identity.js';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';

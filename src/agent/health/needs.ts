@@ -1,0 +1,35 @@
+/** Says what the storage and the networks of a VM mean for one node. */
+
+import { typeOf } from '../../core/names.js';
+import type { CompiledRules } from '../../core/placement/rules.js';
+import type { ClusterState, ServiceRecord } from '../../core/state/cluster-state.js';
+
+export function runsOn({ state, running, nodeId }: ServiceRecord, selfId: number): boolean {
+  return state === 'started' && running && nodeId === selfId;
+}
+
+/** False if a strict rule keeps the service off the node, and it is not there all the same. */
+export function mayRunOn(
+  { sid, nodeId, targetId }: ServiceRecord,
+  self: { readonly nodeId: number; readonly name: string },
+  { bundles }: CompiledRules,
+): boolean {
+  const classes = bundles.get(sid)?.choice?.classes;
+  return (
+    nodeId === self.nodeId || targetId === self.nodeId || (classes?.some((names) => names.includes(self.name)) ?? true)
+  );
+}
+
+/**
+ * True if the disks of the service may be unusable on the node by design: it depends on a resource that does not run there, and
+ * that may activate a volume or mount a file system. A VM cannot do that for its node, and neither does a resource that runs
+ * on another node than the service.
+ */
+export function awaitsProvider(service: ServiceRecord, selfId: number, services: ClusterState['services']): boolean {
+  if (service.running && service.nodeId === selfId) return false;
+  return [...service.requires, ...service.after].some((sid) => {
+    const provider = services[sid];
+    if (provider === undefined || typeOf(sid) === 'vm' || runsOn(provider, selfId)) return false;
+    return !(service.state === 'started' && service.running && provider.running && provider.nodeId !== service.nodeId);
+  });
+}

@@ -1,0 +1,91 @@
+/** Turns the carriers and the beacons of the guests' networks into the times that a load report gives. */
+
+import { lastingS } from '../../core/manager/health/faults.js';
+import type { BridgeSupply } from '../../core/protocol/messages.js';
+import type { BridgeCondition } from '../../ports/guest-networks.js';
+
+/** Beacons come every second. */
+const deafAfterMs = 5_000;
+/** A new agent reports a silent bridge after this time. It has to do so before the manager trusts its storage, after 25 s. */
+const listenMs = 10_000;
+/** With spanning tree, a switch port forwards nothing for 30 s after its link has come up (twice the default forward delay). */
+const settleMs = 40_000;
+
+/** What has been seen of one network. */
+interface History {
+  /** Since when this agent has listened for beacons. */
+  listeningSinceMs: number;
+  /** Since when no uplink has had a carrier; null if one has. */
+  downSinceMs: number | null;
+  linkUps: number;
+  hadUplink: boolean;
+  /** Until then, spanning tree may be the cause of silence. */
+  settlesMs: number;
+}
+
+export type NetworkState = Omit<BridgeSupply, 'bridge' | 'sids' | 'isSuspect' | 'isUnused'>;
+
+export class NetworkWatch {
+  #histories: ReadonlyMap<string, History> = new Map();
+
+  /** Must be called every few seconds. */
+  note(conditions: readonly BridgeCondition[], nowMs: number): void {
+    this.#histories = new Map(conditions.map((each) => [each.bridge, this.#advanced(each, nowMs)]));
+  }
+
+  #advanced(condition: BridgeCondition, nowMs: number): History {
+    const linkUps = condition.uplinks.reduce((sum, each) => sum + each.linkUps, 0);
+    // The node may have just booted.
+    const first = {
+      listeningSinceMs: nowMs,
+      downSinceMs: null,
+      linkUps,
+      hadUplink: false,
+      settlesMs: nowMs + settleMs,
+    };
+    const history: History = this.#histories.get(condition.bridge) ?? first;
+    if (condition.isCarrierOnly) history.listeningSinceMs = nowMs;
+    const heardMs = lastHeardMs(condition);
+    if (linkUps !== history.linkUps) {
+      // A link that flaps must not put off the alarm for ever.
+      if (nowMs - (heardMs ?? history.listeningSinceMs) < lastingS * 1_000) history.settlesMs = nowMs + settleMs;
+      // The uplink has worked between two looks.
+      if (history.downSinceMs !== null) history.downSinceMs = Math.max(history.downSinceMs, heardMs ?? 0);
+    }
+    history.linkUps = linkUps;
+    history.hadUplink ||= condition.uplinks.length > 0;
+    history.downSinceMs = hasCarrier(condition) ? null : (history.downSinceMs ?? nowMs);
+    return history;
+  }
+
+  /** True if this agent has not listened for long enough to say that nobody is heard. */
+  hasJustBegun({ bridge, heardMs, isCarrierOnly }: BridgeCondition, nowMs: number): boolean {
+    if (isCarrierOnly || heardMs.size > 0) return false;
+    return nowMs - (this.#histories.get(bridge)?.listeningSinceMs ?? nowMs) < listenMs;
+  }
+
+  /** Returns null if there is nothing to report. */
+  stateOf(condition: BridgeCondition, nowMs: number): NetworkState | null {
+    const history = this.#histories.get(condition.bridge);
+    const heardMs = lastHeardMs(condition);
+    // A private bridge has never had an uplink. Any other one has lost its NIC.
+    if (!history?.hadUplink || this.hasJustBegun(condition, nowMs)) return null;
+    const { downSinceMs, settlesMs } = history;
+    const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, seconds(nowMs - downSinceMs));
+    if (condition.isCarrierOnly) return { downS, deafS: 0, isCarrierOnly: true };
+    const deafS = heardMs === null ? null : nowMs - heardMs < deafAfterMs ? 0 : seconds(nowMs - heardMs);
+    return { downS, deafS, ...(deafS !== 0 && nowMs < settlesMs && { isSettling: true }) };
+  }
+}
+
+function hasCarrier({ uplinks }: BridgeCondition): boolean {
+  return uplinks.some((uplink) => uplink.hasCarrier);
+}
+
+function lastHeardMs({ heardMs }: BridgeCondition): number | null {
+  return heardMs.size === 0 ? null : Math.max(...heardMs.values());
+}
+
+function seconds(ms: number): number {
+  return Math.round(ms / 1_000);
+}

@@ -1,0 +1,405 @@
+/**
+ * Watches what the guests of the cluster need from this node: the storage behind their disks, and the bridges of their networks.
+ * A node can have quorum and still be of no use to its guests. The load reports tell the others, and `status/health.ts` compares them.
+ */
+
+import { loadsOf, type Peers } from '../../core/log/membership.js';
+import { lastingS } from '../../core/manager/health/faults.js';
+import { compareText, typeOf } from '../../core/names.js';
+import type { CompiledRules } from '../../core/placement/rules.js';
+import type { BridgeSupply, StorageSupply, SupplyReport } from '../../core/protocol/messages.js';
+import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import type { BeaconIdentity, GuestNetworks } from '../../ports/guest-networks.js';
+import type { OperationResult, ResourceDriver, Supplies } from '../../ports/resource-driver.js';
+import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
+import { storageLimits } from '../../wire/codec.js';
+import { awaitsProvider, mayRunOn, runsOn } from './needs.js';
+import { NetworkWatch } from './network-watch.js';
+
+const gapMs = 5_000;
+/** Changes are checked for this often, which also limits the reports about a link that flaps. */
+const changeGapMs = 1_000;
+/** Definitions that are read at a time, since each takes up to a millisecond. */
+const readAtOnce = 50;
+/** A network or a pool of libvirt may have become active since. */
+const readAgainMs = 600_000;
+/** Storage is asked every ten seconds, and may be slow. */
+const silentAfterMs = 20_000;
+/** Machines wait at most this long for a new agent's first look. That is enough to read a thousand definitions. */
+const firstLookMs = 120_000;
+const lastingMs = lastingS * 1_000;
+/** Storage and bridges that were lost may be lost again. For this long, nothing moves back to them. */
+const suspectMs = 600_000;
+
+const nothing: Supplies = { disks: [], bridges: [] };
+
+type Pause = NonNullable<OperationResult['paused']>;
+
+interface Known {
+  readonly definition: string;
+  readonly readMs: number;
+  readonly supplies: Supplies;
+}
+
+export interface SupplyPorts {
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly storageWatch?: StorageWatch;
+  readonly guestNetworks?: GuestNetworks;
+}
+
+/** What the agent knows about its node's place in the cluster. */
+export interface Surroundings {
+  readonly nodeName: string;
+  readonly rules: CompiledRules;
+  readonly peers: Peers;
+  /** This agent has not caught up in a view yet, so there may be VMs that it does not know. */
+  readonly isBehind?: boolean;
+}
+
+/** A disk that this node has tried, with the resources that use it. */
+interface Tried {
+  readonly condition: StorageCondition;
+  readonly sids: readonly string[];
+}
+
+export class SupplyWatch {
+  readonly #ports: SupplyPorts;
+  readonly #known = new Map<string, Known>();
+  readonly #networks = new NetworkWatch();
+  /** The time at which each storage and each bridge was last seen to be lost. */
+  readonly #badMs = new Map<string, number>();
+  /** The resources here that are paused, each with the reason. */
+  readonly #paused = new Map<string, Pause>();
+  /** The resources that were last seen not to run here. After `virsh migrate`, the log takes a while to say so. */
+  readonly #gone = new Set<string>();
+  /** The storages that some node has been able to read. */
+  readonly #readable = new Set<string>();
+  /** By resource, the last time at which it waited for another one to provide its disks here; infinite while it does. */
+  readonly #awaitedMs = new Map<string, number>();
+  /** The resources that a strict rule keeps off this node. */
+  #forbidden: ReadonlySet<string> = new Set();
+  #services: ClusterState['services'] = {};
+  #isReading = false;
+  #hasReadAll = false;
+  /** The definitions that were read last come from a log that may be stale. */
+  #isBehind = false;
+  /** True once the storage and the bridges of all definitions have been handed to the ports. */
+  #watchesAll = false;
+  /** The first look ends at this time, or has ended then. Null before the first report. */
+  #firstLookEndMs: number | null = null;
+  #lastMs = Number.NEGATIVE_INFINITY;
+  /** The `#outline` of the last report; null before the first one. */
+  #reported: string | null = null;
+  #comparedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(ports: SupplyPorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Looks at the next definitions, and watches what they need.
+   * @param surroundings called only every few seconds
+   */
+  goOn({ services }: ClusterState, identity: BeaconIdentity, nowMs: number, surroundings?: () => Surroundings): void {
+    const { storageWatch, guestNetworks } = this.#ports;
+    this.#services = services;
+    if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
+    this.#lastMs = nowMs;
+    for (const bySid of [this.#known, this.#awaitedMs, this.#gone]) {
+      for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
+    }
+    for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
+    const around = surroundings?.();
+    if (!this.#isReading) this.#read(services, nowMs);
+    const wasBehind = this.#isBehind;
+    this.#isBehind = around?.isBehind === true;
+    if (wasBehind) this.#firstLookEndMs = null;
+    this.#watchesAll = this.#hasReadAll && !wasBehind && !this.#isBehind;
+    if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
+    this.#watchDisks(identity.localNodeId);
+    // Only released agents do not say which protocol they speak.
+    const older = [...(around?.peers.values() ?? [])].filter(({ heartbeat }) => heartbeat && !heartbeat.protocol);
+    guestNetworks?.configure(identity);
+    guestNetworks?.watch(
+      this.#needed('bridges'),
+      older.map(({ nodeId }) => nodeId),
+    );
+    this.#networks.note(guestNetworks?.conditions() ?? [], nowMs);
+  }
+
+  #takeIn({ nodeName: name, rules, peers }: Surroundings, nodeId: number, nowMs: number): void {
+    const forbidden = new Set<string>();
+    for (const [sid, { supplies }] of this.#known) {
+      const service = this.#services[sid];
+      if (service === undefined || supplies.disks.length + supplies.bridges.length === 0) continue;
+      if (!mayRunOn(service, { nodeId, name }, rules)) forbidden.add(sid);
+      if (awaitsProvider(service, nodeId, this.#services)) this.#awaitedMs.set(sid, Number.POSITIVE_INFINITY);
+      else if ((this.#awaitedMs.get(sid) ?? 0) > nowMs) this.#awaitedMs.set(sid, nowMs);
+    }
+    this.#forbidden = forbidden;
+    const watched = new Set([...(this.#ports.storageWatch?.conditions().values() ?? [])].map(({ place }) => place));
+    for (const { supplies } of loadsOf(peers, nowMs).values()) {
+      for (const { place, isRead } of supplies?.storage ?? []) if (isRead) this.#readable.add(place);
+    }
+    for (const place of this.#readable) if (!watched.has(place)) this.#readable.delete(place);
+  }
+
+  #watchDisks(selfId: number): void {
+    const users = this.#usersBy('disks');
+    const runsHere = (sid: string): boolean => {
+      const service = this.#services[sid];
+      return service !== undefined && runsOn(service, selfId) && !this.#gone.has(sid);
+    };
+    // This is asked before each read, so it has to go by the latest state.
+    const isInUse = (disk: string): boolean => users.get(disk)?.some(runsHere) ?? false;
+    const disks = this.#needed('disks');
+    this.#ports.storageWatch?.watch([...disks.filter(isInUse), ...disks.filter((disk) => !isInUse(disk))], isInUse);
+  }
+
+  async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
+    this.#isReading = true;
+    const news = Object.values(services).filter(({ sid, definition }) => {
+      const known = this.#known.get(sid);
+      return known?.definition !== definition || nowMs - known.readMs >= readAgainMs;
+    });
+    for (const service of news.slice(0, readAtOnce)) {
+      const driver = this.#ports.drivers.get(typeOf(service.sid));
+      const supplies = (await driver?.suppliesOf?.(service).catch(() => nothing)) ?? nothing;
+      this.#known.set(service.sid, { definition: service.definition, readMs: nowMs, supplies });
+    }
+    this.#isReading = false;
+    this.#hasReadAll = news.length <= readAtOnce;
+  }
+
+  #needed(kind: keyof Supplies): string[] {
+    return sorted([...this.#known.values()].flatMap(({ supplies }) => supplies[kind]));
+  }
+
+  /** Returns the resources that use each disk, or each bridge. */
+  #usersBy(kind: keyof Supplies): ReadonlyMap<string, readonly string[]> {
+    const users = new Map<string, string[]>();
+    for (const [sid, { supplies }] of this.#known) {
+      for (const name of supplies[kind]) if (!users.get(name)?.push(sid)) users.set(name, [sid]);
+    }
+    return users;
+  }
+
+  /** Notes after each operation whether the resource is paused here, or gone. */
+  noteResult(sid: string, { outcome, paused }: Pick<OperationResult, 'outcome' | 'paused'>): void {
+    if (outcome === 'running' && paused !== undefined) this.#paused.set(sid, paused);
+    else this.#paused.delete(sid);
+    if (outcome === 'stopped' && this.#known.has(sid)) this.#gone.add(sid);
+    else if (outcome === 'running') this.#gone.delete(sid);
+  }
+
+  /** Returns what the others have to know, for the load report. */
+  report(nowMs: number): { readonly supplies?: SupplyReport } {
+    const { storageWatch, guestNetworks } = this.#ports;
+    if ((storageWatch ?? guestNetworks) === undefined) return {};
+    this.#reported = this.#outline(nowMs);
+    const storage = faultsFirst(this.#storage(nowMs));
+    const bridges = faultsFirst(this.#bridges(nowMs));
+    const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
+    const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
+    return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(nowMs) && { isLooking: true }) } };
+  }
+
+  /**
+   * True if something has failed, recovered, paused or resumed since the last report. That cannot wait for the next periodic one:
+   * the manager compares the reports of all nodes, and would move a VM by a mix of old and new facts.
+   */
+  hasChanged(nowMs: number): boolean {
+    if (this.#reported === null || nowMs - this.#comparedMs < changeGapMs) return false;
+    this.#comparedMs = nowMs;
+    this.#networks.note(this.#ports.guestNetworks?.conditions() ?? [], nowMs);
+    return this.#outline(nowMs) !== this.#reported;
+  }
+
+  /** Returns what works and what does not, without the durations, which change all the time. */
+  #outline(nowMs: number): string {
+    const { storageWatch, guestNetworks } = this.#ports;
+    const failing = [...(storageWatch?.conditions() ?? [])].flatMap(([disk, condition]) =>
+      works(condition, nowMs) ? [] : disk,
+    );
+    const bridges = (guestNetworks?.conditions() ?? []).map((condition) => {
+      const state = this.#networks.stateOf(condition, nowMs);
+      return state && [condition.bridge, state.downS === 0, state.deafS === 0];
+    });
+    return JSON.stringify([failing, bridges, [...this.#paused]]);
+  }
+
+  /** True until this agent knows for the first time whether each storage and each bridge works. */
+  #isLooking(nowMs: number): boolean {
+    this.#firstLookEndMs ??= nowMs + firstLookMs;
+    if (nowMs >= this.#firstLookEndMs) return false;
+    const { storageWatch, guestNetworks } = this.#ports;
+    const [disks, bridges] = [storageWatch?.conditions(), guestNetworks?.conditions()];
+    const leftOut = new Set(storageWatch?.leftOut);
+    const isDiskKnown = (disk: string): boolean =>
+      disks === undefined || leftOut.has(disk) || isTried(disks.get(disk), nowMs);
+    const isBridgeKnown = (name: string): boolean =>
+      bridges?.some((each) => each.bridge === name && !this.#networks.hasJustBegun(each, nowMs)) ?? true;
+    const isDone =
+      this.#watchesAll && this.#needed('disks').every(isDiskKnown) && this.#needed('bridges').every(isBridgeKnown);
+    if (isDone) this.#firstLookEndMs = nowMs;
+    return !isDone;
+  }
+
+  #pausedBy(reason: Pause): string[] {
+    return [...this.#paused].flatMap(([sid, pause]) => (pause === reason ? sid : [])).slice(0, limits.services);
+  }
+
+  #storage(nowMs: number): StorageSupply[] {
+    const users = this.#usersBy('disks');
+    // The volumes of a group may lie on different disks, so one place can have several conditions.
+    const places = new Map<string, Tried[]>();
+    for (const [disk, condition] of this.#ports.storageWatch?.conditions() ?? []) {
+      if (!isTried(condition, nowMs)) continue;
+      const tried = { condition, sids: users.get(disk) ?? [] };
+      if (!places.get(condition.place)?.push(tried)) places.set(condition.place, [tried]);
+    }
+    return [...places].flatMap(([place, disks]) => this.#storageAt(place, disks, nowMs) ?? []);
+  }
+
+  /** Returns null if the storage is not known to work here, and is not at fault either. */
+  #storageAt(place: string, disks: readonly Tried[], nowMs: number): StorageSupply | null {
+    const faults = disks.flatMap(({ condition, sids }) =>
+      sids.flatMap((sid) => {
+        const silentMs = this.#faultMs(condition, sid, nowMs);
+        const isSilent = silentMs >= silentAfterMs;
+        return isSilent ? { sid, silentMs, error: condition.error } : [];
+      }),
+    );
+    const name = place.slice(0, storageLimits.pathCharacters);
+    const [worst] = [...faults].sort((a, b) => b.silentMs - a.silentMs);
+    if (worst !== undefined) {
+      const users = this.#usersOf(
+        place,
+        worst.silentMs >= lastingMs,
+        true,
+        nowMs,
+        faults.map(({ sid }) => sid),
+      );
+      return { place: name, silentS: seconds(worst.silentMs), error: worst.error, ...users };
+    }
+    if (!disks.some(({ condition }) => works(condition, nowMs))) return null;
+    const users = this.#usersOf(
+      place,
+      false,
+      false,
+      nowMs,
+      disks.flatMap(({ sids }) => sids),
+    );
+    return { place: name, silentS: 0, error: null, isRead: true, ...users };
+  }
+
+  /** Returns for how long the storage has been at fault, as far as the resource is concerned. */
+  #faultMs(condition: StorageCondition, sid: string, nowMs: number): number {
+    if (condition.refusal !== undefined && !this.#readable.has(condition.place)) return 0;
+    const silentMs = silenceOf(condition, nowMs) ?? 0;
+    // A volume that is not activated gives errors, but never hangs.
+    const awaitedMs = condition.error === null ? undefined : this.#awaitedMs.get(sid);
+    return awaitedMs === undefined ? silentMs : Math.min(silentMs, nowMs - awaitedMs);
+  }
+
+  #bridges(nowMs: number): BridgeSupply[] {
+    const users = this.#usersBy('bridges');
+    return (this.#ports.guestNetworks?.conditions() ?? []).flatMap((condition): BridgeSupply[] => {
+      const state = this.#networks.stateOf(condition, nowMs);
+      if (state === null) return [];
+      const { bridge } = condition;
+      const { downS, deafS, isSettling } = state;
+      const isBad = Math.max(downS, isSettling ? 0 : (deafS ?? 0)) >= lastingS;
+      const isLost = downS > 0 || deafS !== 0;
+      return [{ bridge, ...state, ...this.#usersOf(bridge, isBad, isLost, nowMs, users.get(bridge) ?? []) }];
+    });
+  }
+
+  /**
+   * Returns the resources that need a storage or a bridge, unless it has been well for a while. Those that may not run here are
+   * among them, because a change of the rules can send them here at once.
+   * @param isBad the trouble has lasted for so long that the next one may follow soon
+   */
+  #usersOf(
+    name: string,
+    isBad: boolean,
+    isLost: boolean,
+    nowMs: number,
+    users: readonly string[],
+  ): Pick<StorageSupply, 'sids' | 'isSuspect' | 'isUnused'> {
+    if (isBad) this.#badMs.set(name, nowMs);
+    const badMs = this.#badMs.get(name);
+    const isSuspect = badMs !== undefined && nowMs - badMs < suspectMs;
+    if (!isLost && !isSuspect) return { sids: [] };
+    const sids = [...new Set(users)];
+    if (!isLost) return { sids, isSuspect: true };
+    return sids.every((sid) => this.#forbidden.has(sid)) ? { sids, isUnused: true } : { sids };
+  }
+
+  /** Says as a sentence what is not watched; null if all is. */
+  get problem(): string | null {
+    const { storageWatch } = this.#ports;
+    if (storageWatch === undefined) return null;
+    const conditions = [...storageWatch.conditions()];
+    if (conditions.some(([, { error }]) => error?.startsWith('connect '))) {
+      return "nobody sees whether the storage of guests hangs, because holdfast-probe does not run: run 'systemctl enable --now holdfast-probe.socket'";
+    }
+    const users = this.#usersBy('disks');
+    const isNeeded = (disk: string): boolean =>
+      users.get(disk)?.some((sid) => !this.#forbidden.has(sid) && (this.#awaitedMs.get(sid) ?? 0) <= this.#lastMs) ??
+      false;
+    for (const [disk, { place, refusal, watchedMs, error }] of conditions) {
+      if (!isNeeded(disk)) continue;
+      if (watchedMs === null && error !== null) {
+        return `the storage ${place} is not monitored on this node (${error}): install the package qemu-utils`;
+      }
+      if (refusal === undefined || this.#readable.has(place)) continue;
+      return `the storage ${place} is not monitored, because no node has been able to read it (${refusal}): check the storage and its permissions`;
+    }
+    const { length } = storageWatch.leftOut.filter(isNeeded);
+    if (length === 0) return null;
+    return `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages: put disks together in volume groups or file systems`;
+  }
+
+  close(): void {
+    this.#ports.storageWatch?.close();
+    this.#ports.guestNetworks?.close();
+  }
+}
+
+/** Nobody would notice that a service goes on while it is ignored or frozen. */
+function isLookedAt(service: ServiceRecord | undefined): boolean {
+  return service !== undefined && service.state !== 'ignored' && service.state !== 'freeze';
+}
+
+/** Returns for how long the storage has not answered; null if nobody has asked it. */
+function silenceOf({ answeredMs, watchedMs }: StorageCondition, nowMs: number): number | null {
+  return watchedMs === null ? null : Math.max(0, nowMs - Math.max(answeredMs ?? 0, watchedMs));
+}
+
+/** False while this agent has only begun to ask. */
+function isTried(condition: StorageCondition | undefined, nowMs: number): boolean {
+  if (condition === undefined) return false;
+  const { answeredMs, isAbsent, refusal } = condition;
+  const silentMs = silenceOf(condition, nowMs);
+  if (silentMs === null) return isAbsent === true;
+  return silentMs >= silentAfterMs || (answeredMs !== null && refusal === undefined);
+}
+
+function works(condition: StorageCondition, nowMs: number): boolean {
+  return !condition.isAbsent && (silenceOf(condition, nowMs) ?? silentAfterMs) < silentAfterMs;
+}
+
+/** Cuts a list down to what a report has room for. */
+function faultsFirst<Supply extends StorageSupply | BridgeSupply>(supplies: readonly Supply[]): readonly Supply[] {
+  if (supplies.length <= limits.supplies) return supplies;
+  return [...supplies].sort((a, b) => b.sids.length - a.sids.length).slice(0, limits.supplies);
+}
+
+function seconds(ms: number): number {
+  return Math.round(ms / 1_000);
+}
+
+function sorted(texts: readonly string[]): string[] {
+  return [...new Set(texts)].sort(compareText);
+}

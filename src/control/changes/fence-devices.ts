@@ -1,0 +1,148 @@
+/** Checks requested changes to fence devices, and turns them into commands. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../core/errors.js';
+import { nearestName } from '../../core/names.js';
+import { tryOut } from '../../core/state/apply/apply.js';
+import { whyNotTested } from '../../core/state/apply/fence-devices.js';
+import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../../core/state/fence-devices.js';
+import type { FenceDevices, PoweredBy } from '../../ports/fence-devices.js';
+import type { Mutation } from '../control.js';
+import { knownNode } from '../known-nodes.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+
+type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
+
+/** A device that answers needs a fraction of this, milliseconds. */
+const firstAnswerMs = 8_000;
+
+export async function planFenceAdd(
+  context: ChangeContext,
+  { node, level, agent, parameters: typed }: Of<'fence-add'>,
+): Promise<PlannedChange> {
+  const { nodeId, name } = knownNode(context.state, node);
+  if (context.isWitness(nodeId))
+    throw new HoldfastError('HF_CONFLICT', `${name} is a witness, and is never fenced: it needs no fence device`);
+  const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: typed });
+  const existing = devicesOf(context.state, nodeId).find(
+    (each) => each.level === level && each.agent === agent && addressOf(each.parameters) === addressOf(parameters),
+  );
+  if (existing !== undefined) return planRepeatedAdd(existing, parameters);
+  const numbers = devicesOf(context.state, nodeId).map(({ id }) => Number(id.slice(id.lastIndexOf('/') + 1)));
+  const id = `${name}/${Math.max(0, ...numbers) + 1}`;
+  const device = { id, nodeId, level, agent, parameters };
+  const problem = await firstAnswer(context, device);
+  const twin = twinWarning(context.state, device);
+  const next = `it proves nothing yet: run 'holdfast fence validate ${name}'`;
+  const command = { type: 'fence-device-set', device, mode: 'add' } as const;
+  return planned(id, command, [...warnings, ...twin, ...lostValidations(context.state, command), problem ?? next]);
+}
+
+/** The command sets the device to what it is. It is still committed, so that a node without quorum cannot report success. */
+function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameters']): PlannedChange {
+  const { machine: _machine, problem: _problem, ...device } = existing;
+  const { id } = device;
+  if (!isDeepStrictEqual({ ...device.parameters }, { ...parameters })) {
+    throw new HoldfastError(
+      'HF_EXISTS',
+      `this device is already ${id}, with other parameters: change them with 'holdfast fence set ${id}'`,
+    );
+  }
+  return { ...planned(id, { type: 'fence-device-set', device, mode: 'set' }), unchanged: true };
+}
+
+/** Warns of the devices that are validated now, and no longer after the command. */
+function lostValidations(state: ClusterState, command: Command): string[] {
+  const { fenceDevices: after = {} } = tryOut(state, command).after;
+  return Object.values(state.fenceDevices ?? {})
+    .filter(({ id, machine }) => machine !== null && after[id]?.machine === null)
+    .map(
+      ({ id }) =>
+        `${id} is no longer validated, so it is not used: run '${validateCommand(id, after[id]?.level ?? 1)}'`,
+    );
+}
+
+function validateCommand(id: string, level: number): string {
+  return `holdfast fence validate ${id.slice(0, id.lastIndexOf('/'))}${level === 1 ? '' : ` --level ${level}`}`;
+}
+
+export async function planFenceSet(
+  context: ChangeContext,
+  { id, level, parameters: typed, unset }: Of<'fence-set'>,
+): Promise<PlannedChange> {
+  const known = deviceNamed(context.state, id);
+  const missing = unset.find((name) => !Object.hasOwn(known.parameters, name));
+  if (missing !== undefined)
+    throw new HoldfastError('HF_ARGUMENT', `${id} has no parameter ${missing}: 'holdfast fence list' shows them`);
+  const kept = Object.fromEntries(Object.entries(known.parameters).filter(([name]) => !unset.includes(name)));
+  const { agent } = known;
+  const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: { ...kept, ...typed } });
+  const device = { id, nodeId: known.nodeId, level: level ?? known.level, agent, parameters };
+  const problem = await firstAnswer(context, device);
+  const command = { type: 'fence-device-set', device, mode: 'set' } as const;
+  const next = `it proves nothing until it is validated: run '${validateCommand(id, device.level)}'`;
+  const last = problem ?? (known.machine === null ? next : null);
+  const all = [...warnings, ...twinWarning(context.state, device), ...lostValidations(context.state, command)];
+  return planned(id, command, last === null ? all : [...all, last]);
+}
+
+/** Parameters that together name what a device switches, each with its old name. */
+const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
+
+function addressOf(parameters: PoweredBy['parameters']): string {
+  return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));
+}
+
+/** Warns if a device of another node switches the same machine. */
+function twinWarning({ fenceDevices = {} }: ClusterState, { id, nodeId, parameters }: Omit<DeviceSettings, 'level'>) {
+  const twin = Object.values(fenceDevices).find(
+    (each) => each.nodeId !== nodeId && addressOf(each.parameters) === addressOf(parameters),
+  );
+  return twin === undefined
+    ? []
+    : [`${id} has the same address as ${twin.id}, which belongs to another node: check both`];
+}
+
+/** Asks the device from this node, and returns what is wrong as a sentence; null if it answers. */
+async function firstAnswer(
+  { fenceDevices, isReal }: { readonly fenceDevices: Pick<FenceDevices, 'run'>; readonly isReal: boolean },
+  device: PoweredBy & { readonly id: string },
+): Promise<string | null> {
+  if (!isReal) return null;
+  const answer = await fenceDevices.run(device, 'status', firstAnswerMs);
+  return 'problem' in answer ? `this node cannot use ${device.id}, because it ${answer.problem}` : null;
+}
+
+export function planFenceRemove({ state }: ChangeContext, { id }: Of<'fence-remove'>): PlannedChange {
+  const command = { type: 'fence-device-remove', id: deviceNamed(state, id).id } as const;
+  return planned(id, command, lostValidations(state, command));
+}
+
+/** Without a level, the first one that proves nothing yet is validated, or else the first one. */
+export function planFenceValidate(
+  { state, quorumWithout }: ChangeContext,
+  mutation: Of<'fence-validate'>,
+): PlannedChange {
+  const { nodeId, name, bootId, state: now } = knownNode(state, mutation.node);
+  const levels = levelsOf(state, nodeId);
+  const next = levels.find((devices) => devices.some(({ machine }) => machine === null)) ?? levels[0];
+  const testedLevel = mutation.level ?? next?.[0]?.level ?? 1;
+  const refusal = now === 'online' ? whyNotTested(state, nodeId, testedLevel) : `${name} is not online: bring it back`;
+  if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
+  // The quorum device may be out of reach, which the log does not know.
+  if (quorumWithout(nodeId) === 'none') {
+    const why = `without ${name}, the other nodes have no quorum`;
+    throw new HoldfastError('HF_CONFLICT', `${why}: bring back the missing nodes or the quorum device first`);
+  }
+  return planned(name, { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel });
+}
+
+/** @throws HF_NOT_FOUND with the most similar name */
+function deviceNamed({ fenceDevices = {} }: ClusterState, id: string): FenceDevice {
+  const device = Object.hasOwn(fenceDevices, id) ? fenceDevices[id] : undefined;
+  if (device !== undefined) return device;
+  const near = nearestName(id, Object.keys(fenceDevices));
+  const remedy = near === undefined ? "'holdfast fence list' shows them" : `did you mean ${near}?`;
+  throw new HoldfastError('HF_NOT_FOUND', `there is no fence device ${id}: ${remedy}`);
+}

@@ -1,0 +1,105 @@
+/** Checks a request to force quorum, and says what the operator would take responsibility for (core/log/forced-quorum.ts). */
+
+import { HoldfastError } from '../../core/errors.js';
+import { participants } from '../../core/log/compatibility.js';
+import { isSuperseded } from '../../core/log/forced-quorum.js';
+import { livePeers } from '../../core/log/membership.js';
+import { list, sortedUnique } from '../../core/names.js';
+import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
+import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
+import { isMentioned } from '../../core/state/apply/nodes.js';
+import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
+import type { ForcedQuorumPlan } from '../control.js';
+import { type PlannedChange, planned } from './planned-change.js';
+
+/** @throws HF_CONFLICT, HF_BUSY, HF_NO_QUORUM */
+export function forcedQuorumPlan(node: LocalNode, cluster: ClusterPart, nowMs: number): ForcedQuorumPlan {
+  const { presentIds, offIds } = attendance(node, cluster, nowMs);
+  const [present, off] = [namesOf(cluster, presentIds), namesOf(cluster, offIds)];
+  return { present, off, risks: risksOf(node, cluster, presentIds, off) };
+}
+
+/** @param off the nodes that the operator has confirmed. Another one may have been lost since. */
+export function planForcedQuorum(
+  node: LocalNode,
+  cluster: ClusterPart,
+  off: readonly string[],
+  nowMs: number,
+): PlannedChange {
+  const { offIds } = attendance(node, cluster, nowMs);
+  const names = namesOf(cluster, offIds);
+  if (sortedUnique(off).join() !== names.join()) {
+    const text = `the unreachable nodes are ${list(names) || 'none'}, but ${list(off) || 'none'} was confirmed to be off`;
+    throw new HoldfastError('HF_CONFLICT', `${text}: run 'holdfast force-quorum' again`);
+  }
+  return planned('', { type: 'quorum-forced', offIds });
+}
+
+function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
+  const { committed } = node.log;
+  const { replica, peers, selfId, configured, electorate } = cluster;
+  refuseUnlessStuck(node, cluster);
+  const present = livePeers(participants(replica, peers), selfId, nowMs);
+  if (!present.some(({ heartbeat }) => heartbeat?.storing))
+    throw new HoldfastError('HF_CONFLICT', 'no reachable node can store the log: repair the disk of this one first');
+  const presentIds = present.map(({ nodeId }) => nodeId);
+  const holders = Object.values(committed.nodes).filter(({ nodeId }) => isMentioned(committed, nodeId));
+  const knownIds = new Set([...configured.nodes, ...votersOf(electorate), ...holders].map(({ nodeId }) => nodeId));
+  const offIds = [...knownIds].filter((nodeId) => !presentIds.includes(nodeId));
+  const ringIds = node.membership.quorum?.members ?? [];
+  const alive = offIds.filter((nodeId) => ringIds.includes(nodeId) || livesOutside(cluster, nodeId, nowMs));
+  if (isSuperseded(replica) && alive.includes(replica.lastForced.nodeId)) {
+    const name = list(namesOf(cluster, [replica.lastForced.nodeId]));
+    const text = `quorum was already forced without this node, and ${name} is running`;
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${text}: connect this node to it, or wipe this node if it was removed there`,
+    );
+  }
+  if (alive.length > 0) {
+    const text = `${list(namesOf(cluster, alive))} takes no part, but is still running and may run resources`;
+    throw new HoldfastError('HF_CONFLICT', `${text}: run 'holdfast doctor' there, or power it off`);
+  }
+  return { presentIds, offIds };
+}
+
+function refuseUnlessStuck(node: LocalNode, cluster: ClusterPart): void {
+  if (!cluster.connected)
+    throw new HoldfastError('HF_NO_QUORUM', "corosync does not run on this node: run 'systemctl start corosync'");
+  const stall = stallOf(node, cluster);
+  if (stall === null || stall.cause === 'no-device-vote') {
+    const remedy = "if nodes have only just failed, try again in 15 s; for a lost node, see 'holdfast confirm-off'";
+    throw new HoldfastError('HF_CONFLICT', `the cluster is working, as far as this node knows: ${remedy}`);
+  }
+  if (cluster.progress.stalledMs < stalledAfterMs) {
+    const text = `the cluster may still be forming: try again in ${Math.ceil((stalledAfterMs - cluster.progress.stalledMs) / 1_000)} s`;
+    throw new HoldfastError('HF_BUSY', text);
+  }
+}
+
+function namesOf({ configured, electorate }: ClusterPart, nodeIds: readonly number[]): string[] {
+  const nodes = [...configured.nodes, ...votersOf(electorate)];
+  return sortedUnique(nodeIds.map((nodeId) => nodeName({ nodes, expectedVotes: 0 }, nodeId)));
+}
+
+function risksOf({ log }: LocalNode, cluster: ClusterPart, presentIds: readonly number[], off: readonly string[]) {
+  const { electorate, configuration } = cluster;
+  const present = list(namesOf(cluster, presentIds));
+  const lost = `the cluster continues with the newest log on ${present}, and later changes of the configuration are lost`;
+  if (off.length === 0) return [lost];
+  const absent = list(off);
+  const couldDecide = isDeviceQuorumWithout(electorate, presentIds);
+  const risks = [
+    `if ${off.length === 1 ? absent : `any of ${absent}`} is still running, resources run twice and can destroy their data`,
+    hasDevice(electorate) &&
+      configuration.deviceIsVoting !== true &&
+      `the quorum device does not vote for ${present}, and may be voting for ${absent}`,
+    lost,
+    couldDecide &&
+      `${absent} could form a quorum without ${present} and start everything again: before you power a node on, make sure that it can reach a running agent on ${present}`,
+    log.committed.clusterVersion === undefined &&
+      `this finishes the upgrade, and older agents ignore a forced quorum: upgrade ${absent} before holdfastd starts there`,
+  ];
+  return risks.filter((risk) => risk !== false);
+}

@@ -1,0 +1,198 @@
+/** Checks requested moves, and requested changes to nodes, and turns them into commands. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { typeOf } from '../../core/names.js';
+import { riskOfMaintenance } from '../../core/node/risks.js';
+import { compileRules } from '../../core/placement/compiled-rules.js';
+import type { Bundle } from '../../core/placement/rules.js';
+import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
+import { mayRun, type ServiceState } from '../../core/state/service-states.js';
+import type { Mutation } from '../control.js';
+import { serviceNamed } from '../known-names.js';
+import { knownNode, nameById } from '../known-nodes.js';
+import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
+import { movedFor } from './stacks.js';
+
+type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
+
+export function planMaintenance({ state }: ChangeContext, { node, enabled }: Of<'maintenance'>): PlannedChange {
+  const { nodeId, name, maintenance } = knownNode(state, node);
+  if (maintenance === enabled) {
+    throw new HoldfastError(
+      'HF_EXISTS',
+      `${name} is ${enabled ? 'already' : 'not'} in maintenance: nothing was changed`,
+    );
+  }
+  const risk = enabled ? riskOfMaintenance(state, nodeId) : null;
+  return planned(name, { type: 'node-maintenance', nodeId, enabled }, risk === null ? [] : [risk]);
+}
+
+export function planConfirmOff({ state, livesOutside }: ChangeContext, { node }: Of<'confirm-off'>): PlannedChange {
+  const record = knownNode(state, node);
+  const { nodeId, name, bootId } = record;
+  if (record.state === 'online') {
+    const former = Object.values(state.nodes).find((other) => other.name === name && mayHold(state, other));
+    const remedy = former === undefined ? 'check the name' : `the machine that had its name is '${nameById(former)}'`;
+    throw new HoldfastError('HF_CONFLICT', `${name} is online, so its machine is not off: ${remedy}`);
+  }
+  if (isOff(state, record)) {
+    throw new HoldfastError('HF_EXISTS', `${name} is already known to run nothing: there is no need to confirm it`);
+  }
+  if (livesOutside(nodeId)) {
+    const why = `${name} is cut off, but its agent is still heard, so its machine is on and may run services`;
+    throw new HoldfastError('HF_CONFLICT', `${why}: switch it off first`);
+  }
+  return planned(name, { type: 'node-fenced', nodeId, bootId, proof: 'operator' });
+}
+
+/** True if the node is out of reach, and a service may still run there. */
+function mayHold({ services }: ClusterState, { nodeId, bootId, state, fencedBootIds }: NodeRecord): boolean {
+  if (state === 'online' || fencedBootIds.includes(bootId)) return false;
+  return Object.values(services).some((service) => service.nodeId === nodeId && service.bootId === bootId);
+}
+
+/** True if the node was declared fenced, and has left no service running that is not managed. */
+function isOff({ services }: ClusterState, { nodeId, bootId, fencedBootIds }: NodeRecord): boolean {
+  const isUnwatched = (service: ServiceRecord): boolean =>
+    service.nodeId === nodeId && service.bootId === bootId && !mayRun(service.state);
+  return fencedBootIds.includes(bootId) && !Object.values(services).some(isUnwatched);
+}
+
+export function planMove(context: ChangeContext, { sid, kind, node }: Of<'move'>): PlannedChange {
+  const service = serviceNamed(context.state, movedFor(context.state, sid));
+  const target = knownNode(context.state, node);
+  if (context.state.disarm !== null) {
+    const text = `${service.sid} cannot be moved while the cluster is disarmed: run 'holdfast arm' first`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+  refuseUnmovable(service);
+  refuseTarget(context, service, target);
+  const bundle = compileRules(ruleInput(context.state, context.nodeNames)).bundles.get(service.sid);
+  if (bundle !== undefined) {
+    refuseByRule(service, bundle, target);
+    refuseMates(context, service, bundle, target);
+  }
+  const others = (bundle?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
+  return {
+    command: { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId },
+    subject: service.sid,
+    warnings: [
+      ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
+      ...liveWarnings(context, service, kind),
+      ...returnWarnings(context, bundle, target),
+    ],
+    comigrated: others,
+  };
+}
+
+export function planCancel({ state }: ChangeContext, mutation: Of<'cancel'>): PlannedChange {
+  const { sid, state: now, nodeId, targetId } = serviceNamed(state, mutation.sid);
+  const nameOf = (id: number | null): string => state.nodes[id ?? 0]?.name ?? `node ${id}`;
+  if (now === 'relocate') {
+    const text = `${sid} is being stopped, to start on ${nameOf(targetId)}: move it back when it runs there`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+  if (now !== 'migrate' || nodeId === null) {
+    throw new HoldfastError('HF_CONFLICT', `${sid} is not moving, so there is nothing to cancel`);
+  }
+  const { command, subject } = planned(sid, { type: 'resource-move', sid, kind: 'migrate', nodeId });
+  const again = `${nameOf(nodeId)} is in maintenance, so the move is soon tried again`;
+  return { command, subject, warnings: state.nodes[nodeId]?.maintenance ? [again] : [], comigrated: [] };
+}
+
+/** The states in which a service cannot be moved, with the reason and what to do instead. */
+const unmovable: Readonly<Partial<Record<ServiceState, string>>> = {
+  fence: 'its node is lost: it is started on another node as soon as that is safe',
+  recovery: 'it is being recovered: move it when it runs again',
+  freeze: 'it waits for its node: move it when the node is back',
+  error: "it is in error: repair the cause, then run 'holdfast retry'",
+  ignored: "it is not managed: move it by hand, or run 'holdfast set' with --state started first",
+};
+
+function refuseUnmovable(service: ServiceRecord): void {
+  const { sid, removing, state, requested } = service;
+  if (removing) throw new HoldfastError('HF_CONFLICT', `${sid} cannot be moved because it is being removed`);
+  const why = unmovable[requested === 'ignored' ? 'ignored' : state];
+  if (why !== undefined) throw new HoldfastError('HF_CONFLICT', `${sid} cannot be moved because ${why}`);
+}
+
+function refuseTarget(
+  { lrmOf, obstaclesOf, isWitness, whyTooSmall }: ChangeContext,
+  service: ServiceRecord,
+  target: NodeRecord,
+): void {
+  const { sid, nodeId, targetId } = service;
+  const { name } = target;
+  const refuse = (why: string) => new HoldfastError('HF_CONFLICT', `${sid} cannot be moved to ${name}: ${why}`);
+  if ((targetId ?? nodeId) === target.nodeId) {
+    const where = targetId === null ? 'is already on' : 'is already on its way to';
+    throw new HoldfastError('HF_EXISTS', `${sid} ${where} ${name}: nothing was changed`);
+  }
+  if (isWitness(target.nodeId)) throw refuse('that node is a witness: choose another one');
+  if (target.state !== 'online' || target.fencedBootIds.includes(target.bootId)) {
+    throw refuse('that node is not online: choose another one, or wait until it is back');
+  }
+  if (target.maintenance) {
+    throw refuse(
+      `that node is in maintenance: choose another one, or run 'holdfast maintenance disable ${name}' first`,
+    );
+  }
+  const lrm = lrmOf(target.nodeId);
+  if (lrm !== null && lrm.mode !== 'active') throw refuse('that node is shutting down: choose another one');
+  if (lrm !== null && !lrm.canRun) throw refuse("that node may not run services: 'holdfast status' there says why");
+  const obstacle = obstaclesOf(target.nodeId, sid).find(({ prevents }) => prevents);
+  if (obstacle !== undefined) throw refuse(obstacle.text);
+  const tooSmall = whyTooSmall(target.nodeId, sid);
+  if (tooSmall !== null) throw refuse(`${tooSmall}: free memory there, or run 'holdfast options overcommit=1'`);
+}
+
+function refuseByRule({ sid }: ServiceRecord, { choice }: Bundle, { name }: NodeRecord): void {
+  if (choice === null || !choice.strict || choice.classes.some((names) => names.includes(name))) return;
+  const allowed = choice.classes.flat().join(', ');
+  throw new HoldfastError(
+    'HF_CONFLICT',
+    `${sid} cannot be moved to ${name} because rule ${choice.ruleId} allows only ${allowed}: change the rule first`,
+  );
+}
+
+/** Refuses the move if a service that has to be kept apart is on the target, or on its way there. */
+function refuseMates({ state }: ChangeContext, service: ServiceRecord, bundle: Bundle, target: NodeRecord): void {
+  for (const { ruleId, sids } of bundle.separations) {
+    const mate = sids
+      .filter((sid) => !bundle.sids.includes(sid))
+      .map((sid) => state.services[sid])
+      .find((other) => other !== undefined && occupies(other, target.nodeId));
+    if (mate === undefined) continue;
+    const where = mate.nodeId === target.nodeId ? 'is there' : 'is on its way there';
+    const why = `rule ${ruleId} keeps it apart from ${mate.sid}, which ${where}`;
+    const text = `${service.sid} cannot be moved to ${target.name} because ${why}: move ${mate.sid} first`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+}
+
+function occupies({ state, nodeId, targetId, order }: ServiceRecord, node: number): boolean {
+  return (mayRun(state) && nodeId === node) || targetId === node || order?.nodeId === node;
+}
+
+function isOn({ state }: ChangeContext, sid: string, { nodeId }: NodeRecord): boolean {
+  const service = state.services[sid];
+  return service?.nodeId === nodeId && service.targetId === null;
+}
+
+function liveWarnings({ lrmOf }: ChangeContext, service: ServiceRecord, kind: string): string[] {
+  if (kind !== 'migrate' || service.nodeId === null || !mayRun(service.state)) return [];
+  const live = lrmOf(service.nodeId)?.migratesLive.includes(typeOf(service.sid)) ?? true;
+  return live
+    ? []
+    : [`${service.sid} will be stopped and started, because resources of its type cannot be moved while they run`];
+}
+
+/** Warns if a rule prefers other nodes, one of which is online: the service would return there by itself. */
+function returnWarnings({ state }: ChangeContext, bundle: Bundle | undefined, { name }: NodeRecord): string[] {
+  const choice = bundle?.choice ?? null;
+  const online = new Set(Object.values(state.nodes).flatMap((node) => (node.state === 'online' ? node.name : [])));
+  const classes = choice?.classes.map((names) => names.filter((each) => online.has(each))) ?? [];
+  const best = classes.find((names) => names.length > 0) ?? [];
+  if (choice === null || bundle?.failback !== true || best.length === 0 || best.includes(name)) return [];
+  return [`rule ${choice.ruleId} prefers ${best.join(', ')}, so the service will move back by itself`];
+}

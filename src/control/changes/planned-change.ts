@@ -1,0 +1,86 @@
+/**
+ * Common parts of the checks that a requested change goes through before it is put into the log (nodes.ts,
+ * policies.ts, resources.ts).
+ */
+
+import type { Checks } from '../../agent/checks.js';
+import { list } from '../../core/names.js';
+import type { QuorumLeft } from '../../core/node/risks.js';
+import { problemsOfChange } from '../../core/placement/compiled-rules.js';
+import type { RuleInput } from '../../core/placement/rules.js';
+import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
+import { tryOut } from '../../core/state/apply/apply.js';
+import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import type { FenceDevices } from '../../ports/fence-devices.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+
+/** The knowledge by which this node checks a change. */
+export interface ChangeContext {
+  readonly state: ClusterState;
+  /** All nodes of the cluster, also those that were never online. */
+  readonly nodeNames: readonly string[];
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  /** Returns the last report of a node's LRM; null if there is none. */
+  readonly lrmOf: (nodeId: number) => LrmReport | null;
+  /** Returns what a node has reported to speak against running a resource there. */
+  readonly obstaclesOf: (nodeId: number, sid: string) => readonly Obstacle[];
+  /** Is the agent of a node certain to live, although the node is out of reach? */
+  readonly livesOutside: (nodeId: number) => boolean;
+  readonly fenceDevices: FenceDevices;
+  /** Returns the quorum of the other nodes if one is switched off; null if this node cannot tell. */
+  readonly quorumWithout: (nodeId: number) => QuorumLeft | null;
+  /** Returns how the memory limit keeps a resource off a node, as a clause; null if it does not. */
+  readonly whyTooSmall: (nodeId: number, sid: string) => string | null;
+  readonly selfId: number | null;
+  readonly isWitness: (nodeId: number) => boolean;
+  readonly checks: Checks;
+  /** The change will be made. False for a preview, which must not mend anything. */
+  readonly isReal: boolean;
+}
+
+/** An accepted change: its command, and what the client is told about it. */
+export interface PlannedChange {
+  readonly command: Command;
+  /** Follows when the command has had its effect. */
+  readonly then?: Command;
+  /** The full name of what is changed; empty for the cluster itself. */
+  readonly subject: string;
+  readonly warnings: readonly string[];
+  readonly comigrated: readonly string[];
+  /** The state is as requested already, so the command is not put into the log. */
+  readonly unchanged?: true;
+}
+
+export function planned(subject: string, command: Command, warnings: readonly string[] = []): PlannedChange {
+  return { command, subject, warnings, comigrated: [] };
+}
+
+export function ruleInput(state: ClusterState, nodeNames: readonly string[]): RuleInput {
+  return {
+    rules: Object.values(state.rules),
+    groups: Object.values(state.groups),
+    services: Object.values(state.services),
+    nodeNames,
+  };
+}
+
+/** Returns the problems that the command would cause among the rules, as sentences. */
+export function ruleWarnings({ state, nodeNames }: ChangeContext, command: Command): string[] {
+  const { result, after } = tryOut(state, command);
+  if (!result.ok) return [];
+  const { errors, warnings } = problemsOfChange(ruleInput(state, nodeNames), ruleInput(after, nodeNames));
+  return [...errors, ...warnings];
+}
+
+/** Joins equal warnings about several rules into one, for instance about two rules that contradict each other. */
+export function saidOnce(sentences: readonly string[]): string[] {
+  const rulesOf = new Map<string, string[]>();
+  for (const sentence of new Set(sentences)) {
+    const [, rule, reason = sentence] = /^rule (\S+): (.*)$/s.exec(sentence) ?? [];
+    rulesOf.set(reason, [...(rulesOf.get(reason) ?? []), ...(rule === undefined ? [] : [rule])]);
+  }
+  return [...rulesOf].map(([reason, rules]) => {
+    if (rules.length === 0) return reason;
+    return `${rules.length === 1 ? 'rule' : 'rules'} ${list(rules)}: ${reason}`;
+  });
+}

@@ -1,0 +1,228 @@
+/** Checks requested changes to resources, as far as this node can, and turns them into commands. */
+
+import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
+import { HoldfastError } from '../../core/errors.js';
+import { nearestName, typeOf } from '../../core/names.js';
+import { tryOut } from '../../core/state/apply/apply.js';
+import type { Command, ServiceRecord } from '../../core/state/cluster-state.js';
+import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
+import { tracksOwnership } from '../../core/state/needed-version.js';
+import { type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { Mutation, ResourceOptions } from '../control.js';
+import { mendFindings, mendFlaw, type Wish } from '../fixes.js';
+import { serviceNamed, settingOf, typedName } from '../known-names.js';
+import { knownNode } from '../known-nodes.js';
+import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
+import { stackedRequires } from './stacks.js';
+
+type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
+
+/** The settings that can be reset to their defaults, by the names that users give them. */
+const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
+  ...Object.fromEntries(Object.entries(settingDefaults).map(([name, value]) => [name, { [name]: value }])),
+  state: { requested: 'started' },
+};
+
+export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Promise<PlannedChange> {
+  const { sid, options } = mutation;
+  const { agent: typed = '', parameters = {}, state: requested = 'started', ...rest } = options;
+  if (typed === '' && typeOf(sid) === 'ocf') {
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      `${sid} needs a resource agent: name one, for example with --agent ocf:heartbeat:IPaddr2`,
+    );
+  }
+  if ([...(options.requires ?? []), ...(options.after ?? [])].includes(sid)) {
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      `${sid} cannot depend on itself: name other resources in 'requires' and 'after'`,
+    );
+  }
+  const place = mutation.node === undefined ? null : knownNode(context.state, mutation.node);
+  if (context.isWitness(context.selfId ?? 0))
+    throw new HoldfastError('HF_CONFLICT', `this node is a witness, and cannot check ${sid}: add it on another node`);
+  if (place !== null && context.isWitness(place.nodeId))
+    throw new HoldfastError('HF_CONFLICT', `${place.name} is a witness, and runs no resources: choose another node`);
+  const driver = driverOf(context, sid);
+  const agent = await agentNamed(driver, typed);
+  const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
+  const resource = { sid, agent, parameters, definition };
+  await driver.validate(resource);
+  // A definition needs an owner. A resource that is to run gets one when it is placed.
+  const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
+  const nodeId = place?.nodeId ?? owner;
+  const given = { ...rest, ...dependenciesOf(context, options) };
+  const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
+  const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
+  const { result } = tryOut(context.state, command);
+  // Nothing is mended for a resource that is refused anyway.
+  if (!result.ok) throw new HoldfastError(result.code, result.message);
+  const wish = { fix: mutation.fix === true, isReal: context.isReal };
+  const fixes = await mendObstacles(context, command, wish);
+  // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
+  const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
+  const { warnings, ...kept } = await mendFlaw(driver, resource, wish);
+  const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
+  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
+}
+
+/** Records that the data of a new VM is what this node has, unless it is added for another one, which then does that. */
+async function withDiskLocations(
+  { checks, state, selfId }: ChangeContext,
+  command: Command & { type: 'resource-add' },
+  { unsharedDisks = 'refuse' }: ResourceOptions,
+): Promise<{ readonly added: Command; readonly unshared: readonly string[] }> {
+  const located = await checks.locateDisks(command);
+  if (located === null) return { added: command, unshared: [] };
+  if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
+  const guarded = { ...command, unsharedDisks };
+  const unshared = sharingRemarks(guarded, located);
+  if (selfId === null || (command.nodeId ?? selfId) !== selfId) return { added: guarded, unshared };
+  const diskLocations = firstRecord(located, { nodeId: selfId, node: state.nodes[selfId]?.name ?? `node ${selfId}` });
+  // The manager may place it before the other nodes have reported that they cannot run it.
+  const isBound = unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, guarded));
+  return { added: { ...guarded, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
+}
+
+/**
+ * Refuses a resource that cannot run on this node, unless it is added for another one, and one that would start here outside
+ * Holdfast's control. Mends what can be mended if the client wants that, and returns what was mended.
+ */
+async function mendObstacles(
+  { checks, selfId }: ChangeContext,
+  resource: Command & { type: 'resource-add' },
+  wish: Wish,
+): Promise<string[]> {
+  const { nodeId } = resource;
+  const mayStartHere = (nodeId === null || nodeId === selfId) && !dependsOnOthers(resource);
+  const found = (await checks.of(resource)).filter(({ prevents }) => !prevents || mayStartHere);
+  const left = found.find(({ mend }) => mend === undefined || !wish.fix);
+  if (left !== undefined) {
+    const how = left.mend === undefined ? '' : ', or repeat the command with --fix';
+    const what = left.prevents ? 'cannot run on this node' : 'was not added';
+    throw new HoldfastError('HF_CONFLICT', `${resource.sid} ${what}, because ${left.text}${how}`);
+  }
+  const mended = await mendFindings(found, wish);
+  if (wish.isReal && mended.length > 0) await checks.of(resource);
+  return mended;
+}
+
+export async function planSet(context: ChangeContext, mutation: Of<'set'>): Promise<PlannedChange> {
+  const { options } = mutation;
+  const known = serviceNamed(context.state, mutation.sid);
+  const { sid } = known;
+  if (known.removing) {
+    throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone, then add it again`);
+  }
+  if (known.state === 'error' && options.state === 'started') {
+    throw new HoldfastError('HF_CONFLICT', `${sid} is in error (${known.reason}): ${remedyFor(context, known)}`);
+  }
+  const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
+  const merged = { ...known.parameters, ...options.parameters };
+  const { parametersToUnset, defaults } = split(mutation.unset, merged);
+  const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
+  if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {
+    await driverOf(context, sid).validate({
+      sid,
+      agent: agent ?? known.agent,
+      parameters: Object.fromEntries(kept),
+      definition: known.definition,
+    });
+  }
+  const { state, agent: _typed, ...rest } = options;
+  const requested = state === undefined ? {} : { requested: state };
+  const named = agent === undefined ? {} : { agent };
+  const given = { ...defaults, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
+  const changes = { ...given, ...stackedRequires(context.state, sid, given) };
+  const command = { type: 'resource-set', sid, changes, unset: parametersToUnset } as const;
+  const moves = changes.group !== undefined || changes.failback !== undefined || changes.stack !== undefined;
+  const isTimed = changes.timeoutStartS !== undefined || changes.timeoutStopS !== undefined || agent !== undefined;
+  const remarks = isTimed
+    ? await driverOf(context, sid)
+        .remarks?.({ ...known, ...changes })
+        .catch(() => [])
+    : [];
+  return planned(sid, command, [...(moves ? ruleWarnings(context, command) : []), ...(remarks ?? [])]);
+}
+
+function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: ServiceRecord): string {
+  if (!stopFailed) return `repair the cause, then run 'holdfast retry ${sid}'`;
+  const node = state.nodes[nodeId ?? 0]?.name;
+  return `find out why ${node} cannot stop it, or reboot ${node}, then run 'holdfast retry ${sid}'`;
+}
+
+export function planRemove(context: ChangeContext, mutation: Of<'remove'>): PlannedChange {
+  const { sid } = serviceNamed(context.state, mutation.sid);
+  const ruled = Object.values(context.state.rules).filter((rule) => rule.resources.includes(sid));
+  const named = ruled.map((rule) => rule.id).join(', ');
+  const left =
+    mutation.purge || ruled.length === 0
+      ? []
+      : [`${sid} is still named in these rules: ${named}. --purge removes it there too`];
+  return planned(sid, { type: 'resource-remove', sid, purge: mutation.purge }, left);
+}
+
+export function planStop(context: ChangeContext, mutation: Of<'stop'>): PlannedChange {
+  const { sid, state, reason } = serviceNamed(context.state, mutation.sid);
+  if (state === 'error') {
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${sid} is in error (${reason}): run 'holdfast disable ${sid}', which stops it and clears the error`,
+    );
+  }
+  return planned(sid, { type: 'resource-stop', sid, timeoutS: mutation.timeoutS });
+}
+
+export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: string): ResourceDriver {
+  const driver = drivers.get(typeOf(sid));
+  if (driver !== undefined) return driver;
+  const types = [...drivers.keys()].join(', ');
+  throw new HoldfastError(
+    'HF_ARGUMENT',
+    `${sid} has the type '${typeOf(sid)}', which this node does not know: use one of ${types}`,
+  );
+}
+
+/** Returns the full name of a resource agent, which may be given without its provider. */
+export async function agentNamed(driver: ResourceDriver, name: string): Promise<string> {
+  return name === '' || name.includes(':') ? name : ((await driver.agentNamed?.(name)) ?? name);
+}
+
+/** Returns the dependencies by their full names. */
+function dependenciesOf(
+  { state }: ChangeContext,
+  { requires, after }: ResourceOptions,
+): Pick<ResourceOptions, 'requires' | 'after'> {
+  const full = (sids: readonly string[]): string[] => [...new Set(sids.map((sid) => serviceNamed(state, sid).sid))];
+  return {
+    ...(requires === undefined ? {} : { requires: full(requires) }),
+    ...(after === undefined ? {} : { after: full(after) }),
+  };
+}
+
+/** Tells the parameters that are to be removed from the options that are to be reset to their defaults. */
+function split(
+  unset: readonly string[],
+  parameters: Readonly<Record<string, string>>,
+): { parametersToUnset: string[]; defaults: Partial<ResourceSettings> } {
+  const parametersToUnset: string[] = [];
+  let defaults: Partial<ResourceSettings> = {};
+  for (const name of unset) {
+    const setting = settingOf(name);
+    if (Object.hasOwn(parameters, name)) parametersToUnset.push(name);
+    else if (Object.hasOwn(unsettable, setting)) defaults = { ...defaults, ...unsettable[setting] };
+    else
+      throw new HoldfastError(
+        'HF_ARGUMENT',
+        unknownName(name, [...Object.keys(parameters), ...Object.keys(unsettable)]),
+      );
+  }
+  return { parametersToUnset, defaults };
+}
+
+export function unknownName(name: string, known: readonly string[]): string {
+  const typed = known.map(typedName);
+  const near = nearestName(name, typed);
+  return `cannot unset '${name}': ${near === undefined ? `only ${typed.join(', ')} can be unset` : `did you mean '${near}'?`}`;
+}

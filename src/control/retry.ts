@@ -1,0 +1,88 @@
+/**
+ * Tries a resource in `error` again at once. The log has no command for that, and older agents would refuse a new one. So the
+ * resource is disabled, which clears the error, and then gets back the state that was requested.
+ */
+
+import { HoldfastError } from '../core/errors.js';
+import type { LocalNode } from '../core/node/local-node.js';
+import type { Command } from '../core/state/cluster-state.js';
+import type { RequestedState } from '../core/state/settings.js';
+import type { ChangeContext, PlannedChange } from './changes/planned-change.js';
+import type { Mutation } from './control.js';
+import { serviceNamed } from './known-names.js';
+
+/** The manager clears the error within a second or two. It cannot if the node that has the resource is out of reach. */
+export const clearingMs = 10_000;
+
+export function planRetry(
+  { state }: Pick<ChangeContext, 'state'>,
+  mutation: Mutation & { type: 'retry' },
+): PlannedChange {
+  const { sid, state: now, requested, removing } = serviceNamed(state, mutation.sid);
+  if (removing) throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone`);
+  if (now !== 'error') {
+    const text = `${sid} is not in error, so there is nothing to try again: its state is ${now}`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+  if (requested === 'disabled') {
+    const text = `${sid} is disabled, so it is not tried again: run 'holdfast enable ${sid}' if it is to run`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+  if (state.disarm !== null) {
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${sid} cannot be tried while the cluster is disarmed: run 'holdfast arm' first`,
+    );
+  }
+  const request = (wanted: RequestedState): Command => {
+    return { type: 'resource-set', sid, changes: { requested: wanted }, unset: [] };
+  };
+  const then = request(requested === 'stopped' ? 'stopped' : 'started');
+  return { command: request('disabled'), then, subject: sid, warnings: [], comigrated: [] };
+}
+
+interface Requester {
+  readonly node: LocalNode;
+  request(command: Command, user: string | null): Promise<number>;
+  subscribe(listener: () => void): () => void;
+}
+
+/**
+ * Makes the second part of a retry, when the first one is committed.
+ * @throws HF_OUTCOME_UNKNOWN if the resource may have stayed disabled; HF_CONFLICT if it is still in error
+ */
+export async function finishRetry(
+  agent: Requester,
+  sid: string,
+  then: Command,
+  user: string | null,
+  limitMs = clearingMs,
+): Promise<number> {
+  const isCleared = await untilCleared(agent, sid, limitMs);
+  const index = await agent.request(then, user).catch((error: Error) => {
+    const text = `${sid} is disabled now, and may stay so, because it could not be enabled again (${error.message})`;
+    throw new HoldfastError('HF_OUTCOME_UNKNOWN', `${text}: run 'holdfast enable ${sid}'`, { cause: error });
+  });
+  if (isCleared) return index;
+  const { services, nodes } = agent.node.log.committed;
+  const name = nodes[services[sid]?.nodeId ?? 0]?.name ?? 'its node';
+  const text = `${sid} is still in error, because ${name} has not stopped what may be left of it: look at ${name}`;
+  throw new HoldfastError('HF_CONFLICT', text);
+}
+
+/** Resolves with false if the resource is still in error after that time. */
+function untilCleared(agent: Requester, sid: string, limitMs: number): Promise<boolean> {
+  const isCleared = (): boolean => agent.node.log.committed.services[sid]?.state !== 'error';
+  if (isCleared()) return Promise.resolve(true);
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      unsubscribe();
+      resolve(isCleared());
+    };
+    const timer = setTimeout(end, limitMs);
+    const unsubscribe = agent.subscribe(() => {
+      if (isCleared()) end();
+    });
+  });
+}

@@ -1,0 +1,462 @@
+/**
+ * The alerts that people get, with the sentences for each. They are written for somebody who is called at night: what has
+ * happened, why, and what comes next. What is told the next morning is in src/incidents.
+ *
+ * An alert begins with one command of the log, or with a state of this node. Whatever follows from it belongs to it, so the
+ * loss of a node with 200 resources leads to two or three messages and not to 600.
+ */
+
+import { isEnforced } from '../core/fencing/watchdog-control.js';
+import { largePacketProblems } from '../core/links/large-packets.js';
+import { isInquorate } from '../core/log/membership.js';
+import { leads } from '../core/log/replica.js';
+import { unseen } from '../core/lrm/report.js';
+import { lastingS, supplyTroubles } from '../core/manager/health/faults.js';
+import { isWanted } from '../core/manager/round.js';
+import { list, sortedUnique } from '../core/names.js';
+import { protectionOf } from '../core/node/heartbeats.js';
+import type { LocalNode } from '../core/node/local-node.js';
+import { isInView } from '../core/node/members.js';
+import { linkReports } from '../core/node/pulses.js';
+import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
+import { needsFencing } from '../core/state/service-states.js';
+import type { NotificationEvent } from '../ports/notifier.js';
+import { oneLine } from '../resets/report.js';
+import { fenceDeviceStatus, fenceWarnings } from '../status/fence-devices.js';
+import { lostSupplies, supplyWarnings } from '../status/health.js';
+import { pulseDiskStatus } from '../status/heartbeat-disk/verdict.js';
+import { cutOffWarning } from '../status/isolation.js';
+import type { AgentEvent, FenceDeviceStatus, NodePulseDisk, NodeStatus, StatusReport } from '../status/report.js';
+import { isKept } from '../status/running.js';
+import type { Decisions } from './stall-detector.js';
+
+export interface Alert {
+  readonly event: NotificationEvent;
+  readonly node: string | null;
+  /** It concerns the node that tells about it, so it goes on without a view of the cluster. */
+  readonly isLocal?: true;
+  /** Returns what to tell about it; null as long as it is too early for that. */
+  begin(ageMs: number): Account | null;
+  /** An alert that is over before it was told is forgotten. */
+  isOver(): boolean;
+  end(): Account;
+  /** Asked before `begin` has told anything: will it tell about this event too? Then the event needs no alert of its own. */
+  covers?(event: AgentEvent['detail']): boolean;
+  /** Asked after `begin` has told something: does this event only repeat it? */
+  repeats?(event: AgentEvent['detail']): boolean;
+}
+
+export interface Account {
+  readonly title: string;
+  /** Sentences and lines that follow the title. */
+  readonly more: string;
+  readonly resources?: readonly string[];
+  /** False: all is well again, so there will be no end to tell. Default true. */
+  readonly isProblem?: boolean;
+  /** The age of the trouble, if it began before the alert. */
+  readonly ageMs?: number | null;
+}
+
+/** All that alerts are judged by. The report takes a while to make, so it is only asked for when there is news. */
+export interface Knowledge {
+  readonly node: LocalNode;
+  readonly status: () => StatusReport;
+  readonly decisions: Pick<Decisions, 'areMissing' | 'isTeller'>;
+}
+
+/** A restart of the agent or of corosync is over by then. */
+const patienceMs = 15_000;
+/** A cluster that has just been switched on gets its quorum within this time. */
+const assemblyMs = 60_000;
+/** The resources of a lost node have this long to start elsewhere. Those that take longer are named as not running. */
+const recoveryMs = 120_000;
+/** Nothing can be decided for this long. A view change, or a restart of corosync that ends such trouble, takes less. */
+const undecidedMs = 60_000;
+/** Resources that fail together are told about together. */
+const gatherMs = 10_000;
+const maxLines = 10;
+const maxSupplies = 3;
+
+/** Returns the alert that begins with a committed command, as the event stream describes it; null if none does. */
+export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof }: AgentEvent['detail']) {
+  const record = known.node.log.committed.nodes[Number(nodeId)];
+  if (command === 'service-state' && state === 'error') return resourceError(known, String(sid));
+  if (command === 'node-fenced' && record !== undefined) return nodeFenced(known, record, String(proof));
+  // A node that goes down in order is still in the view when it says that it runs nothing.
+  const { cluster } = known.node;
+  const isCutOff = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
+  if (isCutOff && record !== undefined) return nodeFenced(known, record, 'withdrawal');
+  // The loss of a node in maintenance is no news, because an administrator has planned it.
+  const isNews = command === 'node-state' && state === 'unknown' && record?.maintenance === false;
+  return isNews ? nodeLost(known, record) : null;
+}
+
+// ---- nodes ----
+
+function nodeLost({ node, status }: Knowledge, { nodeId, name }: NodeRecord): Alert {
+  const now = (): string | undefined => node.log.committed.nodes[nodeId]?.state;
+  return {
+    event: 'node-lost',
+    node: name,
+    begin: (ageMs) => {
+      if (ageMs < patienceMs) return null;
+      const sids = Object.values(node.log.committed.services)
+        .filter((service) => service.nodeId === nodeId && needsFencing(service.state) && isWanted(service))
+        .map(({ sid }) => sid);
+      const shown = status().nodes.find((each) => each.nodeId === nodeId);
+      const more = `The other nodes do not hear it any more. ${shown === undefined ? '' : fateOf(shown, sids, isKept(shown, status()))}`;
+      return { title: `${name} is lost`, more, resources: sids };
+    },
+    isOver: () => now() !== 'unknown' && now() !== 'fence',
+    end: () => ({ title: now() === 'online' ? `${name} is back` : `${name} was removed from the cluster`, more: '' }),
+  };
+}
+
+/** Says what becomes of the resources of a lost node. */
+function fateOf(node: NodeStatus, sids: readonly string[], isKept: boolean): string {
+  const { name, unprotected, takeoverInMs, state, heardOnDiskOnly } = node;
+  if (state === 'released')
+    return 'It is cut off from them, and has stopped its resources, so that they start elsewhere now.';
+  if (sids.length === 0) return 'Nothing ran there that has to start elsewhere.';
+  if (unprotected) {
+    const remedy = `Start its agent, or switch its machine off and run 'holdfast confirm-off ${name} --yes' to start them elsewhere`;
+    return `No watchdog resets it, so its resources cannot start elsewhere before it is back: ${list(sids)}. ${remedy}.`;
+  }
+  if (isKept) return `It is cut off from them, and goes on with its resources, which nobody can move: ${list(sids)}.`;
+  if (heardOnDiskOnly)
+    return `It is cut off from them, and stops its resources, so that they start elsewhere: ${list(sids)}.`;
+  const inS = Math.ceil((takeoverInMs ?? 0) / 1_000);
+  const when = state === 'fenced' || inS <= 0 ? 'now' : `in about ${inS} s, when it must have been reset`;
+  return `Other nodes start its resources ${when}: ${list(sids)}.`;
+}
+
+const proofs: Readonly<Record<string, string>> = {
+  takeover: 'must have been reset by now',
+  reboot: 'has rebooted without a shutdown',
+  operator: 'is confirmed to be off',
+  withdrawal: 'is cut off from the others',
+  device: 'was lost, and its fence devices have switched it off',
+};
+
+/** Returns null if the node ran nothing that has to start again. */
+function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: string): Alert | null {
+  const { services } = known.node.log.committed;
+  const sids = Object.values(services)
+    .filter((service) => service.nodeId === nodeId && (service.state === 'fence' || service.state === 'recovery'))
+    .filter(isWanted)
+    .map(({ sid }) => sid);
+  if (sids.length === 0) return null;
+  let down: readonly string[] | null = null;
+  return {
+    event: 'node-fenced',
+    node: name,
+    begin: (ageMs) => {
+      const left = sids.filter((sid) => !isFine(known, sid));
+      if (ageMs < recoveryMs && left.some((sid) => known.node.log.committed.services[sid]?.state !== 'error'))
+        return null;
+      down = left;
+      const head = `${name} ${proofs[proof]}`;
+      if (left.length === 0) {
+        const title = `${head}, and its resources run again`;
+        return { title, more: `They are ${list(sids)}.`, resources: sids, isProblem: false };
+      }
+      const title = `${head}, and ${left.length} of its ${sids.length} resources ${left.length === 1 ? 'does' : 'do'} not run again`;
+      return { title, more: reasons(known, left), resources: left };
+    },
+    isOver: () => down?.every((sid) => isFine(known, sid)) ?? false,
+    end: () => recovered(known, down ?? []),
+    covers: ({ command, sid }) => command === 'service-state' && sids.includes(String(sid)),
+    repeats: ({ command, sid }) => command === 'service-state' && down?.includes(String(sid)) === true,
+  };
+}
+
+// ---- resources ----
+
+function resourceError(known: Knowledge, first: string): Alert {
+  let sids = [first];
+  return {
+    event: 'resource-error',
+    node: null,
+    begin: (ageMs) => {
+      if (ageMs < gatherMs) return null;
+      sids = sids.filter((sid) => !isFine(known, sid));
+      const title = `${list(sids)} ${sids.length === 1 ? 'is' : 'are'} in error`;
+      const name = sids.length === 1 ? sids[0] : 'SID';
+      const next = known.node.log.committed.options.retryErrors
+        ? `Holdfast tries again every few minutes until the cause has ended. 'holdfast disable ${name}' ends the attempts.`
+        : `Nothing more is tried until you have solved the cause, and then run 'holdfast disable ${name}' and 'holdfast enable ${name}'.`;
+      return { title, more: `${reasons(known, sids)}\n${next}`, resources: sids };
+    },
+    isOver: () => sids.every((sid) => isFine(known, sid)),
+    end: () => recovered(known, sids),
+    covers: ({ command, sid, state }) => {
+      if (command !== 'service-state' || state !== 'error') return false;
+      sids = sortedUnique([...sids, String(sid)]);
+      return true;
+    },
+    repeats: ({ command, sid, state }) =>
+      command === 'service-state' && state === 'error' && sids.includes(String(sid)),
+  };
+}
+
+function serviceOf({ node }: Knowledge, sid: string): ServiceRecord | undefined {
+  return node.log.committed.services[sid];
+}
+
+function isRunning(known: Knowledge, sid: string): boolean {
+  const service = serviceOf(known, sid);
+  return service?.state === 'migrate' || (service?.state === 'started' && service.running);
+}
+
+/** True if the resource runs, or is not to run any more. */
+function isFine(known: Knowledge, sid: string): boolean {
+  const service = serviceOf(known, sid);
+  return service === undefined || !isWanted(service) || isRunning(known, sid);
+}
+
+/** Returns one line for each resource that does not run, with the reason. */
+function reasons({ status }: Knowledge, sids: readonly string[]): string {
+  const shown = new Map(status().services.map((service) => [service.sid, service]));
+  const lines = sids.slice(0, maxLines).map((sid) => {
+    const { state = 'removed', node = null, detail = null } = shown.get(sid) ?? {};
+    const where = state === 'error' && node !== null ? ` on ${node}` : '';
+    return oneLine(`${sid}${where}: ${detail ?? state}`);
+  });
+  const rest = sids.length - lines.length;
+  return [...lines, ...(rest > 0 ? [`and ${rest} more: see 'holdfast status'`] : [])].join('\n');
+}
+
+function recovered(known: Knowledge, sids: readonly string[]): Account {
+  const running = sids.filter((sid) => isRunning(known, sid));
+  const title =
+    running.length > 0
+      ? `${list(running)} ${running.length === 1 ? 'runs' : 'run'} again`
+      : `${list(sids)} ${sids.length === 1 ? 'is' : 'are'} not to run any more`;
+  return { title, more: '', resources: sids };
+}
+
+// ---- the whole cluster ----
+
+// Both last as long as all nodes see them, and the node with the lowest id tells. So a change of that node ends none.
+
+function noDecisions({ decisions, node, status }: Knowledge): Alert {
+  return {
+    event: 'no-decisions',
+    node: null,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < undecidedMs || !decisions.isTeller) return null;
+      const { cutOff } = status();
+      if (cutOff?.kind === 'no-network') {
+        const title = 'No node reaches another over the network';
+        return { title, more: `${cutOffWarning(cutOff)}.`, ageMs: cutOff.ms };
+      }
+      const causes = ['links', 'corosync', 'quorum'].flatMap((about) =>
+        status().warnings.filter((warning) => warning.about === about && warning.level !== 'note'),
+      );
+      const more = [
+        'Nothing has been decided for a minute. Resources that fail now do not start elsewhere, nor do those of a node that is lost.',
+        ...causes.map(({ text }) => oneLine(text)),
+        ...[node.cluster?.replica.waitingFor ?? []].flat(),
+      ].join('\n');
+      return { title: 'The cluster cannot decide anything', more };
+    },
+    isOver: () => !decisions.areMissing,
+    end: () => ({ title: 'The cluster decides again', more: '' }),
+  };
+}
+
+function largePacketsLost({ node, decisions }: Knowledge): Alert {
+  const problems = (): readonly string[] => {
+    const { cluster } = node;
+    return cluster === null ? [] : largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
+  };
+  return {
+    event: 'mtu-mismatch',
+    node: null,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < assemblyMs || !decisions.isTeller) return null;
+      return { title: 'Large packets are lost between the nodes', more: problems().join('\n') };
+    },
+    isOver: () => problems().length === 0,
+    end: () => ({ title: 'Large packets pass between all nodes again', more: '' }),
+  };
+}
+
+/** The disk is only needed when the network fails, and a short restart of the storage is no news. */
+const diskPatienceMs = 60_000;
+
+function pulseDiskFailed({ node, decisions }: Knowledge): Alert {
+  const all = (): readonly NodePulseDisk[] => (node.cluster && pulseDiskStatus(node.cluster))?.nodes ?? [];
+  const failing = () => all().filter(({ state }) => state === 'failed' || state === 'other');
+  return {
+    event: 'pulse-disk-failed',
+    node: null,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < diskPatienceMs || !decisions.isTeller) return null;
+      const nodes = failing();
+      const reasons = nodes.map(({ node: name, path, problem }) =>
+        oneLine(`${name}: ${path} ${problem ?? 'is another disk than on the other nodes'}`),
+      );
+      return {
+        title: `${list(nodes.map(({ node: name }) => name))} ${nodes.length === 1 ? 'does' : 'do'} not reach the pulse disk`,
+        more: [
+          'Resources go on running. If all links of the network fail before it is back, nodes are reset.',
+          ...reasons,
+        ].join('\n'),
+      };
+    },
+    isOver: () => failing().length === 0,
+    end: () => {
+      const unproven = all().flatMap(({ node: name, state }) => (state === 'ok' ? [] : [name]));
+      if (unproven.length === 0) return { title: 'All nodes reach the pulse disk again', more: '' };
+      const more = `It is not known to work on ${list(unproven)}: see 'holdfast disk'.`;
+      return { title: 'No node reports a fault of the heartbeat disk any more', more };
+    },
+  };
+}
+
+/** A BMC that restarts answers again before that. */
+const devicePatienceMs = 300_000;
+
+function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
+  const failing = (): readonly FenceDeviceStatus[] =>
+    fenceDeviceStatus(node, node.cluster).filter(({ state, failures }) => state === 'doubted' || failures.length > 0);
+  return {
+    event: 'fence-device-failed',
+    node: null,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < devicePatienceMs || !decisions.isTeller) return null;
+      const devices = failing();
+      const nodes = list(sortedUnique(devices.map((device) => device.node)));
+      return {
+        title: `the fence devices of ${nodes} do not work`,
+        more: [
+          `If ${nodes.includes(' ') ? 'one of these nodes' : nodes} is lost now, its resources start elsewhere only after a minute.`,
+          ...fenceWarnings(devices).map(oneLine),
+        ].join('\n'),
+      };
+    },
+    isOver: () => failing().length === 0,
+    end: () => ({ title: 'all fence devices work again', more: '' }),
+  };
+}
+
+// ---- this node ----
+
+function supplyLost({ node }: Knowledge, name: string): Alert {
+  const self = () => node.cluster?.peers.get(node.cluster.selfId);
+  return {
+    event: 'supply-lost',
+    node: name,
+    isLocal: true,
+    begin: () => {
+      const all = node.cluster === null ? [] : lostSupplies(node.log.committed, node.cluster, self()?.heardMs ?? 0);
+      const lost = all.filter((each) => each.node === name);
+      if (lost.length === 0) return null;
+      const names = lost.slice(0, maxSupplies).map((each) => `the ${each.kind} ${each.name}`);
+      return {
+        title: oneLine(`${name} cannot use ${list(lost.length > maxSupplies ? [...names, 'more'] : names)}`),
+        more: supplyWarnings(lost).slice(0, maxLines).map(oneLine).join('\n'),
+        resources: sortedUnique(lost.flatMap(({ sids }) => sids)),
+        ageMs: lastingS * 1_000,
+      };
+    },
+    // Only its own report counts: the trouble does not end when other nodes leave, or when corosync delivers nothing.
+    isOver: () => {
+      const own = self();
+      return own?.load != null && supplyTroubles(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
+    },
+    end: () => ({ title: `${name} has the storage and the networks of its virtual machines again`, more: '' }),
+  };
+}
+
+/** A restart of libvirtd or systemd, or the search for a VM that has vanished, is over by then. */
+const unknownMs = 60_000;
+
+function resourcesUnknown(known: Knowledge, name: string): Alert {
+  const sids = (): string[] => {
+    const { cluster, log } = known.node;
+    if (cluster === null) return [];
+    // What has vanished belongs to no node, so the leader tells.
+    const all = leads(cluster.replica) ? Object.values(log.committed.services) : [];
+    const vanished = all.filter((service) => service.hasVanished && isWanted(service));
+    return sortedUnique([...unseen(cluster.lrm), ...vanished].map(({ sid }) => sid));
+  };
+  return {
+    event: 'resource-unknown',
+    node: name,
+    isLocal: true,
+    begin: (ageMs) => {
+      if (ageMs < unknownMs) return null;
+      const resources = sids();
+      const title = `${name} cannot tell whether ${list(resources)} ${resources.length === 1 ? 'runs' : 'run'}`;
+      return { title, more: `Nothing is restarted until that is known.\n${reasons(known, resources)}`, resources };
+    },
+    isOver: () => sids().length === 0,
+    end: () => ({ title: `${name} knows the state of its resources again`, more: '' }),
+  };
+}
+
+/** Returns the alerts that only this node can give: they are not in the log, or the log is out of reach. */
+export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
+  const { node, status } = known;
+  return [
+    noDecisions(known),
+    largePacketsLost(known),
+    pulseDiskFailed(known),
+    fenceDevicesFailed(known),
+    supplyLost(known, name),
+    resourcesUnknown(known, name),
+    {
+      event: 'node-unprotected',
+      node: name,
+      isLocal: true,
+      begin: (ageMs) => {
+        if (ageMs < patienceMs) return null;
+        const more =
+          `The reason: ${status().watchdog.detail ?? 'its watchdog does not work'}. No more resources start there. If it ` +
+          "is lost now, those that run there cannot start elsewhere before it is back. See 'holdfast watchdog list'.";
+        return { title: `${name} is not protected by its watchdog`, more };
+      },
+      isOver: () => node.cluster === null || protectionOf(node, node.cluster) !== 'UNPROTECTED (no watchdog)',
+      end: () => ({ title: `${name} is protected by its watchdog again`, more: '' }),
+    },
+    {
+      event: 'store-failed',
+      node: name,
+      isLocal: true,
+      begin: (ageMs) => {
+        if (ageMs < patienceMs) return null;
+        const more = `The reason: ${status().store.detail ?? 'unknown'}. The cluster goes on without its vote. If too many nodes have this trouble, nothing can be decided.`;
+        return { title: `${name} cannot write to its disk`, more };
+      },
+      isOver: () => node.cluster?.replica.storing !== false,
+      end: () => ({ title: `${name} can write to its disk again`, more: '' }),
+    },
+    {
+      event: 'no-quorum',
+      node: name,
+      isLocal: true,
+      begin: (ageMs) => {
+        const { cluster } = node;
+        const isDoomed = cluster?.runningOut === true && isEnforced(cluster.watchdog);
+        if (ageMs < (isDoomed ? patienceMs : assemblyMs)) return null;
+        const { cutOff, lease } = status();
+        // All nodes have this trouble, and one of them tells that nothing can be decided.
+        if (cutOff?.kind === 'no-network') return null;
+        if (cutOff !== null) return { title: `${name} has no quorum`, more: `The reason: ${cutOffWarning(cutOff)}.` };
+        const inS = Math.round(lease.remainingMs / 1_000);
+        const next = isDoomed
+          ? `Unless it hears enough of them again, it is reset in ${inS} s, so that they can run its resources.`
+          : 'No resource starts there until it hears enough of them.';
+        return { title: `${name} has no quorum`, more: `It hears too few other nodes. ${next}` };
+      },
+      isOver: () => !isInquorate(node.membership),
+      end: () => ({ title: `${name} has quorum again`, more: '' }),
+    },
+  ];
+}

@@ -1,0 +1,114 @@
+/** Describes the fence devices to people, in each status and in the warnings. */
+
+import { leastLimitMs } from '../core/manager/fence-devices.js';
+import { list } from '../core/names.js';
+import { deviceProblems } from '../core/node/fence-devices/checks.js';
+import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { hasDevice, nodeName } from '../core/state/electorate.js';
+import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
+import { deviceWaitMs, newRingMs } from './quorum-device.js';
+import type { FenceDeviceStatus, TimingLine } from './report.js';
+
+/** The values of such parameters are shown to nobody. */
+const secretName = /pass|pwd|secret|communi|token|key/i;
+
+export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | null): FenceDeviceStatus[] {
+  const { fenceDevices = {}, nodes } = log.committed;
+  const failures = cluster === null ? [] : failuresOf(cluster);
+  return Object.values(fenceDevices)
+    .sort((a, b) => a.nodeId - b.nodeId || a.level - b.level || (a.id < b.id ? -1 : 1))
+    .map((device) => {
+      const record = nodes[device.nodeId];
+      return {
+        id: device.id,
+        node: record?.name ?? `node id ${device.nodeId}`,
+        level: device.level,
+        agent: device.agent,
+        parameters: shownParameters(device),
+        ...verdictOn(device, record?.bootId ?? ''),
+        failures: failures.flatMap(({ id, node, problem }) => (id === device.id ? { node, problem } : [])),
+      };
+    });
+}
+
+function verdictOn({ machine, problem }: FenceDevice, bootId: string): Pick<FenceDeviceStatus, 'state' | 'problem'> {
+  if (machine === null) return problem === '' ? { state: 'new', problem: null } : { state: 'doubted', problem };
+  if (machine === machineOf(bootId)) return { state: 'validated', problem: null };
+  return { state: 'doubted', problem: 'it was validated for another machine, which had this node id before' };
+}
+
+function shownParameters({ parameters }: FenceDevice): Record<string, string | null> {
+  return Object.fromEntries(
+    Object.entries(parameters).map(([name, value]) => [name, secretName.test(name) ? null : value]),
+  );
+}
+
+function failuresOf(cluster: ClusterPart): { readonly id: string; readonly node: string; readonly problem: string }[] {
+  const { selfId, peers, electorate } = cluster;
+  const others = [...peers.values()].flatMap(({ nodeId, load }) =>
+    nodeId === selfId ? [] : (load?.fenceProblems ?? []).map((each) => ({ ...each, nodeId })),
+  );
+  const own = deviceProblems(cluster).map((each) => ({ ...each, nodeId: selfId }));
+  return [...own, ...others].map(({ nodeId, ...each }) => ({ ...each, node: nodeName(electorate, nodeId) }));
+}
+
+export function fenceWarnings(devices: readonly FenceDeviceStatus[]): string[] {
+  const nodes = [...new Set(devices.map(({ node }) => node))];
+  const untried = nodes.filter((node) => devices.some((each) => each.node === node && each.state === 'new'));
+  const whose = `the fence devices of ${list(untried)}`;
+  const name = untried.length === 1 ? untried[0] : 'NODE';
+  return [
+    ...(untried.length === 0
+      ? []
+      : [`${whose} are not used, because they were not validated: run 'holdfast fence validate ${name}'`]),
+    ...devices.flatMap(({ id, node, problem }) =>
+      problem === null
+        ? []
+        : [
+            `the fence device ${id} is not used, because ${problem}: correct that, and run 'holdfast fence validate ${node}'`,
+          ],
+    ),
+    ...devices.flatMap(({ id, failures }) => {
+      const [first] = failures;
+      if (first === undefined) return [];
+      return [
+        `${list(failures.map(({ node }) => node))} cannot use the fence device ${id}, because it ${first.problem}`,
+      ];
+    }),
+  ];
+}
+
+/** The devices read twice that a machine is off, and the log has to say so. */
+const proofMs = 2_000;
+
+/** Returns how soon a node that has a fence device is proved dead; none if this cluster has no validated device. */
+export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
+  if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
+  const silenceMs = requiredSilenceMs(node, cluster);
+  const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
+  // With a quorum device, silence counts only from its vote on.
+  const isFromVote = hasDevice(cluster.electorate);
+  const shotMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
+  const source = isFromVote
+    ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`
+    : `the larger of fence-silence (${silenceMs}) and token + consensus (${ringMs})`;
+  const { leaseMs, takeoverMs } = cluster.budget;
+  const [end, endMs] = waitMs > 0 ? ['takeover wait', takeoverMs] : ['lease', leaseMs];
+  const only =
+    shotMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs
+      ? `; only for nodes without an armed watchdog, since the ${end} (${endMs}) ends too soon`
+      : '';
+  return [
+    {
+      name: 'fence device: switched off',
+      valueMs: shotMs,
+      source: `${source}, after the last sign of a lost node${only}`,
+    },
+    {
+      name: 'fence device: takeover',
+      valueMs: shotMs + proofMs,
+      source: `+ ${proofMs}, and the time that the device needs; the takeover wait counts if it fails${only}`,
+    },
+  ];
+}

@@ -1,0 +1,113 @@
+/** Says which storage and networks of guests a node has lost, and who suffers from it. The core compares the nodes. */
+
+import { loadsOf } from '../core/log/membership.js';
+import {
+  readOnlyError,
+  type SupplyTrouble,
+  supplyTroubles,
+  troublesToTell,
+  wordsForLack,
+} from '../core/manager/health/faults.js';
+import { list } from '../core/names.js';
+import type { ClusterPart } from '../core/node/local-node.js';
+import type { LoadReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
+import { nodeName } from '../core/state/electorate.js';
+import { parseNetworkName } from '../ports/guest-networks.js';
+import type { LostSupply } from './report.js';
+
+type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
+
+/** Returns what nodes have lost for more than half a minute, by name. */
+export function lostSupplies({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): LostSupply[] {
+  return troublesToTell(loadsOf(peers, nowMs)).map((trouble) => {
+    const { kind, name, nodeId, better, sids } = trouble;
+    return {
+      kind: kind === 'storage' ? 'storage' : 'bridge',
+      name,
+      node: nodeName(electorate, nodeId),
+      isElsewhere: better.length > 0,
+      sids: sids.filter((sid) => services[sid]?.nodeId === nodeId && services[sid]?.bootId !== null),
+      text: sentenceOn(trouble, (id) => nodeName(electorate, id)),
+    };
+  });
+}
+
+function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string): string {
+  const { kind, name, lastsS, error, isShared } = trouble;
+  const node = nameOf(trouble.nodeId);
+  const better = list(trouble.better.map(nameOf));
+  const time = lastsS === null ? '' : ` (for ${duration(lastsS)}${error === null ? '' : `, ${error}`})`;
+  const { device, vlan } = parseNetworkName(name);
+  const network = vlan === null ? `the bridge ${name}` : `VLAN ${vlan} of the bridge ${device}`;
+  switch (kind) {
+    case 'storage':
+      if (error === readOnlyError)
+        return `${node} cannot write to ${name}${time}, which is read-only there: see the kernel's log, and mount it again`;
+      if (better !== '')
+        return `${node} cannot read ${name}${time}, while ${better} can: check the way from ${node} to it`;
+      return `${node} cannot read ${name}${time}${isShared ? ', and no other node can either' : ''}: repair the storage`;
+    case 'uplink':
+      return `${network} of ${node} has no uplink${time}: check its cable and its port on the switch`;
+    case 'silence':
+      if (better === '') return `${node} hears no other node on ${network}${time}: check the switch`;
+      return `${node} hears no other node on ${network}${time}, while ${better} hear each other: check its port on the switch`;
+  }
+}
+
+function duration(s: number): string {
+  return s < 120 ? `${s} s` : `${Math.round(s / 60)} min`;
+}
+
+/** Returns them as warnings, with the resources that suffer from them. */
+export function supplyWarnings(lost: readonly LostSupply[]): string[] {
+  return lost.map(({ text, sids }) => {
+    if (sids.length === 0) return text;
+    const [first = ''] = sids;
+    const who = sids.length === 1 ? `${first} suffers` : `${sids.length} resources there suffer`;
+    const at = text.lastIndexOf(': ');
+    return `${text.slice(0, at)}; ${who} from it${text.slice(at)}`;
+  });
+}
+
+/**
+ * A full disk pauses VMs although it can be read, so no other warning tells of that. After a failed flush, QEMU may neither
+ * migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
+ */
+export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): string[] {
+  return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
+    const halted = supplies?.halted ?? [];
+    const stranded = halted.find((sid) => (services[sid]?.failedMoves ?? 0) > 0);
+    const sid = stranded ?? halted[0];
+    if (sid === undefined) return [];
+    const who = halted.length === 1 ? sid : `${sid} and ${halted.length - 1} more`;
+    const what = `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}`;
+    if (stranded === undefined) {
+      const restart = `if ${sid} stays paused after that, it needs 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
+      return `${what}: repair the storage, or make room on it; ${restart}`;
+    }
+    return `${what}, and its live migration has failed: repair the storage, or restart it elsewhere with 'holdfast relocate ${sid} NODE'`;
+  });
+}
+
+/** Says that the resource is paused, by the report of its node; null if it is not. */
+export function pauseOf(supplies: SupplyReport | undefined, sid: string): string | null {
+  if (supplies?.halted?.includes(sid)) return 'paused by an error of its storage';
+  return supplies?.paused?.includes(sid) ? 'paused' : null;
+}
+
+/**
+ * Returns the storage and the networks that a node lacks for the resource. A driver's check only sees that they exist. A machine
+ * can run without its network, so the operator may still send it there.
+ */
+export function supplyObstacles(
+  loads: ReadonlyMap<number, Pick<LoadReport, 'supplies'>>,
+  nodeId: number,
+  sid: string,
+): Obstacle[] {
+  return supplyTroubles(loads, 0).flatMap((trouble) => {
+    const isCertain = trouble.kind !== 'silence' || trouble.better.length > 0;
+    if (!isCertain || trouble.nodeId !== nodeId || !trouble.sids.includes(sid)) return [];
+    return { sid, text: `its ${wordsForLack(trouble)}`, prevents: trouble.kind === 'storage' };
+  });
+}

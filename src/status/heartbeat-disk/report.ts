@@ -1,0 +1,176 @@
+/** Shows people the pulse disk, and the storage that could be one. For that, each node tells the others what it sees. */
+
+import type { DiskHearing } from '../../core/links/heartbeat-disk.js';
+import { compareText, list, sortedUnique } from '../../core/names.js';
+import { forcedStopMs, patience } from '../../core/node/heartbeat-disk/isolation.js';
+import { heartbeatMs } from '../../core/node/heartbeats.js';
+import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
+import { nodeName } from '../../core/state/electorate.js';
+import type { DiskCondition } from '../../ports/pulse-disk.js';
+import { storageLimits } from '../../wire/codec.js';
+import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from '../report.js';
+import { diskUsers, loadOf, pulseDiskStatus, type Reporters } from './verdict.js';
+
+// ---- what this node tells ----
+
+/** Keeps to the limits of the receivers: they would not hear this node any more. */
+export function storageReport(
+  condition: DiskCondition | null,
+  hearing: DiskHearing,
+  shared: readonly SharedStorage[],
+): StorageReport {
+  const { pathCharacters, textCharacters } = storageLimits;
+  const fitting = shared.filter(({ id, path }) => Math.max(id.length, path.length) <= pathCharacters);
+  return {
+    pulseDisk: condition && {
+      path: condition.path.slice(0, pathCharacters),
+      id: condition.id?.slice(0, 64) ?? null,
+      tookMs: condition.tookMs === null ? null : Math.min(Math.max(0, condition.tookMs || 0), storageLimits.tookMs),
+      problem: condition.problem?.slice(0, textCharacters) ?? null,
+      hearing,
+    },
+    shared: fitting
+      .map((each) => ({ ...each, against: each.against?.slice(0, textCharacters) ?? null }))
+      // All nodes leave out the same ones if there are too many.
+      .sort((a, b) => rank(a) - rank(b) || compareText(a.id, b.id))
+      .slice(0, storageLimits.shared),
+  };
+}
+
+function rank({ against, mayBeLocal }: SharedStorage): number {
+  return (against === null ? 0 : 1) + (mayBeLocal ? 2 : 0);
+}
+
+// ---- the pulse disk ----
+
+/** A crash of an agent during a failure of all links is survived only if a write takes less than 1.5 s. */
+const slowMs = 1_000;
+/** Up to so many writes pass one after the other until a node has read the echo of its pulse. */
+const writesInRenewal = 5;
+
+/** Returns the times that depend on the pulse disk; none if this node has no disk. */
+export function pulseDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
+  if (options.pulseDisk === null) return [];
+  const { leaseMs } = cluster.budget;
+  const slowestWrite = {
+    name: 'longest write to the disk',
+    valueMs: Math.round((leaseMs - heartbeatMs) / writesInRenewal),
+    source: `(lease − ${heartbeatMs}) / ${writesInRenewal}: up to this, all services go on if all links fail; warnings begin at ${slowMs} ms`,
+  };
+  if (log.committed.options.isolated === 'keep') return [slowestWrite];
+  // The core counts from the last renewal of the lease, which is time 0 here.
+  const forcedMs = forcedStopMs({
+    ...cluster,
+    isolation: { ...cluster.isolation, phase: 'stopping' },
+    lease: { ...cluster.lease, leaseMs, deadlineMs: leaseMs },
+  });
+  return [
+    {
+      name: 'cut off: services stop',
+      valueMs: Math.round(leaseMs * patience),
+      source: `lease / ${Math.round(1 / patience)}, on a node that reaches only the pulse disk; they start elsewhere once they have stopped`,
+    },
+    {
+      name: 'cut off: stop by force',
+      valueMs: forcedMs ?? leaseMs,
+      source: `lease − ${leaseMs - (forcedMs ?? leaseMs)}, for services that have not stopped by then`,
+    },
+    slowestWrite,
+  ];
+}
+
+export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
+  if (status === null) return [];
+  const { nodes, isReachedByMajority } = status;
+  const those = (state: NodePulseDisk['state']) => nodes.filter((each) => each.state === state);
+  const named = (some: readonly NodePulseDisk[]) => list(some.map(({ node }) => node));
+  const [failed] = those('failed');
+  const usual = nodes.filter(({ state, id }) => id !== null && (state === 'ok' || state === 'unknown'));
+  const usualNames = usual.length === 0 ? 'the other nodes' : named(usual);
+  const path = (usual[0] ?? nodes.find((each) => each.path !== null))?.path;
+  const misnamed = those('other').filter((each) => each.path !== path);
+  const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))}, and not ${path}`;
+  const setPath = `set pulseDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
+  const faults = [
+    [
+      those('failed'),
+      'does not reach the pulse disk',
+      'do not reach the pulse disk',
+      `${failed?.path} ${failed?.problem}`,
+    ],
+    [misnamed, `names another pulse disk (${namedDisks})`, `name other pulse disks (${namedDisks})`, setPath],
+    [
+      those('other').filter((each) => each.path === path),
+      `sees another pulse disk than ${usualNames}`,
+      `see other pulse disks than ${usualNames}`,
+      `check that ${path} is the same storage there, for instance that it is mounted`,
+    ],
+    [those('none'), 'has no pulse disk', 'have no pulse disk', setPath],
+    [
+      those('outdated'),
+      'has an agent that knows no pulse disks',
+      'have agents that know no pulse disks',
+      'upgrade Holdfast there',
+    ],
+  ] as const;
+  const warnings = faults.flatMap(([some, ofOne, ofMany, remedy]) => {
+    if (some.length === 0) return [];
+    const [fault, they] = some.length === 1 ? [ofOne, 'it is'] : [ofMany, 'they are'];
+    const fate = isReachedByMajority
+      ? `so ${they} reset if all links fail`
+      : 'and the disk saves no node, because no majority is known to reach it';
+    return [`${named(some)} ${fault}, ${fate}: ${remedy}`];
+  });
+  const slow = those('ok').filter(({ tookMs }) => (tookMs ?? 0) >= slowMs);
+  if (slow.length === 0) return warnings;
+  const tookS = Math.max(...slow.map(({ tookMs }) => tookMs ?? 0)) / 1_000;
+  const text = `a write to the pulse disk takes ${tookS.toFixed(1)} s on ${named(slow)}, so nodes may be reset if all links fail`;
+  return [...warnings, `${text}: find out what slows it down, or choose faster storage`];
+}
+
+// ---- what could be one ----
+
+export function diskReport(cluster: Reporters | null): DiskReport {
+  if (cluster === null) return { pulseDisk: null, candidates: [] };
+  const nodes = diskUsers(cluster).flatMap((nodeId) => {
+    const shared = loadOf(cluster, nodeId)?.storage?.shared;
+    return shared === undefined
+      ? []
+      : [{ name: nodeName(cluster.electorate, nodeId), isOwn: nodeId === cluster.selfId, shared }];
+  });
+  const ids = sortedUnique(nodes.flatMap(({ shared }) => shared.map(({ id }) => id)));
+  return { pulseDisk: pulseDiskStatus(cluster), candidates: ids.flatMap((id) => candidate(id, nodes)).sort(byMerit) };
+}
+
+interface NodeStorage {
+  readonly name: string;
+  readonly isOwn: boolean;
+  readonly shared: readonly SharedStorage[];
+}
+
+function candidate(id: string, nodes: readonly NodeStorage[]): DiskCandidate[] {
+  const seen = nodes.flatMap(({ name, isOwn, shared }) => {
+    const found = shared.find((each) => each.id === id);
+    return found === undefined ? [] : [{ name, isOwn, ...found }];
+  });
+  const first = seen.find(({ isOwn }) => isOwn) ?? seen[0];
+  if (first === undefined || (seen.length === 1 && first.mayBeLocal)) return [];
+  const reasons = sortedUnique(seen.flatMap(({ against }) => against ?? []));
+  const against = reasons.map((reason) => {
+    const there = seen.filter((each) => each.against === reason).map(({ name }) => name);
+    return there.length === nodes.length ? reason : `${reason} on ${list(there)}`;
+  });
+  const elsewhere = seen
+    .filter(({ path }) => path !== first.path)
+    .map(({ name, path }) => `its path on ${name} is ${path}, and has to be the same on all nodes`);
+  const missingOn = nodes
+    // A full list may lack it.
+    .filter(({ name, shared }) => shared.length < storageLimits.shared && !seen.some((each) => each.name === name))
+    .map(({ name }) => name);
+  return [{ id, path: first.path, missingOn, against: [...against, ...elsewhere] }];
+}
+
+function byMerit(a: DiskCandidate, b: DiskCandidate): number {
+  return a.against.length - b.against.length || a.missingOn.length - b.missingOn.length || compareText(a.id, b.id);
+}

@@ -1,0 +1,75 @@
+/** Tells people how this node lives on while it hears no other over the network, but still has the pulse disk (§2.6). */
+
+import { isHeld } from '../core/fencing/lease.js';
+import { isEnforced } from '../core/fencing/watchdog-control.js';
+import { slotLifeMs, withoutNetworkMs } from '../core/node/heartbeat-disk/exchange.js';
+import { isKeptByOption } from '../core/node/heartbeat-disk/grants.js';
+import { hasCurrentView, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { nodeName } from '../core/state/electorate.js';
+import { mayRun } from '../core/state/service-states.js';
+import { durationText } from '../incidents/story.js';
+import type { CutOff } from './report.js';
+
+/** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */
+export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): CutOff | null {
+  const { isolation, aside, watchdog, lease, budget } = cluster;
+  if (hasCurrentView(cluster)) return null;
+  // A restarted agent has stopped only what it knows, until the leader confirms that this is all.
+  if (isolation.phase === 'withdrawn' && !cluster.hasKnownAll && isolation.others?.isHolder)
+    return { kind: 'stopping', ms: null };
+  if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
+  if (othersView(cluster, nowMs) !== null && aside.state === 'in') {
+    if (!isEnforced(watchdog)) return { kind: 'empty', ms: null };
+    if (isKeptByOption(node, cluster, cluster.selfId) && !cluster.runningOut) return { kind: 'kept', ms: null };
+    return { kind: 'waiting', ms: Math.max(0, lease.deadlineMs - lease.leaseMs * (1 - patience) - nowMs) };
+  }
+  // If too few nodes reach the disk, the lease runs out all the same.
+  const withoutMs = isHeld(lease, nowMs) && !cluster.runningOut ? withoutNetworkMs(cluster, nowMs) : null;
+  // The others may still be forming a view without this node.
+  return withoutMs === null || withoutMs < budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
+}
+
+export function cutOffWarning({ kind, ms }: CutOff): string {
+  const duration = durationText(ms ?? 0);
+  if (kind === 'no-network') {
+    return `NO NETWORK between the nodes for ${duration}. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over: check the switches`;
+  }
+  const fates = {
+    empty: 'It runs nothing',
+    kept: 'Its services run on, and nobody can move or stop them',
+    waiting: `It stops its services in ${duration}, so that they can start elsewhere`,
+    stopping: 'It stops its services now, so that they can start elsewhere',
+    withdrawn: 'It has stopped its services, so that they can start elsewhere',
+  };
+  return `this node is cut off from the others, which go on without it. ${fates[kind]}: check its network`;
+}
+
+/** A node that dies falls silent on both ways at once. One that is cut off goes on over the disk for longer than this. */
+const onlyDiskMs = 5_000;
+
+/** Does this node hear that one over the pulse disk, and no more over the network? */
+export function isHeardOnDiskOnly({ disk, links, heardMs }: ClusterPart, nodeId: number, nowMs: number): boolean {
+  const atMs = disk.slots.get(nodeId)?.atMs ?? null;
+  const networkMs = Math.max(links.startedMs, heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+  return atMs !== null && nowMs - atMs < slotLifeMs && atMs - networkMs >= onlyDiskMs;
+}
+
+/** Tells those that go on without a node that it lives, and what becomes of its services. */
+export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: number): string[] {
+  const { nodes, services } = node.log.committed;
+  if (cluster.replica.view === null) return [];
+  const lost = Object.values(nodes).filter(({ state }) => state === 'unknown' || state === 'fence');
+  return lost.flatMap(({ nodeId, unprotected }) => {
+    if (!isHeardOnDiskOnly(cluster, nodeId, nowMs)) return [];
+    const isEmpty = !Object.values(services).some((service) => service.nodeId === nodeId && mayRun(service.state));
+    const stays = isKeptByOption(node, cluster, nodeId) || unprotected;
+    const fate = isEmpty
+      ? 'It runs nothing'
+      : stays
+        ? 'Its services run on there, and nobody can move or stop them'
+        : 'It stops its services, and they start elsewhere soon';
+    const name = nodeName(cluster.electorate, nodeId);
+    return [`${name} is cut off, and is heard over the pulse disk only. ${fate}: check its network`];
+  });
+}

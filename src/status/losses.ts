@@ -1,0 +1,130 @@
+/**
+ * Foresees again and again whether the cluster could bear the loss of each node: which services would find no node, or too little
+ * memory. Somebody has to know that before a node fails.
+ */
+
+import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
+import type { ManagerInput } from '../core/manager/round.js';
+import { isQuorateWithout } from '../core/manager/unstoppable.js';
+import { compareText } from '../core/names.js';
+import type { LocalNode } from '../core/node/local-node.js';
+import { managerInput } from '../core/node/manager-turn.js';
+import { memberIds } from '../core/node/members.js';
+import { nodeName } from '../core/state/electorate.js';
+import type { LossReport, NodeLoss } from './report.js';
+
+/** By node id. A node that is out of reach, or that was not looked at yet, is missing. */
+export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
+
+/** The pause between two passes over all nodes. */
+const gapMs = 10_000;
+/** A cluster with at most this many services looks at all of its nodes at once. A larger one takes one step with each tick. */
+const servicesAtOnce = 100;
+/** A look at a node goes through all services. So the pause before the next node grows with their number: 10 s for 10 000. */
+const pausePerServiceMs = 1;
+
+export class LossForecast {
+  readonly #losses = new Map<number, Omit<NodeLoss, 'node'>>();
+  /** The nodes that are left in this pass. */
+  #waiting: number[] = [];
+  #foresight: Foresight | null = null;
+  #dueMs = Number.NEGATIVE_INFINITY;
+
+  get losses(): Losses {
+    return this.#losses;
+  }
+
+  /** Takes the next step if one is due. */
+  goOn(node: LocalNode, nowMs: number): void {
+    if (this.#foresight !== null) this.#step(this.#foresight);
+    else if (nowMs >= this.#dueMs) this.#begin(node, nowMs);
+  }
+
+  #begin(node: LocalNode, nowMs: number): void {
+    this.#dueMs = nowMs + gapMs;
+    const { cluster } = node;
+    const members = cluster === null ? [] : memberIds(cluster);
+    for (const nodeId of this.#losses.keys()) if (!members.includes(nodeId)) this.#losses.delete(nodeId);
+    // A single node has nobody who could take its services, and everybody knows that.
+    if (cluster === null || members.length < 2) {
+      this.#losses.clear();
+      return;
+    }
+    const input = managerInput(node, cluster, nowMs);
+    if (input.order.length <= servicesAtOnce) {
+      for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
+      return;
+    }
+    const left = this.#waiting.filter((nodeId) => members.includes(nodeId));
+    const [next, ...later] = left.length > 0 ? left : members;
+    if (next !== undefined) this.#foresight = new Foresight(input, next);
+    this.#waiting = later;
+    if (later.length > 0) this.#dueMs = nowMs + input.order.length * pausePerServiceMs;
+  }
+
+  #step(foresight: Foresight): void {
+    foresight.step();
+    if (!foresight.isDone) return;
+    this.#losses.set(foresight.nodeId, summaryOf(foresight.result()));
+    this.#foresight = null;
+  }
+}
+
+function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node'> {
+  return {
+    nowhere: displaced.flatMap(({ sid, nodeId, lacksMemory }) => (nodeId === null && !lacksMemory ? sid : [])),
+    lackingMemory: displaced.flatMap(({ sid, lacksMemory }) => (lacksMemory ? sid : [])),
+  };
+}
+
+/** More names than this would hide the rest of the sentence. */
+const maxNamed = 3;
+
+/** Returns what would be missing after the loss of each node, as sentences. */
+export function lossWarnings({ cluster }: LocalNode, losses: Losses): string[] {
+  if (cluster === null) return [];
+  return [...losses].flatMap(([nodeId, { nowhere, lackingMemory }]) => {
+    const name = nodeName(cluster.electorate, nodeId);
+    const details = `see 'holdfast explain --without ${name}'`;
+    const find = lackingMemory.length === 1 ? 'finds' : 'find';
+    return [
+      ...(nowhere.length === 0 ? [] : [`if ${name} fails, ${resources(nowhere)} can run nowhere else: ${details}`]),
+      ...(lackingMemory.length === 0
+        ? []
+        : [`if ${name} fails, ${resources(lackingMemory)} ${find} too little memory elsewhere: ${details}`]),
+    ];
+  });
+}
+
+/** Such as `vm:101`, or `7 resources (vm:101, vm:102, vm:103, …)`. */
+function resources(sids: readonly string[]): string {
+  if (sids.length === 1) return sids[0] ?? '';
+  const rest = sids.length > maxNamed ? ', …' : '';
+  return `${sids.length} resources (${sids.slice(0, maxNamed).join(', ')}${rest})`;
+}
+
+export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
+  if (cluster === null) return [];
+  const all = [...losses].map(([nodeId, loss]) => ({ node: nodeName(cluster.electorate, nodeId), ...loss }));
+  return all.sort((a, b) => compareText(a.node, b.node));
+}
+
+/** Looks at one node now. Unlike the forecast, this minds the quorum: the status has a warning of its own for that. */
+export function lossReport(input: ManagerInput, nodeId: number): LossReport {
+  const name = (id: number): string => nodeName(input.electorate, id);
+  const isQuorate = isQuorateWithout(input, nodeId);
+  const displaced = lossOf(input, nodeId).map((each) =>
+    isQuorate ? each : stranded(each.sid, 'the other nodes would have no quorum'),
+  );
+  return {
+    node: name(nodeId),
+    ...(!input.members.has(nodeId) && { isOutOfReach: true }),
+    ...(!isQuorate && { endsQuorum: true }),
+    resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
+      sid,
+      node: targetId === null ? null : name(targetId),
+      lacksMemory,
+      reason,
+    })),
+  };
+}

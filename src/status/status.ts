@@ -1,0 +1,340 @@
+/**
+ * The status of this node and of the cluster as this node knows it: what `holdfast status` and `holdfast timing` show.
+ */
+
+import { whyHeld, whyWaiting } from '../core/explain/explanation.js';
+import { budgetLines } from '../core/fencing/budget.js';
+import { isHeld } from '../core/fencing/lease.js';
+import { untilTakeoverMs } from '../core/fencing/takeover.js';
+import { largePacketProblems } from '../core/links/large-packets.js';
+import { protocolOf } from '../core/log/compatibility.js';
+import { isQuorate } from '../core/log/membership.js';
+import { isMine, type LocalService } from '../core/lrm/lrm.js';
+import { newRound, type Round } from '../core/manager/round.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { managerInput } from '../core/node/manager-turn.js';
+import { isWitness } from '../core/node/members.js';
+import { linkReports } from '../core/node/pulses.js';
+import { quorumWithout, risksOf } from '../core/node/risks.js';
+import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
+import { levelInStack } from '../core/state/dependencies.js';
+import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
+import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
+import type { Protection } from '../ports/watchdog.js';
+import { type Staying, stayingIn } from './blocked.js';
+import { zeros } from './event-counts.js';
+import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
+import { lostSupplies, pauseOf } from './health.js';
+import { pulseDiskTimes } from './heartbeat-disk/report.js';
+import { pulseDiskStatus } from './heartbeat-disk/verdict.js';
+import { cutOffOf, isHeardOnDiskOnly } from './isolation.js';
+import { lossStatus } from './losses.js';
+import { withDeviceTimes } from './quorum-device.js';
+import type {
+  LeaseStatus,
+  NodeStatus,
+  ServiceStatus,
+  StatusReport,
+  StatusSummary,
+  TimingReport,
+  WatchdogStatus,
+} from './report.js';
+import { versionStatus } from './upgrade.js';
+import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
+
+export function statusReport(input: ReportInput): StatusReport {
+  const { node, nowMs } = input;
+  const { cluster } = node;
+  const round = cluster === null ? undefined : newRound(managerInput(node, cluster, nowMs));
+  const staying = stayingIn(input, round);
+  const details = { whyWaits: waitsOf(round), staying: reasonsToStay(staying) };
+  const nodes = cluster?.electorate.nodes ?? [];
+  return {
+    ...statusSummary(input, staying),
+    nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
+    badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
+    services: Object.values(node.log.committed.services)
+      .sort((a, b) => (a.sid < b.sid ? -1 : 1))
+      .map((service) => serviceStatus(cluster, service, details)),
+    rulesDropped: cluster === null ? [] : managerInput(node, cluster, nowMs).rules.dropped,
+  };
+}
+
+export function statusSummary(input: ReportInput, staying = stayingIn(input)): StatusSummary {
+  const { node } = input;
+  const { cluster } = node;
+  const electorate = cluster?.electorate ?? { nodes: [], expectedVotes: 0 };
+  const view = cluster?.replica.view ?? null;
+  return {
+    version: input.version,
+    versions: versionStatus(node, input.nowMs),
+    wallMs: input.wallMs,
+    cluster: {
+      name: cluster?.configuration.clusterName ?? null,
+      connected: input.connected,
+      quorate: isQuorate(node.membership),
+      votes: votesOf(electorate, node.membership.quorum?.members ?? []) + deviceVotesNow(cluster),
+      expectedVotes: electorate.expectedVotes,
+      quorumVotes: quorumVotes(electorate),
+    },
+    local: {
+      nodeId: cluster?.selfId ?? null,
+      name: cluster === null ? null : nodeName(electorate, cluster.selfId),
+      bootId: node.options.bootId,
+    },
+    leader: view === null ? null : nodeName(electorate, view.leaderId),
+    epoch: view?.epoch ?? 0,
+    commitIndex: node.log.record.commitIndex,
+    protection: presentProtection(input),
+    watchdog: watchdogStatus(input),
+    lease: leaseStatus(cluster, input.nowMs),
+    cutOff: cluster && cutOffOf(node, cluster, input.nowMs),
+    store: { ok: cluster?.replica.storing ?? true, detail: input.storeProblem },
+    pulseDisk: cluster && pulseDiskStatus(cluster),
+    fenceDevices: fenceDeviceStatus(node, cluster),
+    losses: lossStatus(node, input.losses ?? new Map()),
+    lostSupplies: cluster === null ? [] : lostSupplies(node.log.committed, cluster, input.nowMs),
+    incidents: unseenIncidents(input),
+    warnings: warnings(input, staying),
+    disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
+    options: node.log.committed.options,
+    resourceTypes: input.resourceTypes,
+    states: countStates(node.log.committed, electorate),
+    counts: input.counts,
+  };
+}
+
+/** The newest ones. The others are older than anybody remembers. */
+const mostUnseen = 20;
+
+function unseenIncidents({ incidents }: ReportInput): StatusReport['incidents'] {
+  return (incidents?.unseen(mostUnseen) ?? []).map(({ id, beganMs, endedMs, title, outcome }) => ({
+    id,
+    beganMs,
+    endedMs,
+    title,
+    outcome,
+  }));
+}
+
+function countStates({ nodes, services }: ClusterState, electorate: Votes): StatusReport['states'] {
+  const byState = { online: 0, maintenance: 0, unknown: 0, released: 0, fence: 0, fenced: 0, gone: 0 };
+  for (const { nodeId } of electorate.nodes) byState[nodeStateShown(nodes[nodeId])]++;
+  const resources = zeros(serviceStates);
+  for (const { state } of Object.values(services)) resources[state]++;
+  return { nodes: byState, resources };
+}
+
+function deviceVotesNow(cluster: ClusterPart | null): number {
+  return cluster?.configuration.deviceIsVoting ? cluster.configuration.deviceVotes : 0;
+}
+
+function disarmStatus({ mode, phase }: Disarm): Pick<Disarm, 'mode' | 'phase'> {
+  return { mode, phase };
+}
+
+function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: ReportInput): WatchdogStatus {
+  const state = node.cluster?.watchdog.state ?? 'idle';
+  const refusal = node.cluster === null ? node.options.refusal : node.cluster.refusal;
+  const keeperState = keeper?.state ?? 'idle';
+  return {
+    device: watchdog?.device ?? null,
+    kind: watchdog?.kind ?? null,
+    identity: watchdog?.identity ?? null,
+    state: state === 'failed' ? 'failed' : keeperState === 'idle' && refusal !== null ? 'refused' : keeperState,
+    timeoutS: node.cluster?.budget.timeoutS ?? null,
+    effectiveMs: node.cluster?.budget.effectiveMs ?? null,
+    lastPetAgoMs: keeper === null || keeper.lastPetMs === 0 ? null : Math.round(nowMs - keeper.lastPetMs),
+    pets: keeper?.pets ?? 0,
+    worstLatenessMs: keeper?.worstLatenessMs ?? 0,
+    wakeups: keeper?.wakeups ?? 0,
+    realtime: keeper?.realtime ?? false,
+    memoryLocked: keeper?.memoryLocked ?? false,
+    detail: node.cluster?.watchdog.detail ?? watchdogProblem ?? refusal,
+  };
+}
+
+function leaseStatus(cluster: ClusterPart | null, nowMs: number): LeaseStatus {
+  if (cluster === null) return { held: false, remainingMs: 0, leaseMs: 0 };
+  const { lease } = cluster;
+  return { held: isHeld(lease, nowMs), remainingMs: Math.max(0, lease.deadlineMs - nowMs), leaseMs: lease.leaseMs };
+}
+
+function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: Staying): NodeStatus {
+  const { node, nowMs } = input;
+  const heartbeat = cluster.peers.get(nodeId)?.heartbeat ?? null;
+  const heardMs = cluster.heardMs.get(nodeId);
+  const record = node.log.committed.nodes[nodeId];
+  const services = Object.values(node.log.committed.services);
+  return {
+    nodeId,
+    name: nodeName(cluster.electorate, nodeId),
+    state: nodeStateShown(record),
+    ...(isWitness(cluster, nodeId) && { isWitness: true }),
+    maintenance: record?.maintenance ?? false,
+    mode: heartbeat?.lrm.mode ?? null,
+    unprotected: record?.unprotected ?? false,
+    lastHeardAgoMs: heardMs === undefined ? null : Math.max(0, nowMs - heardMs),
+    heardOnDiskOnly: isHeardOnDiskOnly(cluster, nodeId, nowMs),
+    protection: (heartbeat?.protection as Protection | undefined) ?? null,
+    lrm: heartbeat === null ? 'unknown' : heartbeat.lrm.active ? 'active' : 'idle',
+    storeOk: heartbeat?.storing ?? null,
+    version: heartbeat?.incarnation.split('/')[1] ?? null,
+    protocol: heartbeat ? protocolOf(heartbeat) : null,
+    takeoverInMs: takeoverIn(input, cluster, nodeId),
+    power: record?.power === undefined ? null : record.power.phase === 'off' ? 'off' : 'on',
+    services: services.filter((service) => service.nodeId === nodeId && mayRun(service.state)).length,
+    staying: staying.get(nodeId) ?? [],
+    empty: heartbeat?.lrm.empty ?? null,
+    otherGuests: cluster.peers.get(nodeId)?.load?.otherGuests ?? null,
+    quorumLeft: quorumWithout(node, cluster, nodeId),
+    load: cluster.peers.get(nodeId)?.load?.node ?? null,
+  };
+}
+
+function nodeStateShown(record: NodeRecord | undefined): NodeStatus['state'] {
+  if (record === undefined) return 'unknown';
+  if (record.state === 'online') return record.maintenance ? 'maintenance' : 'online';
+  if (record.state === 'gone') return 'gone';
+  if (record.fencedBootIds.includes(record.bootId)) return 'fenced';
+  return record.releasedBootId === record.bootId ? 'released' : record.state;
+}
+
+function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: number): number | null {
+  const record = node.log.committed.nodes[nodeId];
+  const inView = cluster.replica.view?.members.some((member) => member.nodeId === nodeId) ?? true;
+  const holds = Object.values(node.log.committed.services).some((s) => s.nodeId === nodeId && needsFencing(s.state));
+  if (record === undefined || inView || !holds || record.unprotected || record.fencedBootIds.includes(record.bootId))
+    return null;
+  return untilTakeoverMs(
+    cluster.electorate,
+    managerInput(node, cluster, nowMs).silences.get(nodeId) ?? [],
+    record.fenceBoundMs,
+  );
+}
+
+function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceStatus {
+  const name = (nodeId: number | null): string | null =>
+    nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
+  const { order, state } = service;
+  // The search for a vanished VM ends when the operator stops it.
+  const isSought = service.hasVanished === true && service.requested === 'started';
+  const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
+  return {
+    sid: service.sid,
+    state,
+    requested: service.requested,
+    group: service.group,
+    ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
+    node: name(service.nodeId),
+    running: service.running && !isUnknown && reported(cluster, service, 'down') === undefined,
+    ...(isUnknown && { isUnknown }),
+    target: name(service.targetId),
+    order: order && { kind: order.kind, node: name(order.nodeId) ?? '' },
+    failedNodes: [...new Set(service.failedNodeIds.map((nodeId) => name(nodeId) ?? ''))],
+    origin: name(service.maintenanceNodeId),
+    restarts: localServiceOf(cluster, service)?.restarts ?? null,
+    detail: service.removing ? 'being removed' : serviceDetail(cluster, service, details),
+  };
+}
+
+/** Returns what the LRM of this node knows of the service, if the service is here. */
+function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): LocalService | undefined {
+  return cluster !== null && isMine(cluster.lrm, service) ? cluster.lrm.services.get(service.sid) : undefined;
+}
+
+/** Returns why the service's node cannot tell whether it runs, or why it has ended there; undefined if that is not so. */
+function reported(
+  cluster: ClusterPart | null,
+  { sid, nodeId }: ServiceRecord,
+  list: 'unseen' | 'down',
+): string | undefined {
+  return cluster?.peers.get(nodeId ?? 0)?.heartbeat?.lrm[list]?.find((each) => each.sid === sid)?.detail;
+}
+
+function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, details: Details): string | null {
+  const { whyWaits, staying } = details;
+  const host = cluster?.peers.get(service.nodeId ?? 0);
+  const { lrm } = host?.heartbeat ?? {};
+  const hidden = reported(cluster, service, 'unseen');
+  if (hidden !== undefined) {
+    const why = service.state === 'started' ? whyWaits(service) : null;
+    return `it is not clear whether it runs: ${why ?? hidden}`;
+  }
+  const held = mayRun(service.state) ? lrm?.held?.find(({ sid }) => sid === service.sid) : undefined;
+  if (held !== undefined) return `waiting: ${whyHeld(held)}`;
+  switch (service.state) {
+    case 'error':
+      return [service.reason, whyWaits(service) ?? []].flat().join('; ');
+    case 'request_stop':
+      return 'stopping';
+    case 'started': {
+      const local = localServiceOf(cluster, service);
+      if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
+      const ended = reported(cluster, service, 'down');
+      if (ended !== undefined) return `restarting: ${ended}`;
+      const warming = lrm?.warmingUp?.includes(service.sid) && 'its health probe or start delay is pending';
+      const facts = [warming, pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
+      return facts.join('; ') || (service.running ? null : 'starting');
+    }
+    case 'migrate': {
+      return lrm?.results.find(({ sid, outcome }) => sid === service.sid && outcome === 'moving')?.detail ?? null;
+    }
+    case 'relocate':
+    case 'ignored':
+      return null;
+    default: {
+      const why = whyWaits(service);
+      if (why !== null) return `waiting: ${why}`;
+      return service.state === 'stopped' ? null : service.reason;
+    }
+  }
+}
+
+/** The answers of the manager to questions about single services. */
+interface Details {
+  readonly whyWaits: WhyWaits;
+  /** For each service that cannot leave its node, the reason in words. */
+  readonly staying: ReadonlyMap<string, string>;
+}
+
+function reasonsToStay(staying: Staying): Details['staying'] {
+  const all = [...staying.values()].flat();
+  return new Map(all.map(({ sid, reason }) => [sid, `cannot leave, because ${reason}`]));
+}
+
+/** Returns what a service waits for; null if it waits for nothing, or if too many others were asked about before. */
+type WhyWaits = (service: ServiceRecord) => string | null;
+
+/** Explaining why a service waits means checking every node, so one status explains only this many. */
+const explainedWaits = 100;
+
+function waitsOf(round: Round | undefined): WhyWaits {
+  if (round === undefined) return () => null;
+  let explained = 0;
+  return (service) => {
+    if (service.state !== 'stopped' && ++explained > explainedWaits) return null;
+    return whyWaiting(service, round);
+  };
+}
+
+export function timingReport(node: LocalNode, kappaSource: string): TimingReport {
+  const { cluster } = node;
+  if (cluster === null)
+    return {
+      lines: [],
+      fits: false,
+      problems: ['corosync has not reported its timeouts yet: check that it is running'],
+    };
+  const large = largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
+  const problems = [...cluster.budget.problems, ...risksOf(node, cluster), ...large];
+  return {
+    lines: [
+      ...withDeviceTimes(budgetLines(cluster.budgetInput, cluster.budget, kappaSource), cluster),
+      ...fenceTimes(node, cluster),
+      ...pulseDiskTimes(node, cluster),
+    ],
+    fits: problems.length === 0,
+    problems,
+  };
+}

@@ -1,0 +1,290 @@
+/** The warnings about this node, and about the cluster as this node knows it. Each status shows them. */
+
+import { isEnforced } from '../core/fencing/watchdog-control.js';
+import { largePacketProblems } from '../core/links/large-packets.js';
+import { badLinks, countedPulses } from '../core/links/links.js';
+import { forceQuorum } from '../core/log/forced-quorum.js';
+import { overdueMs } from '../core/lrm/queue.js';
+import { instabilityOf } from '../core/manager/round.js';
+import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { memberIds, reportOf, roleOf } from '../core/node/members.js';
+import { type Stall, stallOf } from '../core/node/progress.js';
+import { linkReports } from '../core/node/pulses.js';
+import { reportsNoDeviceVote } from '../core/node/quorum-device/vote.js';
+import { risksOf } from '../core/node/risks.js';
+import { nodeName } from '../core/state/electorate.js';
+import type { IncidentBook } from '../incidents/book.js';
+import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
+import { type Staying, stayingWarnings } from './blocked.js';
+import { duplicateWarnings } from './duplicates.js';
+import type { EventCounts } from './event-counts.js';
+import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
+import { haltWarnings, lostSupplies, supplyWarnings } from './health.js';
+import { pulseDiskWarnings } from './heartbeat-disk/report.js';
+import { pulseDiskStatus } from './heartbeat-disk/verdict.js';
+import { cutOffOf, cutOffWarning, othersCutOff } from './isolation.js';
+import { type Losses, lossWarnings } from './losses.js';
+import type { StatusReport, Warning } from './report.js';
+import { versionWarnings } from './upgrade.js';
+
+export interface ReportInput {
+  readonly node: LocalNode;
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly version: string;
+  readonly connected: boolean;
+  /** The error that has stopped the agent; null if it works. */
+  readonly failed: Error | null;
+  readonly protection: Protection;
+  readonly watchdog: WatchdogInfo | null;
+  /** The reason why there is no usable watchdog, or why it is not trusted. */
+  readonly watchdogProblem: string | null;
+  readonly keeper: KeeperStats | null;
+  readonly storeProblem: string | null;
+  /** The hypervisor, if this machine is a virtual one; else null. */
+  readonly hypervisor: string | null;
+  readonly resourceTypes: readonly string[];
+  readonly counts: EventCounts;
+  /** Absent if nobody foresees them. */
+  readonly losses?: Losses;
+  /** A sentence about what nobody watches for guests; null or absent if all is watched. */
+  readonly unwatched?: string | null;
+  /** Absent if nobody keeps incidents. */
+  readonly incidents?: Pick<IncidentBook, 'unseen'>;
+}
+
+type Line = readonly [Warning['about'], Warning['level'], string | null | false | undefined];
+
+export function warnings(input: ReportInput, staying: Staying): Warning[] {
+  const { node, keeper, watchdog } = input;
+  const { cluster } = node;
+  const protection = presentProtection(input);
+  const watchdogProblem = cluster?.watchdog.detail ?? input.watchdogProblem;
+  const needsWatchdog = protection !== 'not needed (witness)';
+  const lines: readonly Line[] = [
+    [
+      'agent',
+      'problem',
+      input.failed !== null && `this agent has failed and has stopped working (${input.failed.message}): restart it`,
+    ],
+    ['watchdog', protectionLevel(protection), protectionWarning(protection, watchdog?.device ?? null, watchdogProblem)],
+    [
+      'watchdog',
+      'note',
+      needsWatchdog && watchdog?.kind === 'kernel' && input.hypervisor !== null && pauseWarning(input.hypervisor),
+    ],
+    ['corosync', 'problem', !input.connected && notConnected(cluster)],
+    ...(cluster === null ? [] : clusterWarnings(input, cluster)),
+    ...stayingWarnings(node, staying).map((text): Line => ['services', 'warning', text]),
+    ['store', 'problem', input.storeProblem !== null && `this node cannot store the log: ${input.storeProblem}`],
+    ...(keeper?.state === 'armed' ? keeperWeaknesses(keeper) : []).map((text): Line => ['watchdog', 'warning', text]),
+    ['quorum', 'problem', keeper?.state === 'expired' && 'the lease has run out, and this node is about to be reset'],
+  ];
+  return lines.flatMap(([about, level, text]) => (text ? [{ about, level, text }] : []));
+}
+
+function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
+  const { node, nowMs } = input;
+  const { refusal, electorate } = cluster;
+  const cutOff = cutOffOf(node, cluster, nowMs);
+  const each = (about: Warning['about'], level: Warning['level'], texts: readonly string[]): Line[] =>
+    texts.map((text) => [about, level, text]);
+  return [
+    ['corosync', 'problem', input.connected && deliversNothing(input, cluster)],
+    // The watchdog has a warning of its own.
+    [
+      'quorum',
+      'problem',
+      refusal !== null && refusal !== input.watchdogProblem && `nothing is started on this node: ${refusal}`,
+    ],
+    ...versionWarnings(cluster).map(({ about, level, text }): Line => [about, level, text]),
+    ...each('links', 'warning', linkWarnings(cluster, nowMs)),
+    ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),
+    ...each('nodes', 'warning', outOfRing(cluster, nowMs)),
+    ...each('nodes', 'warning', othersCutOff(node, cluster, nowMs)),
+    ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
+    ...each('times', 'warning', cluster.budget.problems),
+    ...each('quorum', 'warning', risksOf(node, cluster)),
+    ['quorum', 'problem', cluster.runningOut && cutOff === null && runsOut(cluster, nowMs)],
+    ...each('disk', 'warning', pulseDiskWarnings(pulseDiskStatus(cluster))),
+    ...each('fence-devices', 'warning', fenceWarnings(fenceDeviceStatus(node, cluster))),
+    ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
+    ...each('services', 'problem', findingsOfChecks(cluster)),
+    ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
+    ...each('services', 'problem', haltWarnings(node.log.committed, cluster, nowMs)),
+    ['services', 'warning', input.unwatched],
+    ...each('services', 'warning', overdueWarnings(cluster)),
+    ...each('nodes', 'warning', crashWarnings(node)),
+    ...each('services', 'warning', lossWarnings(node, input.losses ?? new Map())),
+    ...each(
+      'nodes',
+      'warning',
+      memberIds(cluster).flatMap((nodeId) =>
+        roleOf(node, cluster, nodeId) === 'newcomer' ? heldByOther(nodeName(electorate, nodeId)) : [],
+      ),
+    ),
+    ['quorum', 'problem', cluster.watchdog.declaredFenced && 'this node was declared fenced, and is about to be reset'],
+    ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
+    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
+  ];
+}
+
+function overdueWarnings(cluster: ClusterPart): string[] {
+  return memberIds(cluster).flatMap((nodeId) => {
+    const overdue = reportOf(cluster, nodeId)?.lrm.overdue;
+    if (overdue === undefined) return [];
+    const what = overdue === 1 ? '1 monitor is' : `${overdue} monitors are`;
+    return `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late: raise the option max_workers, or the resources' --monitor-interval`;
+  });
+}
+
+function crashWarnings({ log }: LocalNode): string[] {
+  return Object.values(log.committed.nodes).flatMap((record) => {
+    const why = record.state === 'online' ? instabilityOf(record) : null;
+    return why === null
+      ? []
+      : `${why}, so nothing fails back to it: run 'holdfast why' there, and repair it in a maintenance`;
+  });
+}
+
+function deviceVoteWarnings(cluster: ClusterPart): string[] {
+  const nodeIds = memberIds(cluster).filter((nodeId) => reportsNoDeviceVote(cluster, nodeId));
+  return nodeIds.map(
+    (nodeId) =>
+      `${nodeName(cluster.electorate, nodeId)} does not reach the quorum device, so it can run no resources and may hold up a failover: check corosync-qdevice there`,
+  );
+}
+
+function linkWarnings(cluster: ClusterPart, nowMs: number): string[] {
+  return badLinkStatus(cluster, nowMs).map(
+    ({ nodes, lost }) =>
+      `${Math.round(lost * 100)} % of the messages between ${nodes.join(' and ')} are lost: check the network between them`,
+  );
+}
+
+/** Names the other nodes that are not in corosync's ring, although their agents are heard. */
+function outOfRing(cluster: ClusterPart, nowMs: number): string[] {
+  return linkReports(cluster, nowMs)
+    .filter(({ nodeId, inRing }) => !inRing && nodeId !== cluster.selfId)
+    .map(({ nodeId }) => nodeName(cluster.electorate, nodeId))
+    .map((name) => `corosync does not run on ${name}, but its agent does: run 'holdfast doctor' there`);
+}
+
+function notConnected(cluster: ClusterPart | null): string {
+  return (cluster?.aside.state ?? 'in') === 'in'
+    ? 'corosync does not answer, so this status may be out of date: start it, or look in its journal'
+    : 'corosync is stopped here because of bad links, and is started again when they are good: check the network';
+}
+
+/** Returns the permissions that the watchdog thread lacks, as sentences that say what may happen. */
+export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): string[] {
+  const lacks = [
+    !realtime &&
+      'the watchdog thread has no real-time priority, so a busy machine may pet too late: raise LimitRTPRIO=',
+    !memoryLocked &&
+      'the memory of the watchdog thread is not locked, so a machine that is short of memory may pet too late: raise LimitMEMLOCK=',
+  ];
+  return lacks.filter((line) => line !== false);
+}
+
+export function pauseWarning(hypervisor: string): string {
+  return `this node is a virtual machine (${hypervisor}): never pause it, because neither its watchdog nor its clocks notice a pause, and its services would run twice after it`;
+}
+
+/** More warnings than this would hide the others. */
+const maxFindings = 5;
+
+/** Returns the findings of all nodes that prevent no start, such as a resource that runs twice or starts at boot. */
+function findingsOfChecks({ peers, electorate }: ClusterPart): string[] {
+  const found = [...peers.values()].flatMap(({ nodeId, load }) =>
+    (load?.obstacles ?? []).flatMap(({ sid, text, prevents }) =>
+      prevents ? [] : [`${sid} on ${nodeName(electorate, nodeId)}: ${text}`],
+    ),
+  );
+  const rest = found.length - maxFindings;
+  return [...found.slice(0, maxFindings), ...(rest > 0 ? [`${rest} more of this kind: see 'holdfast check SID'`] : [])];
+}
+
+function heldByOther(name: string): string {
+  return (
+    `${name} is a new machine, and gets no services until the one that had its node id before is fenced: ` +
+    `if the old machine is off, run 'holdfast confirm-off ${name}'`
+  );
+}
+
+function runsOut({ lease, watchdog }: ClusterPart, nowMs: number): string | false {
+  const leftS = Math.max(0, Math.round((lease.deadlineMs - nowMs) / 1_000));
+  return (
+    isEnforced(watchdog) &&
+    `this node is reset in ${leftS} s unless enough other nodes hear it again: check its network`
+  );
+}
+
+export function protectionLevel(protection: Protection): Warning['level'] {
+  return protection === 'protected (not by hardware)' ? 'warning' : 'problem';
+}
+
+/** Returns what the watchdog of this node does not protect from, as a sentence; null if it protects from everything. */
+export function protectionWarning(
+  protection: Protection,
+  device: string | null,
+  problem: string | null,
+): string | null {
+  switch (protection) {
+    case 'protected':
+    case 'not needed (witness)':
+      return null;
+    case 'protected (not by hardware)':
+      return `protected, but ${device} is not hardware, and cannot reset a kernel that hangs: load the driver of this board's watchdog`;
+    case 'UNPROTECTED (emulated)':
+      return 'UNPROTECTED, because an emulated watchdog cannot reset a real machine: take watchdog.emulator out of holdfast.conf';
+    case 'UNPROTECTED (unvalidated)':
+    case 'UNPROTECTED (no watchdog)':
+      if (problem !== null) return `UNPROTECTED, so this node gets no new services: ${problem}`;
+      return `UNPROTECTED, because ${device} was never seen to reset this machine: run 'holdfast watchdog validate'`;
+  }
+}
+
+/** Corosync delivers every message to its sender too, so silence means that it hangs. */
+function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string | false {
+  const silentMs = nowMs - (cluster.heardMs.get(cluster.selfId) ?? nowMs);
+  if (silentMs < 3 * heartbeatMs) return false;
+  const silence = `corosync has delivered nothing for ${Math.round(silentMs / 1_000)} s`;
+  const { otherIds, links } = cluster;
+  const isHeard = (nodeId: number): boolean => nowMs - (links.heard.get(nodeId)?.atMs ?? 0) < 3 * heartbeatMs;
+  // Its ring needs some seconds to form anew if the network has failed.
+  if (otherIds.length > 0 && !otherIds.some(isHeard)) {
+    return `${silence}, and no other node is heard over the network: check the network, and then the journal of corosync`;
+  }
+  return `${silence}, so this status may be out of date: look in its journal`;
+}
+
+/** A cluster that is merely forming has a view by then. */
+const unexplainedMs = 30_000;
+
+function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): string | null {
+  if (stall?.cause === 'no-quorum')
+    return `there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes, or ${forceQuorum} if they are off for good`;
+  if (stall === null || stall.cause === 'no-device-vote') return null;
+  // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
+  const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
+  const hint = isUnexplained
+    ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
+    : '';
+  if (stall.cause === 'no-view' && replica.waitingFor !== null)
+    return `the cluster cannot decide anything yet: ${replica.waitingFor}`;
+  return `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})${hint}`;
+}
+
+export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {
+  const name = (nodeId: number): string => nodeName(cluster.electorate, nodeId);
+  return badLinks(linkReports(cluster, nowMs)).map(({ a, b, pulses }) => ({
+    nodes: [name(a), name(b)],
+    lost: pulses / countedPulses,
+  }));
+}
+
+export function presentProtection({ node, protection }: ReportInput): Protection {
+  return node.cluster === null ? protection : (protectionOf(node, node.cluster) as Protection);
+}
