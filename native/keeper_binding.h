@@ -1,4 +1,4 @@
-// Exports the class Keeper to JavaScript. src/host/native.ts describes it.
+// Exports the class Keeper to JavaScript. src/host/os/native.ts describes it.
 #pragma once
 
 #include <napi.h>

@@ -16,7 +16,7 @@
 
 namespace holdfast::beacon {
 
-// src/host/beacon-client.ts has the other end of the connection. The agent writes these lines:
+// src/host/health/beacon-client.ts has the other end of the connection. The agent writes these lines:
 //   NODE-ID CLUSTER KEY KEY   first, and only once. CLUSTER has no blanks, and at most 32 bytes. The two halves of the key
 //                             are hexadecimal, and 0 if the cluster has no secret.
 //   lanes LANE...             all lanes, whenever they have changed. Each is BRIDGE VLAN PORT ADDRESS TAG TAG TAG, see `Lane`.

@@ -9,7 +9,7 @@
 
 namespace holdfast::pulse_disk {
 
-// src/host/pulse-disk-client.ts has the other end. Numbers are little endian, of 4 bytes.
+// src/host/heartbeat-disk/client.ts has the other end. Numbers are little endian, of 4 bytes.
 enum class Kind : uint8_t {
   // From the agent:
   kDisk = 1,  // own slot, number of slots to read, the cluster, a zero byte, the path

@@ -1,5 +1,5 @@
 // A problem is a word, with a detail after a blank: `unprepared`, `cluster office`, `write EIO`. An empty text means that
-// there is none. src/host/pulse-disk-problems.ts has a sentence with a remedy for each.
+// there is none. src/host/heartbeat-disk/problems.ts has a sentence with a remedy for each.
 #pragma once
 
 #include <cerrno>

@@ -2,7 +2,7 @@
 // process hangs with it, even after SIGKILL. So each storage has a process of its own, which holds nothing that anybody
 // else needs.
 //
-// src/host/probe-client.ts has the other end. The program first writes `ready`. The agent writes a path on a line, and gets
+// src/host/health/probe-client.ts has the other end. The program first writes `ready`. The agent writes a path on a line, and gets
 // a line when the storage has answered, see `Ask`. It may never get one.
 #include <sys/wait.h>
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { loadNative } from '../../src/host/native.js';
+import { loadNative } from '../../src/host/os/native.js';
 import { numberOf } from './agents.js';
 import { LogTail, type Visit, WatchdogRecord } from './cluster/records.js';
 import { endOnSignals, messageOf, until } from './command.js';

@@ -1,7 +1,7 @@
 /** The two laboratories in which the demo shows a failover, each with a service that answers a visitor. */
 
 import { readFileSync } from 'node:fs';
-import { readLiving, tickMs } from '../../src/host/process.js';
+import { readLiving, tickMs } from '../../src/host/os/process.js';
 import { Lab } from './cluster/lab.js';
 import { ResourceRecord } from './cluster/records.js';
 import type { Images } from './guests/images.js';

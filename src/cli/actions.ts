@@ -7,7 +7,7 @@ import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import { nearestName } from '../core/names.js';
 import type { ClusterOptions } from '../core/state/settings.js';
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 import { optionNames, parseOption } from '../pve/datacenter.js';
 import { AgentClient, type Change, type CommonOptions, type Place } from './agent-client.js';
 import { nothingToDo } from './ha-manager.js';

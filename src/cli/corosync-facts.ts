@@ -3,8 +3,8 @@
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../core/errors.js';
 import { type CorosyncConf, parseConf } from '../host/corosync/conf.js';
-import { readPart } from '../host/files.js';
-import { runProcess } from '../host/process.js';
+import { readPart } from '../host/os/files.js';
+import { runProcess } from '../host/os/process.js';
 
 export interface CorosyncFacts {
   /** Null if there is no corosync.conf, or a faulty one. */

@@ -1,8 +1,8 @@
 /** `holdfast disk`: shows the pulse disk, and which storage could be one. */
 
 import { list } from '../core/names.js';
-import { storageProblems } from '../host/storage-problems.js';
-import { measureWrite } from '../host/write-time.js';
+import { storageProblems } from '../host/heartbeat-disk/storage-problems.js';
+import { measureWrite } from '../host/heartbeat-disk/write-time.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';
 import { corosyncFacts, linkAddresses } from './corosync-facts.js';

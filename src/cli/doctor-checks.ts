@@ -31,9 +31,9 @@ export interface Facts extends CorosyncFacts {
   readonly isClockSynchronized: boolean | null;
   /** The kinds of sleep that systemd would put this node into, such as `suspend`; null if logind does not answer. */
   readonly sleepModes: readonly string[] | null;
-  /** See host/drivers/libvirt/moves.ts. */
+  /** See host/drivers/libvirt/checks/moves.ts. */
   readonly moveProblems: readonly Line[];
-  /** Sentences about the pulse disk of this node, see host/storage-problems.ts. */
+  /** Sentences about the pulse disk of this node, see host/heartbeat-disk/storage-problems.ts. */
   readonly diskProblems: readonly string[];
   /** See doctor-start-guard.ts. Null if there are no VMs or containers to guard. */
   readonly startGuardProblems: readonly string[] | null;

@@ -1,7 +1,7 @@
 /** `holdfast incidents`: tells what has happened, such as during the last night, and who has changed something. */
 
 import { HoldfastError } from '../core/errors.js';
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 import type { Incident } from '../incidents/story.js';
 import type { StatusReport } from '../status/report.js';
 import { AgentClient, type CommonOptions } from './agent-client.js';

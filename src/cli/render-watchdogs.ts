@@ -1,6 +1,6 @@
 /** Watchdogs and the verdicts of their validations as text. */
 
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 import type { KnownWatchdog } from '../host/watchdog/choice.js';
 import { type Board, unknownBoard, type Validation } from '../host/watchdog/validation-record.js';
 import type { StatusReport } from '../status/report.js';

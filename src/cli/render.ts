@@ -11,7 +11,7 @@ import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
 import { list } from '../core/names.js';
 import type { Group, NodePriority } from '../core/state/cluster-state.js';
 import { type ClusterOptions, type ResourceSetting, resourceSettings, showValue } from '../core/state/settings.js';
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 import { shownOptions } from '../pve/datacenter.js';
 import type {
   AgentEvent,

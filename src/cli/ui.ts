@@ -8,7 +8,7 @@ import { type PageRequest, PageServer, type PageServerOptions, readPage } from '
 import { withoutValues } from '../api/shown-resource.js';
 import type { ShownResource } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
-import { storeError, writeDurably } from '../host/files.js';
+import { storeError, writeDurably } from '../host/os/files.js';
 import { longestRecording, parseRecording } from '../sim/recording.js';
 import { AgentClient, type Place, resourcePath, segment } from './agent-client.js';
 import { isReported, unsupportedByAgent } from './older-agent.js';

@@ -12,8 +12,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../core/errors.js';
 import type { Config } from '../host/config.js';
 import { loadConfig } from '../host/config.js';
-import { createHostClock, readBootId } from '../host/machine.js';
-import { loadNative } from '../host/native.js';
+import { createHostClock, readBootId } from '../host/os/machine.js';
+import { loadNative } from '../host/os/native.js';
 import {
   damagedProblem,
   findConfiguredWatchdog,

@@ -6,7 +6,7 @@ import { HoldfastError } from '../core/errors.js';
 import { armedTimeoutS, parkedTimeoutS } from '../core/fencing/budget.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Config, WatchdogConfig } from '../host/config.js';
-import type { Native } from '../host/native.js';
+import type { Native } from '../host/os/native.js';
 import { findConfiguredWatchdog, trustIn } from '../host/watchdog/choice.js';
 import { shortestTimeoutS } from '../host/watchdog/drivers.js';
 import { createWatchdog, type KeeperWatchdog } from '../host/watchdog/keeper.js';

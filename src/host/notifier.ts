@@ -5,9 +5,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
-import { Attempts, httpStatus } from './attempts.js';
 import type { NotifyConfig } from './config.js';
-import type { CommandRunner } from './process.js';
+import { Attempts, httpStatus } from './os/attempts.js';
+import type { CommandRunner } from './os/process.js';
 
 export const notifierLimits = {
   /** A mail program may wait for its server. */

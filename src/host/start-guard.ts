@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import { typeOf } from '../core/names.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
-import { writeDurably } from './files.js';
+import { writeDurably } from './os/files.js';
 
 export interface HostStartGuardOptions {
   /** On tmpfs. Survives a restart of the agent, but not a reboot. */

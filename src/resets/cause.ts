@@ -1,6 +1,6 @@
 /** Decides from the evidence why a machine was reset, and puts the evidence into sentences. */
 
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 import { cardReset } from '../host/watchdog/devices.js';
 import type { ResetEvidence, WatchdogWord } from './evidence.js';
 import { type BootNotes, notesIntervalMs } from './notes.js';

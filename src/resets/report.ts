@@ -1,7 +1,7 @@
 /** A reset of this machine, as it is stored on disk and as GET /v1/resets returns it. */
 
 import { z } from 'zod';
-import { localTime } from '../host/local-time.js';
+import { localTime } from '../host/os/local-time.js';
 
 export const resetLimits = {
   /** Resets kept in the history. */

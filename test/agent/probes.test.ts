@@ -2,7 +2,7 @@
 
 import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
-import { withProbes } from '../../src/host/drivers/probes.js';
+import { withProbes } from '../../src/host/drivers/health-probes.js';
 import { add } from '../fixtures/add-resource.js';
 import { type World, world } from '../fixtures/fake-ports.js';
 

@@ -1,8 +1,8 @@
 import t from 'tap';
 import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
 import { News } from '../../src/notify/notifications.js';
+import type { DiskCondition, PulseDisk } from '../../src/ports/heartbeat-disk.js';
 import type { Notification } from '../../src/ports/notifier.js';
-import type { DiskCondition, PulseDisk } from '../../src/ports/pulse-disk.js';
 import { diskReport, pulseDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
 import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { timingReport } from '../../src/status/status.js';

@@ -9,7 +9,7 @@ import { createStatusServer } from '../../src/api/status-server.js';
 import { AgentClient } from '../../src/cli/agent-client.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
-import { loadNative } from '../../src/host/native.js';
+import { loadNative } from '../../src/host/os/native.js';
 import { statusReport, timingReport } from '../../src/status/status.js';
 import { add } from '../fixtures/add-resource.js';
 import { type World, world } from '../fixtures/fake-ports.js';

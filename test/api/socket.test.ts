@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { loginOf, SlicedConnection } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { loadNative } from '../../src/host/native.js';
+import { loadNative } from '../../src/host/os/native.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
 
 interface Pair {

@@ -2,7 +2,7 @@ import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { renderIncident, renderIncidents } from '../../src/cli/incidents.js';
 import { plain } from '../../src/cli/output.js';
-import { localTime } from '../../src/host/local-time.js';
+import { localTime } from '../../src/host/os/local-time.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';

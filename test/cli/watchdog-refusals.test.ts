@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { readBootId } from '../../src/host/machine.js';
+import { readBootId } from '../../src/host/os/machine.js';
 import type { Begin } from '../../src/host/watchdog/validation-record.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { needsRoot } from '../fixtures/needs-root.js';

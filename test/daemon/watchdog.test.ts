@@ -5,8 +5,8 @@ import { pino } from 'pino';
 import t, { type Test } from 'tap';
 import { findWatchdog, type LocalWatchdog } from '../../src/daemon/watchdog.js';
 import { parseConfig } from '../../src/host/config.js';
-import { createHostClock } from '../../src/host/machine.js';
-import { loadNative } from '../../src/host/native.js';
+import { createHostClock } from '../../src/host/os/machine.js';
+import { loadNative } from '../../src/host/os/native.js';
 import { EmulatedMachine } from '../fixtures/emulated-machine.js';
 
 const native = loadNative();

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { AdminGroup } from '../../src/host/admin-group.js';
+import { AdminGroup } from '../../src/host/os/admin-group.js';
 
 /** `getent` as it answers for a directory. Each call runs the script. */
 function directory(t: Test, script: string): string {

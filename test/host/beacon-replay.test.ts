@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { createHostClock } from '../../src/host/machine.js';
-import { loadNative } from '../../src/host/native.js';
+import { createHostClock } from '../../src/host/os/machine.js';
+import { loadNative } from '../../src/host/os/native.js';
 import { GuestNode, Switch } from '../fixtures/guest-wire.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { until } from '../fixtures/pulse-disks.js';

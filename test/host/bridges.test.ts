@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
-import { uplinksOf } from '../../src/host/bridges.js';
+import { uplinksOf } from '../../src/host/health/bridges.js';
 
 /** Interfaces with their attributes, as the kernel shows them. The carrier of one that is down cannot be read. */
 const cards: Readonly<Record<string, Readonly<Record<string, string>>>> = {

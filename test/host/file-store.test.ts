@@ -7,7 +7,7 @@ import { blankRecord } from '../../src/core/log/log.js';
 import type { DurableRecord } from '../../src/core/protocol/durable-record.js';
 import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
-import { FileStore } from '../../src/host/file-store.js';
+import { FileStore } from '../../src/host/store/file-store.js';
 import { add } from '../fixtures/add-resource.js';
 
 const directory = await mkdtemp(join(tmpdir(), 'holdfast-store-'));
@@ -154,7 +154,7 @@ t.test('the error for an unusable path names the remedy', async (t) => {
 t.test('after a kill at any time the store holds the last saved record or the next one', async (t) => {
   const path = fresh();
   const program = `
-    import { FileStore } from ${JSON.stringify(new URL('../../src/host/file-store.js', import.meta.url).href)};
+    import { FileStore } from ${JSON.stringify(new URL('../../src/host/store/file-store.js', import.meta.url).href)};
     const store = new FileStore(${JSON.stringify(path)});
     const loaded = await store.load();
     let record = loaded.record ?? JSON.parse(${JSON.stringify(JSON.stringify(recordOf(0)))});

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { publish } from '../../src/host/files.js';
+import { publish } from '../../src/host/os/files.js';
 
 t.test('a published file can be read by everybody, whatever the umask is', async (t) => {
   const path = join(t.testdir(), 'a.prom');

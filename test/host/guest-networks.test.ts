@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { HostGuestNetworks } from '../../src/host/guest-networks.js';
+import { HostGuestNetworks } from '../../src/host/health/guest-networks.js';
 import { until } from '../fixtures/pulse-disks.js';
 
 const [lane0, lane1] = ['br0 0 eno1 020000000001 0 0 0', 'br1 0 eno2 020000000001 0 0 0'];

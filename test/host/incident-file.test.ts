@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { IncidentFile } from '../../src/host/incident-file.js';
+import { IncidentFile } from '../../src/host/store/incident-file.js';
 
 t.test('lines are kept in order, and a write that was cut off harms only itself', async (t) => {
   const directory = join(t.testdir(), 'state');

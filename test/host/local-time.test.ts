@@ -1,5 +1,5 @@
 import t from 'tap';
-import { localTime } from '../../src/host/local-time.js';
+import { localTime } from '../../src/host/os/local-time.js';
 
 t.teardown(() => {
   process.env.TZ = 'UTC';

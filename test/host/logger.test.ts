@@ -17,7 +17,7 @@ const program = `
 const flood = 2_000;
 
 function logging(kind: string, count: number) {
-  const logger = new URL('../../src/host/logger.js', import.meta.url).href;
+  const logger = new URL('../../src/host/os/logger.js', import.meta.url).href;
   return spawn(process.execPath, ['--input-type=module', '-e', program, logger, kind, String(count)]);
 }
 
@@ -26,7 +26,7 @@ function logging(kind: string, count: number) {
  * part of a line that does not fit.
  */
 function loggingIntoPipe(count: number, done: string) {
-  const logger = new URL('../../src/host/logger.js', import.meta.url).href;
+  const logger = new URL('../../src/host/os/logger.js', import.meta.url).href;
   const command =
     '"$0" --input-type=module -e "$1" "$2" plain "$3" 2>"$4" | { until [ -s "$4" ]; do sleep 0.1; done; cat; }';
   return spawn('sh', ['-c', command, process.execPath, program, logger, String(count), done]);

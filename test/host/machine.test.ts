@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { endingIn, endingUnderWay, hypervisorOf, shutdownIn } from '../../src/host/machine.js';
+import { endingIn, endingUnderWay, hypervisorOf, shutdownIn } from '../../src/host/os/machine.js';
 
 t.test('a reboot or power-off is found among the jobs of systemd', (t) => {
   t.equal(shutdownIn('  77 holdfast.service stop  running\n  80 reboot.target    start waiting\n'), 'reboot');

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { mountOf, parseMounts } from '../../src/host/mounts.js';
+import { mountOf, parseMounts } from '../../src/host/os/mounts.js';
 
 t.test('a path is on the mount that is seen there', async (t) => {
   const mounts = parseMounts(`26 1 254:0 / / ro,relatime shared:1 - ext4 /dev/vda rw

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { readLiving, runProcess } from '../../src/host/process.js';
+import { readLiving, runProcess } from '../../src/host/os/process.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 const limits = { environment: { PATH: '/usr/bin:/bin' }, timeoutMs: 10_000, killGraceMs: 1_000, keepBytes: 100 };
@@ -21,7 +21,7 @@ t.test('a service does not inherit the high priority of the agent', needsRoot, a
 
 t.test('an agent that may not raise its priority again still follows what it has started', needsRoot, async (t) => {
   const program = `
-    import { readLiving, runProcess } from ${JSON.stringify(new URL('../../src/host/process.js', import.meta.url).href)};
+    import { readLiving, runProcess } from ${JSON.stringify(new URL('../../src/host/os/process.js', import.meta.url).href)};
     const end = await runProcess({ file: 'nice', args: [], ...${JSON.stringify(limits)} });
     process.stdout.write(end.kind + ' ' + end.stdout);`;
   const node = [process.execPath, '--input-type=module', '-e', program];

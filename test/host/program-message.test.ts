@@ -1,5 +1,5 @@
 import t from 'tap';
-import { agentMessage } from '../../src/host/program-message.js';
+import { agentMessage } from '../../src/host/os/program-message.js';
 
 t.test('an agent’s message is its exit reason, else its last error, warning or line', async (t) => {
   const log = 'Nov 22 16:51:17 INFO: hello\nNov 22 16:51:18 ERROR: no such device\nNov  2 16:51:19 INFO: bye\n';

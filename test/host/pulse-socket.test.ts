@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { Pulse } from '../../src/core/links/links.js';
-import { PulseSocket } from '../../src/host/pulse-socket.js';
+import { PulseSocket } from '../../src/host/corosync/pulse-socket.js';
 import type { ClusterConfiguration, ClusterNetwork } from '../../src/ports/cluster.js';
 import { encodePulse, pulseKey } from '../../src/wire/pulse.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { blankRecord } from '../../src/core/log/log.js';
 import { apply } from '../../src/core/state/apply/apply.js';
-import { FileStore } from '../../src/host/file-store.js';
+import { FileStore } from '../../src/host/store/file-store.js';
 
 async function opened(t: Test, release: string) {
   const directory = t.testdir();

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
-import { parseMounts } from '../../src/host/mounts.js';
-import { readSharedStorage, sharedMounts } from '../../src/host/shared-storage.js';
+import { readSharedStorage, sharedMounts } from '../../src/host/heartbeat-disk/shared-storage.js';
+import { parseMounts } from '../../src/host/os/mounts.js';
 
 /** As the agent sees it in its sandbox, where every mount is read-only. */
 const mountinfo = `26 1 254:0 / / ro,relatime shared:1 - ext4 /dev/vda rw,discard

@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { mountOf, parseMounts } from '../../src/host/mounts.js';
-import { serversOf, storageProblems } from '../../src/host/storage-problems.js';
-import { measureWrite } from '../../src/host/write-time.js';
+import { serversOf, storageProblems } from '../../src/host/heartbeat-disk/storage-problems.js';
+import { measureWrite } from '../../src/host/heartbeat-disk/write-time.js';
+import { mountOf, parseMounts } from '../../src/host/os/mounts.js';
 
 const mountinfo = `26 1 254:0 / / rw - ext4 /dev/vda rw
 61 26 0:52 / /mnt/shared rw - nfs4 nas:/export rw,vers=4.2,clientaddr=127.0.0.1,addr=127.0.0.1

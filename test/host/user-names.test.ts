@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import type { CommandRunner } from '../../src/host/process.js';
-import { UserNames } from '../../src/host/user-names.js';
+import type { CommandRunner } from '../../src/host/os/process.js';
+import { UserNames } from '../../src/host/os/user-names.js';
 
 t.test('names come from the file, or later from the directory', async (t) => {
   const file = join(t.testdir(), 'passwd');

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
-import { IncidentFile } from '../../src/host/incident-file.js';
+import { IncidentFile } from '../../src/host/store/incident-file.js';
 import { IncidentBook } from '../../src/incidents/book.js';
 import { type IncidentRecord, merge, textOf } from '../../src/incidents/record.js';
 

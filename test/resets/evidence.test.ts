@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import t from 'tap';
 import type { LocalNode } from '../../src/core/node/local-node.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
-import type { ProcessRequest } from '../../src/host/process.js';
+import type { ProcessRequest } from '../../src/host/os/process.js';
 import { findPanic, type Machine, peersEvidence, readLog } from '../../src/resets/evidence.js';
 import { resetLimits } from '../../src/resets/report.js';
 import { world } from '../fixtures/fake-ports.js';

@@ -6,7 +6,7 @@
 
 import { openSync, writeSync } from 'node:fs';
 import { request } from 'node:http';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 
 const maxNameCharacters = 64;
 const [url = '', logFile = '', every = '100'] = process.argv.slice(2);

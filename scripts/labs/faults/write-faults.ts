@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cpuMsIn } from '../../../src/host/process.js';
+import { cpuMsIn } from '../../../src/host/os/process.js';
 import { type Lab, machines } from '../cluster/lab.js';
 import { until } from '../command.js';
 import { probe, type Run } from './run.js';

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cpuMsIn } from '../../../src/host/process.js';
+import { cpuMsIn } from '../../../src/host/os/process.js';
 import { WatchdogRecord } from '../cluster/records.js';
 import { columns, until } from '../command.js';
 import type { Step } from '../steps.js';

@@ -8,7 +8,7 @@
 
 import { createStatusServer } from '../../../src/api/status-server.js';
 import type { AgentControl } from '../../../src/control/control.js';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import type { Lateness } from '../../../src/host/watchdog/keeper.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { fileURLToPath } from 'node:url';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { disarmFreeze, disarmIgnore, maintenance, moves, rules, webAddress } from './changes.js';

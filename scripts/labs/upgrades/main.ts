@@ -1,7 +1,7 @@
 /** `npm run upgrades`: rolling upgrades from the releases to this checkout, on real corosync. */
 
 import { availableParallelism } from 'node:os';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, root, wholeNumber } from '../command.js';
 import { addBmc, expectFeaturesKept, hasFeatures } from './features.js';

@@ -277,7 +277,7 @@ export interface StorageReport {
   readonly shared: readonly SharedStorage[];
 }
 
-/** The part of `DiskCondition` (src/ports/pulse-disk.ts) that people compare. */
+/** The part of `DiskCondition` (src/ports/heartbeat-disk.ts) that people compare. */
 export interface PulseDiskReport {
   readonly path: string;
   readonly id: string | null;

@@ -484,7 +484,7 @@ export function splitList(text: string): string[] {
 
 // ---- probes ----
 
-/** A check of a resource's health. host/drivers/probes.ts carries it out. */
+/** A check of a resource's health. host/drivers/health-probes.ts carries it out. */
 export type Probe =
   | { readonly type: 'tcp'; readonly address: string; readonly port: number }
   | { readonly type: 'http'; readonly url: string }

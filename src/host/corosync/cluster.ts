@@ -5,7 +5,13 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { Cluster, ClusterEvent, SendResult } from '../../ports/cluster.js';
-import { type CorosyncLink, type CorosyncNative, type CorosyncStats, type LinkEvent, loadNative } from '../native.js';
+import {
+  type CorosyncLink,
+  type CorosyncNative,
+  type CorosyncStats,
+  type LinkEvent,
+  loadNative,
+} from '../os/native.js';
 
 /** Half of the CPG's limit for one message (1 047 552 bytes), so that corosync never sends a message in fragments. */
 const maxMessageBytes = 512 * 1024;

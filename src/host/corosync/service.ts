@@ -11,9 +11,9 @@ import type { AsideMemory } from '../../core/node/local-node.js';
 import type { CorosyncService } from '../../ports/corosync-service.js';
 import { count, shortText } from '../../wire/schema.js';
 import type { CorosyncCommands } from '../config.js';
-import { makeDirectory, storeError, writeDurably } from '../files.js';
-import { runProcess } from '../process.js';
-import { nullUnlessNewer, parseStored } from '../stored-format.js';
+import { makeDirectory, storeError, writeDurably } from '../os/files.js';
+import { runProcess } from '../os/process.js';
+import { nullUnlessNewer, parseStored } from '../store/stored-format.js';
 
 const timeoutMs = 15_000;
 /** Enough for all that `corosync-cmapctl` prints on the largest cluster. */

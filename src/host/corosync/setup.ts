@@ -15,10 +15,10 @@ import { deflateSync, inflateSync } from 'node:zlib';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/names.js';
-import { storeError, writeDurably } from '../files.js';
-import { isSame } from '../pulse-socket.js';
-import { NewerFormat, parseStored } from '../stored-format.js';
+import { storeError, writeDurably } from '../os/files.js';
+import { NewerFormat, parseStored } from '../store/stored-format.js';
 import { type ConfNode, type CorosyncConf, isDebianDefault, parseConf, withIds } from './conf.js';
+import { isSame } from './pulse-socket.js';
 import { runTool } from './service.js';
 import { decodeConf, encodeConf } from './syntax.js';
 

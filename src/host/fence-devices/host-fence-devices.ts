@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import type { ExaminedDevice, FenceDevices, PowerAction, PowerAnswer, PoweredBy } from '../../ports/fence-devices.js';
-import { errorCode, type ProcessEnd, type ProcessOutput } from '../process.js';
+import { errorCode, type ProcessEnd, type ProcessOutput } from '../os/process.js';
 import { type Parameters, withDefaults } from './agents.js';
 import { checkParameters, checkValues } from './check.js';
 import { inputFor, knownOf } from './input.js';

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import { XmlError } from '../drivers/xml.js';
-import { errorCode, lastingErrors, type ProcessEnd, type ProcessOutput, runProcess } from '../process.js';
-import { findProgram, KeptDescriptions, type ProgramFile } from '../program-file.js';
+import { errorCode, lastingErrors, type ProcessEnd, type ProcessOutput, runProcess } from '../os/process.js';
+import { findProgram, KeptDescriptions, type ProgramFile } from '../os/program-file.js';
+import { XmlError } from '../os/xml.js';
 import { type AgentKind, kindOf, type Parameters } from './agents.js';
 import { type AgentMetaData, parseMetaData } from './metadata.js';
 

@@ -1,6 +1,6 @@
 /** Reads the metadata of a fence agent: the parameters that it knows. */
 
-import { parseXml, type XmlElement, XmlError } from '../drivers/xml.js';
+import { parseXml, type XmlElement, XmlError } from '../os/xml.js';
 
 export interface AgentParameter {
   /** `string`, `integer`, `boolean`, `second`, `select`, or any other text. */

@@ -3,8 +3,8 @@
  */
 
 import { access } from 'node:fs/promises';
-import { runProcess } from '../process.js';
-import { agentMessage } from '../program-message.js';
+import { runProcess } from '../os/process.js';
+import { agentMessage } from '../os/program-message.js';
 import { agentEnvironment } from './installed-agents.js';
 
 export interface OwnBmc {

@@ -1,7 +1,7 @@
 /** Says what is wrong with a fence device, from what its agent has written. */
 
-import type { ProcessEnd, ProcessOutput } from '../process.js';
-import { agentMessage } from '../program-message.js';
+import type { ProcessEnd, ProcessOutput } from '../os/process.js';
+import { agentMessage } from '../os/program-message.js';
 import type { Parameters } from './agents.js';
 import { unknownOutletState } from './wrappers.js';
 

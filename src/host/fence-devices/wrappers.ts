@@ -11,7 +11,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import { runProcess } from '../process.js';
+import { runProcess } from '../os/process.js';
 import type { Parameters } from './agents.js';
 import { agentEnvironment, type FenceAgent } from './installed-agents.js';
 

@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import type { Protection } from '../../ports/watchdog.js';
-import { localTime } from '../local-time.js';
+import { localTime } from '../os/local-time.js';
 import { deviceKey, type FoundWatchdog, findWatchdogs } from './devices.js';
 import {
   type Board,

@@ -7,7 +7,7 @@ import type { Stats } from 'node:fs';
 import { readdir, readlink, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import { readAttribute, readLinkName, readNumberAttribute } from '../files.js';
+import { readAttribute, readLinkName, readNumberAttribute } from '../os/files.js';
 import {
   driversThatLog,
   driversWithoutDevice,

@@ -6,7 +6,7 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readAttribute, readNumberAttribute } from '../files.js';
+import { readAttribute, readNumberAttribute } from '../os/files.js';
 
 /** Identity of softdog, a timer of the same kernel that it is supposed to watch. */
 export const softdogIdentity = 'Software Watchdog';

@@ -19,7 +19,7 @@ import {
   type NativeLateness,
   type NativeResult,
   type WatchdogNative,
-} from '../native.js';
+} from '../os/native.js';
 import {
   type CheckedWatchdogOptions,
   checkArmOptions,

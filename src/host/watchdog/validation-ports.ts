@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { write } from 'node:fs';
 import { HoldfastError } from '../../core/errors.js';
-import { errnoName, loadNative, type NativeDevice, type NativeDeviceInfo, type WatchdogNative } from '../native.js';
+import { errnoName, loadNative, type NativeDevice, type NativeDeviceInfo, type WatchdogNative } from '../os/native.js';
 import { checkTimeout, checkWatchdogOptions, type WatchdogOptions } from './arguments.js';
 import { openCause, readKernelWatchdog } from './devices.js';
 import type { Step } from './validation-record.js';

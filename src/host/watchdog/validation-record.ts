@@ -24,8 +24,8 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { readAttribute, readPart, storeError, writeDurably } from '../files.js';
-import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../stored-format.js';
+import { readAttribute, readPart, storeError, writeDurably } from '../os/files.js';
+import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../store/stored-format.js';
 
 export const unknownBoard = 'unknown board';
 

@@ -10,9 +10,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import { localTime } from '../local-time.js';
-import { readBootId } from '../machine.js';
-import { readLiving } from '../process.js';
+import { localTime } from '../os/local-time.js';
+import { readBootId } from '../os/machine.js';
+import { readLiving } from '../os/process.js';
 import { cardReset, readKernelWatchdog } from './devices.js';
 import {
   type Begin,

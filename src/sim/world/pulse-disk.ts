@@ -5,7 +5,7 @@
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
-import type { DiskCondition, PulseDisk } from '../../ports/pulse-disk.js';
+import type { DiskCondition, PulseDisk } from '../../ports/heartbeat-disk.js';
 import type { Random, Timeline } from './time.js';
 
 /** The behaviour of the disk on one machine. */

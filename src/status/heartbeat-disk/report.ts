@@ -7,7 +7,7 @@ import { heartbeatMs } from '../../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
-import type { DiskCondition } from '../../ports/pulse-disk.js';
+import type { DiskCondition } from '../../ports/heartbeat-disk.js';
 import { storageLimits } from '../../wire/codec.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from '../report.js';
 import { diskUsers, loadOf, pulseDiskStatus, type Reporters } from './verdict.js';

@@ -6,7 +6,7 @@ import type { Message } from '../../../src/core/protocol/messages.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { emptyState, limits } from '../../../src/core/state/cluster-state.js';
 import { createCorosyncCluster } from '../../../src/host/corosync/cluster.js';
-import type { CorosyncLink, CorosyncLinkOptions, LinkEvent } from '../../../src/host/native.js';
+import type { CorosyncLink, CorosyncLinkOptions, LinkEvent } from '../../../src/host/os/native.js';
 import type { ClusterEvent } from '../../../src/ports/cluster.js';
 import { encode } from '../../../src/wire/codec.js';
 import { add } from '../../fixtures/add-resource.js';

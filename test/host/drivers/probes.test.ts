@@ -9,9 +9,9 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { failure, NotBegun } from '../../../src/host/attempts.js';
-import { withProbes } from '../../../src/host/drivers/probes.js';
-import { type CommandRunner, runChild } from '../../../src/host/process.js';
+import { withProbes } from '../../../src/host/drivers/health-probes.js';
+import { failure, NotBegun } from '../../../src/host/os/attempts.js';
+import { type CommandRunner, runChild } from '../../../src/host/os/process.js';
 import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../../src/ports/resource-driver.js';
 import { isAlive } from '../../fixtures/live-process.js';
 

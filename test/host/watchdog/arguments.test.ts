@@ -1,7 +1,7 @@
 import t from 'tap';
 import { HoldfastError } from '../../../src/core/errors.js';
-import { createHostClock } from '../../../src/host/machine.js';
-import { loadNative, type NativeKeeper, type NativeResult } from '../../../src/host/native.js';
+import { createHostClock } from '../../../src/host/os/machine.js';
+import { loadNative, type NativeKeeper, type NativeResult } from '../../../src/host/os/native.js';
 import { checkArmOptions, checkInstant } from '../../../src/host/watchdog/arguments.js';
 import { createWatchdog, KeeperCommands, type WatchdogOptions } from '../../../src/host/watchdog/keeper.js';
 import type { ArmOptions } from '../../../src/ports/watchdog.js';

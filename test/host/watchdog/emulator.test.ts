@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import t from 'tap';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
 import type { ArmOptions } from '../../../src/ports/watchdog.js';
 import { EmulatedMachine, emulatorProgram } from '../../fixtures/emulated-machine.js';

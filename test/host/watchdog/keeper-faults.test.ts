@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
 

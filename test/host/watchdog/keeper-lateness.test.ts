@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { loadNative, type NativeKeeper } from '../../../src/host/native.js';
+import { loadNative, type NativeKeeper } from '../../../src/host/os/native.js';
 import { createWatchdog, Lateness } from '../../../src/host/watchdog/keeper.js';
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
 

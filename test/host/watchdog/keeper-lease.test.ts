@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { loadNative } from '../../../src/host/native.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
 

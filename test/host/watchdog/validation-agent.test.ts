@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { AgentClient } from '../../../src/cli/agent-client.js';
-import { readBootId } from '../../../src/host/machine.js';
+import { readBootId } from '../../../src/host/os/machine.js';
 import type { Begin } from '../../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../../src/host/watchdog/validation-verdict.js';
 import { EmulatedMachine } from '../../fixtures/emulated-machine.js';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { readBootId } from '../../../src/host/machine.js';
-import { loadNative } from '../../../src/host/native.js';
+import { readBootId } from '../../../src/host/os/machine.js';
+import { loadNative } from '../../../src/host/os/native.js';
 import { createValidationDevice, ValidationWitness } from '../../../src/host/watchdog/validation-ports.js';
 import {
   type Begin,

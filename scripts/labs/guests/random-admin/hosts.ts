@@ -1,7 +1,7 @@
 /** What the random administrator needs of a cluster, real or simulated. Nodes are numbered from 1. */
 
 import { childOf, devicesOf } from '../../../../src/host/drivers/libvirt/domain.js';
-import { parseXml } from '../../../../src/host/drivers/xml.js';
+import { parseXml } from '../../../../src/host/os/xml.js';
 import type { StatusReport } from '../../../../src/status/report.js';
 
 /** What is on a node, read without asking Holdfast or libvirt. */

@@ -3,7 +3,7 @@
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import { limits } from '../../../core/state/cluster-state.js';
-import { parseXml, type XmlElement, XmlError } from '../xml.js';
+import { parseXml, type XmlElement, XmlError } from '../../os/xml.js';
 
 export interface Domain {
   readonly uuid: string;

@@ -10,7 +10,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UsageReader } from '../../../ports/resource-driver.js';
-import { cpuMsIn } from '../../process.js';
+import { cpuMsIn } from '../../os/process.js';
 import { controlGroupUsage } from '../systemd/control-group.js';
 import type { Domain } from './domain.js';
 

@@ -1,7 +1,7 @@
 /**
  * Runs the VMs of libvirt.
  *
- * The cluster keeps the definition of each VM, so every node can start it. ownership.ts keeps it defined on one node only, and
+ * The cluster keeps the definition of each VM, so every node can start it. definitions/ownership.ts keeps it defined on one node only, and
  * finds the edits that are made there with virsh.
  */
 
@@ -25,14 +25,21 @@ import type {
   Supplies,
   UsageReader,
 } from '../../../ports/resource-driver.js';
-import { type CommandRunner, runProcess } from '../../process.js';
+import { type CommandRunner, runProcess } from '../../os/process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
-import { carryOut, nameOf, running, stopped, unable, unclear } from '../judgement.js';
-import { joinDefinition, splitDefinition } from './definition.js';
-import { DiskReads } from './disk-reads.js';
+import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { Preflight } from './checks/preflight.js';
+import { Requirements } from './checks/requirements.js';
+import { joinDefinition, splitDefinition } from './definitions/definition.js';
+import { withoutMedia } from './definitions/media.js';
+import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
+import { UefiVariables } from './definitions/uefi-variables.js';
+import { DiskReads } from './disks/disk-reads.js';
+import { policyFlawOf, withPolicy } from './disks/error-policy.js';
+import { LastWrites } from './disks/last-writes.js';
 import { type Domain, readDomain } from './domain.js';
-import { policyFlawOf, withPolicy } from './error-policy.js';
-import { LastWrites } from './last-writes.js';
+import { isMoving, judge, orderlyEnds, vanished } from './domain-states.js';
+import { suppliesOf } from './health.js';
 import {
   type DomainStatus,
   isRefusal,
@@ -42,15 +49,8 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
-import { withoutMedia } from './media.js';
-import { changeOf, Ownership, type Purpose, type Vm } from './ownership.js';
-import { Preflight } from './preflight.js';
 import { countMachines, type FindControlGroup, machineUsage } from './qemu-process.js';
-import { Requirements } from './requirements.js';
 import { RunNotes } from './run-notes.js';
-import { isMoving, judge, orderlyEnds, vanished } from './status-words.js';
-import { suppliesOf } from './supplies.js';
-import { UefiVariables } from './uefi-variables.js';
 
 export interface VmDriverOptions {
   /** The URI of libvirt on another node. `{node}` stands for the node's name. */
@@ -84,7 +84,7 @@ export interface VmTimes {
   /** The power button is pressed again after this time: a guest that is still booting does not notice it. */
   readonly pressAgainMs: number;
   readonly lookAgainMs: number;
-  /** See ownership.ts. */
+  /** See definitions/ownership.ts. */
   readonly graceMs: number;
 }
 

@@ -22,11 +22,11 @@ import {
   type ProcessOutput,
   type ProcessRequest,
   runProcess,
-} from '../../process.js';
-import { KeptDescriptions, type ProgramFile } from '../../program-file.js';
-import { agentMessage } from '../../program-message.js';
+} from '../../os/process.js';
+import { KeptDescriptions, type ProgramFile } from '../../os/program-file.js';
+import { agentMessage } from '../../os/program-message.js';
+import { XmlError } from '../../os/xml.js';
 import { DBusError } from '../dbus/messages.js';
-import { XmlError } from '../xml.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';

@@ -23,7 +23,7 @@ import {
   readLiving,
   runProcess,
   tickMs,
-} from '../../process.js';
+} from '../../os/process.js';
 
 const markName = 'HOLDFAST_OPERATION';
 const markRule = new RegExp(`^${markName}=(?<sid>ocf:\\S{1,64}) (?<driver>\\d{1,10}) (?<timeoutMs>\\d{1,9})$`);

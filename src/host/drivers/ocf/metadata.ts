@@ -1,6 +1,6 @@
 /** Reads the meta-data of an OCF resource agent: its parameters, and the times that it recommends for its actions. */
 
-import { parseXml, plainText, type XmlElement, XmlError } from '../xml.js';
+import { parseXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
 
 /** The parts of an agent's meta-data that Holdfast uses. */
 export interface AgentMetaData {

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import { compareText, nearestName } from '../../../core/names.js';
 import type { ResourceOperation } from '../../../ports/resource-driver.js';
-import { errorCode } from '../../process.js';
-import { findProgram, type ProgramFile } from '../../program-file.js';
+import { errorCode } from '../../os/process.js';
+import { findProgram, type ProgramFile } from '../../os/program-file.js';
 import { type AgentName, componentRule } from './definition.js';
 
 export interface AgentDirectories {

@@ -6,7 +6,7 @@ import { HoldfastError } from '../../../core/errors.js';
 import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { Bus } from '../dbus/bus.js';
 import { DBusError } from '../dbus/messages.js';
-import { nameOf } from '../judgement.js';
+import { nameOf } from '../outcomes.js';
 import type { Systemd, UnitState } from './systemd.js';
 import { UnitDriver, type UnitDriverOptions } from './unit-driver.js';
 

@@ -18,7 +18,7 @@ import {
   pollMs,
   readLiving,
   runProcess,
-} from '../../process.js';
+} from '../../os/process.js';
 import type { Systemd, UnitState } from './systemd.js';
 
 /** systemd ends a service that has run for so long after its timeout, if no agent has done that. */

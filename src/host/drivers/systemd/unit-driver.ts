@@ -20,7 +20,7 @@ import {
   type UsageReader,
 } from '../../../ports/resource-driver.js';
 import { DBusError } from '../dbus/messages.js';
-import { carryOut, nameOf, running, stopped, unable, unclear } from '../judgement.js';
+import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { findBootStart } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';

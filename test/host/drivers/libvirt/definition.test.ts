@@ -1,5 +1,5 @@
 import t from 'tap';
-import { joinDefinition, splitDefinition } from '../../../../src/host/drivers/libvirt/definition.js';
+import { joinDefinition, splitDefinition } from '../../../../src/host/drivers/libvirt/definitions/definition.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { indented, unindented } from '../../../../src/host/drivers/libvirt/definition.js';
-import { describeChange } from '../../../../src/host/drivers/libvirt/differences.js';
+import { indented, unindented } from '../../../../src/host/drivers/libvirt/definitions/definition.js';
+import { describeChange } from '../../../../src/host/drivers/libvirt/definitions/differences.js';
 
 const disk = (target: string, file: string) => `<disk><source file='${file}'/><target dev='${target}'/></disk>`;
 const xml = (memory: number, devices: string) =>

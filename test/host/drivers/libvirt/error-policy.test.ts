@@ -1,7 +1,11 @@
 import t from 'tap';
+import {
+  disksWithoutPolicy,
+  policyFlawOf,
+  withPolicy,
+} from '../../../../src/host/drivers/libvirt/disks/error-policy.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
-import { disksWithoutPolicy, policyFlawOf, withPolicy } from '../../../../src/host/drivers/libvirt/error-policy.js';
-import { parseXml } from '../../../../src/host/drivers/xml.js';
+import { parseXml } from '../../../../src/host/os/xml.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
 const domain = (devices: string) =>

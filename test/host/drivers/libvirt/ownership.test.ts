@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { splitDefinition } from '../../../../src/host/drivers/libvirt/definition.js';
+import { splitDefinition } from '../../../../src/host/drivers/libvirt/definitions/definition.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { Custody, ResourceDefinition } from '../../../../src/ports/resource-driver.js';

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { Capabilities } from '../../../../src/host/drivers/libvirt/capabilities.js';
+import { Capabilities } from '../../../../src/host/drivers/libvirt/checks/capabilities.js';
+import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
 import { type Hardware, readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
-import { Requirements } from '../../../../src/host/drivers/libvirt/requirements.js';
-import { runChild } from '../../../../src/host/process.js';
+import { runChild } from '../../../../src/host/os/process.js';
 
 const domain = (devices: string, os = '') =>
   readDomain(

@@ -5,13 +5,13 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { firstRecord } from '../../../../src/agent/health/shared-disks.js';
 import { compareLocations, type DiskOwner } from '../../../../src/core/state/disk-locations.js';
-import { identifyDevice } from '../../../../src/host/device-identity.js';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
-import { DiskLocator } from '../../../../src/host/drivers/libvirt/disk-locator.js';
-import { Inspections } from '../../../../src/host/drivers/libvirt/inspections.js';
+import { Inspections } from '../../../../src/host/drivers/libvirt/checks/inspections.js';
+import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
-import { type CommandRunner, runProcess } from '../../../../src/host/process.js';
+import { identifyDevice } from '../../../../src/host/health/device-identity.js';
+import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
 import { FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/private-bus.js';
 

@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
-import { Requirements } from '../../../../src/host/drivers/libvirt/requirements.js';
-import { suppliesOf, unmonitoredDevices } from '../../../../src/host/drivers/libvirt/supplies.js';
-import { networkDiskOf } from '../../../../src/host/network-disks.js';
-import { runChild } from '../../../../src/host/process.js';
+import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
+import { suppliesOf, unmonitoredDevices } from '../../../../src/host/drivers/libvirt/health.js';
+import { networkDiskOf } from '../../../../src/host/health/network-disks.js';
+import { runChild } from '../../../../src/host/os/process.js';
 
 const uuid = '00000000-0000-0000-0000-000000000001';
 const secret = '11111111-1111-1111-1111-111111111111';

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
-import type { ProcessRequest } from '../../../../src/host/process.js';
+import type { ProcessRequest } from '../../../../src/host/os/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
 import { PrivateBus, ServiceError } from '../../../fixtures/private-bus.js';

@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { DBusError } from '../../../../src/host/drivers/dbus/messages.js';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
-import { runProcess } from '../../../../src/host/process.js';
+import { runProcess } from '../../../../src/host/os/process.js';
 import type { OperationResult, ResourceOperation } from '../../../../src/ports/resource-driver.js';
 import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/fake-ocf-agents.js';
 import { isAlive } from '../../../fixtures/live-process.js';

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { Leftover } from '../../../../src/host/drivers/ocf/leftovers.js';
-import { readLiving } from '../../../../src/host/process.js';
+import { readLiving } from '../../../../src/host/os/process.js';
 import type { OperationResult, ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { definition, FakeOcfRoot } from '../../../fixtures/fake-ocf-agents.js';
 import { isAlive } from '../../../fixtures/live-process.js';

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import t from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { findAction, parseMetaData, parseTimeMs } from '../../../../src/host/drivers/ocf/metadata.js';
-import { parseXml, XmlError } from '../../../../src/host/drivers/xml.js';
+import { parseXml, XmlError } from '../../../../src/host/os/xml.js';
 import { plainMetaData } from '../../../fixtures/fake-ocf-agents.js';
 import fc from '../../../fixtures/seeded-fast-check.js';
 

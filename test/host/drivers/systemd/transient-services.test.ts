@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { TransientServices } from '../../../../src/host/drivers/systemd/transient-services.js';
-import type { ProcessRequest } from '../../../../src/host/process.js';
+import type { ProcessRequest } from '../../../../src/host/os/process.js';
 import { needsRoot } from '../../../fixtures/needs-root.js';
 
 /** Prepares what systemd does. The last line starts the program. */

@@ -1,0 +1,244 @@
+/** The port for pulses: UDP datagrams over the addresses that corosync uses. */
+
+import { createSocket, type Socket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
+import { readFile } from 'node:fs/promises';
+import { isIP, SocketAddress } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { Pulse } from '../../core/links/links.js';
+import { probeBytes } from '../../core/links/paths.js';
+import type { ClusterConfiguration } from '../../ports/cluster.js';
+import type { Pulses } from '../../ports/pulses.js';
+import { decodeProbe, decodePulse, encodeProbe, encodePulse, pulseKey } from '../../wire/pulse.js';
+import { secretOf } from './secret.js';
+
+/** After this time, the key is read again, and links that could not be used are tried again. */
+const defaultLookMs = 10_000;
+
+export interface PulseSocketOptions {
+  readonly port: number;
+  /** Called with the reason when a link cannot be used for pulses, and with null when all can. */
+  readonly onProblem: (problem: string | null) => void;
+  readonly lookMs?: number;
+}
+
+/** A datagram has room for this much. The card of a loopback interface takes more. */
+const largestBytes = 60_000;
+/** More probes than this do not arrive between two pulses, unless these are lost. */
+const maxProbes = 8;
+const maxStrangers = 64;
+
+/** One link of corosync. */
+interface Link {
+  readonly number: number;
+  readonly socket: Socket;
+  /** The length of the headers of IP and UDP. */
+  readonly headBytes: number;
+  /** The MTU of the card; null if it is not known. */
+  readonly largest: number | null;
+  /** The sizes of the probes that have arrived from each node since its last pulse. */
+  readonly probes: Map<number, number[]>;
+  /** The address of each other node. */
+  readonly addresses: ReadonlyMap<number, string>;
+  /** The addresses from which nodes have sent that corosync.conf does not list, such as removed ones. */
+  readonly strangers: Map<number, string>;
+}
+
+export class PulseSocket implements Pulses {
+  readonly #options: PulseSocketOptions;
+  #handler: (fromId: number, pulse: Pulse) => void = () => undefined;
+  #configuration: ClusterConfiguration | null = null;
+  #configured = '';
+  #key: Buffer | null = null;
+  /** By the address that this node has on the link. */
+  #links: ReadonlyMap<string, Link> = new Map();
+  /** The addresses of names, as corosync has resolved them when it read its configuration. */
+  readonly #resolved = new Map<string, string>();
+  #looking: Promise<void> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+  #problem: string | null = null;
+
+  constructor(options: PulseSocketOptions) {
+    this.#options = options;
+  }
+
+  start(handler: (fromId: number, pulse: Pulse) => void): void {
+    this.#handler = handler;
+  }
+
+  configure(configuration: ClusterConfiguration): void {
+    const { localNodeId, clusterName, network } = configuration;
+    const text = JSON.stringify([localNodeId, clusterName, network]);
+    if (text === this.#configured) return;
+    this.#configured = text;
+    this.#configuration = configuration;
+    this.#resolved.clear();
+    this.#look();
+  }
+
+  send(toId: number, pulse: Pulse): void {
+    if (this.#key === null || this.#configuration === null) return;
+    const fromId = this.#configuration.localNodeId;
+    for (const { socket, addresses, strangers, largest, headBytes } of this.#links.values()) {
+      const address = addresses.get(toId) ?? strangers.get(toId);
+      if (address === undefined) continue;
+      // An unreachable network is reported here. The receiver notices that the pulse is missing.
+      const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
+      const bytes = largest === null ? null : probeBytes(pulse.number, largest);
+      // The kernel does not cut a datagram that fits the card, and forbids routers to do so.
+      if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
+      sendData(encodePulse({ fromId, toId, pulse: largest === null ? pulse : { ...pulse, largest } }, this.#key));
+    }
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#key = null;
+    clearTimeout(this.#timer);
+    this.#looking.then(() => this.#use(new Map()));
+  }
+
+  /** Brings the key and the sockets in line with the configuration, now and from time to time. */
+  #look(): void {
+    this.#looking = this.#looking.then(async () => {
+      clearTimeout(this.#timer);
+      if (this.#closed || this.#configuration === null) return;
+      const problems = await this.#update(this.#configuration);
+      if (this.#closed) return;
+      this.#tell(problems.length === 0 ? null : problems.join('; '));
+      this.#timer = setTimeout(() => this.#look(), this.#options.lookMs ?? defaultLookMs).unref();
+    });
+  }
+
+  #tell(problem: string | null): void {
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    this.#options.onProblem(problem);
+  }
+
+  /** Returns what cannot be used. Everything else is in use then. */
+  async #update({ localNodeId, clusterName, network }: ClusterConfiguration): Promise<string[]> {
+    if (network === undefined) return ['corosync has told no addresses: update corosync to version 3'];
+    const problems: string[] = [];
+    const attempt = <Value>(result: Promise<Value>): Promise<Value | null> =>
+      result.catch((error: Error) => {
+        problems.push(error.message);
+        return null;
+      });
+    const secret = await attempt(secretOf(network));
+    if (secret !== null && !this.#closed) this.#key = pulseKey(clusterName, secret);
+    const own = network.nodes.find(({ nodeId }) => nodeId === localNodeId)?.addresses ?? [];
+    const links = new Map<string, Link>();
+    for (const [number, name] of own.entries()) {
+      const address = name === '' ? null : await attempt(this.#resolve(name));
+      if (address === null) continue;
+      const socket = this.#links.get(address)?.socket ?? (await attempt(this.#bind(address, localNodeId)));
+      if (socket === null) continue;
+      const addresses = new Map<number, string>();
+      for (const { nodeId, addresses: names } of network.nodes) {
+        const other = nodeId === localNodeId ? '' : (names[number] ?? '');
+        const found = other === '' ? null : await attempt(this.#resolve(other));
+        if (found !== null) addresses.set(nodeId, found);
+      }
+      const { probes = new Map<number, number[]>(), strangers = new Map<number, string>() } =
+        this.#links.get(address) ?? {};
+      const headBytes = isIP(address) === 6 ? 48 : 28;
+      links.set(address, { number, socket, headBytes, largest: await mtuOf(address), probes, addresses, strangers });
+    }
+    this.#use(links);
+    return problems;
+  }
+
+  #use(links: ReadonlyMap<string, Link>): void {
+    for (const [address, { socket }] of this.#links) if (!links.has(address)) socket.close();
+    this.#links = links;
+  }
+
+  async #resolve(name: string): Promise<string> {
+    if (isIP(name) !== 0) return name;
+    const address = this.#resolved.get(name) ?? (await lookup(name).catch(whyUnknown(name))).address;
+    this.#resolved.set(name, address);
+    return address;
+  }
+
+  #bind(address: string, selfId: number): Promise<Socket> {
+    const { port } = this.#options;
+    const socket = createSocket({ type: isIP(address) === 6 ? 'udp6' : 'udp4' });
+    socket.unref();
+    socket.on('message', (data, sender) => this.#receive(data, selfId, this.#links.get(address), sender.address));
+    return new Promise((done, failed) => {
+      socket.once('error', ({ code }: NodeJS.ErrnoException) => {
+        socket.close();
+        const remedy =
+          code === 'EADDRINUSE'
+            ? 'free it, or set pulsePort to another port on all nodes'
+            : 'give this machine the address that corosync.conf has';
+        failed(new Error(`${address} port ${port} cannot be used (${code}): ${remedy}`));
+      });
+      socket.bind(port, address, () => {
+        socket.removeAllListeners('error');
+        // Later errors concern single datagrams.
+        socket.on('error', () => undefined);
+        done(socket);
+      });
+    });
+  }
+
+  /**
+   * All nodes have the same key. So a pulse counts only if it comes from the address of the node that it names: with a
+   * pulse in its name, another member could end the lease of a healthy node.
+   */
+  #receive(data: Buffer, selfId: number, link: Link | undefined, sender: string): void {
+    if (this.#key === null || link === undefined) return;
+    const { addresses, strangers, probes, headBytes, number } = link;
+    const isFrom = (nodeId: number): boolean => {
+      const address = addresses.get(nodeId);
+      return address !== undefined && isSame(address, sender);
+    };
+    const message = decodePulse(data, this.#key, selfId);
+    const isStranger = this.#configuration?.network?.nodes.every(({ nodeId }) => nodeId !== message?.fromId) === true;
+    if (message !== null && isStranger && strangers.size < maxStrangers) strangers.set(message.fromId, sender);
+    if (message !== null && (isStranger || isFrom(message.fromId))) {
+      const arrival = { link: number, probes: probes.get(message.fromId) ?? [] };
+      probes.delete(message.fromId);
+      this.#handler(message.fromId, { ...message.pulse, arrival });
+    }
+    const probe = message === null ? decodeProbe(data, this.#key, selfId) : null;
+    if (probe !== null && isFrom(probe.fromId)) {
+      const sizes = [...(probes.get(probe.fromId) ?? []), data.length + headBytes];
+      probes.set(probe.fromId, sizes.slice(-maxProbes));
+    }
+  }
+}
+
+/** Returns the MTU of the card that has this address; null if it is not known. */
+async function mtuOf(address: string): Promise<number | null> {
+  const cards = Object.entries(cardsOrNone());
+  const [name = ''] = cards.find(([, own]) => own?.some((each) => isSame(each.address, address))) ?? [];
+  // Further addresses of a card may have names such as eth0:1.
+  const text = await readFile(`/sys/class/net/${name.replace(/:.*/, '')}/mtu`, 'utf8').catch(() => '');
+  const mtu = Number.parseInt(text, 10);
+  return Number.isNaN(mtu) ? null : Math.min(mtu, largestBytes);
+}
+
+/** A sandbox without AF_NETLINK hides the cards. Then only the search for packets that are too large is missing. */
+function cardsOrNone(): ReturnType<typeof networkInterfaces> {
+  try {
+    return networkInterfaces();
+  } catch {
+    return {};
+  }
+}
+
+function whyUnknown(name: string): (error: NodeJS.ErrnoException) => never {
+  return ({ code }) => {
+    throw new Error(`the address of ${name} cannot be found (${code}): add it to /etc/hosts`);
+  };
+}
+
+/** One IPv6 address can be written in several ways. */
+export function isSame(a: string, b: string): boolean {
+  const [x, y] = [a, b].map((address) => new SocketAddress({ address, family: isIP(address) === 6 ? 'ipv6' : 'ipv4' }));
+  return x?.address === y?.address;
+}

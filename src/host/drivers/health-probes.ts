@@ -1,0 +1,224 @@
+/**
+ * Probes check whether a running resource does its work. `withProbes` adds them to the driver of any type.
+ *
+ * A monitor operation never waits for a probe. It judges by the probes that have ended, and begins the next one in the
+ * background if that is due. So only what is monitored is probed, and a resource has at most one probe under way.
+ *
+ * A start begins the first probe. Until one succeeds, results have `awaitsProbe`, which holds back dependants.
+ */
+
+import { constants } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { monitorIntervalOf, type Probe, parseProbe, publicProbe, settingDefaults } from '../../core/state/settings.js';
+import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
+import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
+import type { CommandRunner } from '../os/process.js';
+
+/**
+ * Adds probes to a driver.
+ * @param now returns milliseconds from any origin
+ * @param tell receives a sentence when probes of a resource cannot begin on this node, which has no other effect
+ */
+export function withProbes(
+  driver: ResourceDriver,
+  run?: CommandRunner,
+  now = () => performance.now(),
+  tell: (text: string) => void = () => undefined,
+): ResourceDriver {
+  const probes = new Probes(new Attempts(run), now, tell);
+  const { migrate } = driver;
+  const changed: Partial<ResourceDriver> = {
+    check: async (definition) => {
+      const found = (await driver.check?.(definition)) ?? [];
+      const probe = parseProbe(definition.probe ?? '');
+      if (probe?.type !== 'command') return found;
+      const isMissing = await access(probe.file, constants.X_OK).then(
+        () => false,
+        () => true,
+      );
+      const text = `its probe cannot run ${probe.file}: install that program, or change the probe`;
+      return isMissing ? [...found, { text, prevents: false }] : found;
+    },
+    run: async (operation, definition, timeoutMs) => {
+      if (operation !== 'monitor') probes.forget(definition.sid);
+      const result = await driver.run(operation, definition, timeoutMs);
+      if (operation === 'stop' || result.outcome !== 'running') return result;
+      return probes.judge(definition, result, operation === 'start');
+    },
+    onChange: (listener) => {
+      probes.onFirstSuccess = listener;
+      driver.onChange?.(listener);
+    },
+    ...(migrate && {
+      migrate: (definition, targetNode, watch) => {
+        probes.forget(definition.sid);
+        return migrate.call(driver, definition, targetNode, watch);
+      },
+    }),
+    monitorIntervalMs: async (definition) => monitorIntervalOf(definition, await driver.monitorIntervalMs(definition)),
+  };
+  // Everything else is as the driver has it.
+  return new Proxy(driver, {
+    get: (_, name) => {
+      const value: unknown = Reflect.get(changed, name) ?? Reflect.get(driver, name);
+      return typeof value === 'function' ? value.bind(driver) : value;
+    },
+  });
+}
+
+/** The settings of the probe. Copying all settings of a resource would take 20 KB and some time, at each look. */
+function withDefaults(definition: ResourceDefinition) {
+  const { probe, probeIntervalS, probeFailures, probeTimeoutS, probeStartS } = settingDefaults;
+  return {
+    probe: definition.probe ?? probe,
+    probeIntervalS: definition.probeIntervalS ?? probeIntervalS,
+    probeFailures: definition.probeFailures ?? probeFailures,
+    probeTimeoutS: definition.probeTimeoutS ?? probeTimeoutS,
+    probeStartS: definition.probeStartS ?? probeStartS,
+  };
+}
+
+type RunningResult = OperationResult & { readonly outcome: 'running' };
+
+/** The health of a resource since it was started or found running here. */
+interface Health {
+  /** The setting. If it changes, the record begins anew. */
+  readonly probe: string;
+  readonly sinceMs: number;
+  hasSucceeded: boolean;
+  /** Failed probes in a row. Those during the start do not count. */
+  failures: number;
+  /** The reason of the last failure. */
+  reason: string;
+  /** Times of the last probe. One that could not begin leaves them as they were, so the next look repeats it. */
+  begunMs: number;
+  endedMs: number;
+  /** The last probe could not begin. */
+  isHeldUp: boolean;
+}
+
+/** Monitor operations may begin this much too early or too late for the interval of the probe. */
+const earlyMs = 500;
+const lateMs = 10_000;
+/** The record of a resource that is no longer monitored is kept for this long, which is more than any interval. */
+const keptMs = 2 * 3_600_000;
+
+class Probes {
+  /** Lets the core monitor at once, so that dependants do not wait for the next interval. */
+  onFirstSuccess: (sid: string) => void = () => undefined;
+  readonly #now: () => number;
+  readonly #healths = new Map<string, Health>();
+  /** Resources with a probe under way. */
+  readonly #underWay = new Set<string>();
+  readonly #attempts: Attempts;
+  readonly #tell: (text: string) => void;
+
+  constructor(attempts: Attempts, now: () => number, tell: (text: string) => void) {
+    this.#attempts = attempts;
+    this.#now = now;
+    this.#tell = tell;
+  }
+
+  forget(sid: string): void {
+    this.#healths.delete(sid);
+  }
+
+  /** Returns the result of a start or a monitor that has found the resource running, or a failure in its place. */
+  judge(definition: ResourceDefinition, result: RunningResult, isStart: boolean): OperationResult {
+    const { probe: text, probeIntervalS, probeFailures, probeStartS } = withDefaults(definition);
+    const { sid } = definition;
+    const probe = parseProbe(text);
+    if (probe === null || result.paused) {
+      this.forget(sid);
+      return result;
+    }
+    const nowMs = this.#now();
+    const health = this.#healthOf(sid, text, nowMs);
+    const intervalMs = probeIntervalS * 1_000;
+    // Nobody monitors a resource while the cluster is disarmed or has no quorum. An old failure says nothing of today.
+    const isRecent = nowMs - health.endedMs <= intervalMs + lateMs;
+    if (health.failures >= probeFailures && isRecent) {
+      const times = health.failures === 1 ? 'once' : `${health.failures} times`;
+      return {
+        ...result,
+        outcome: 'failed',
+        detail: `its probe ${publicProbe(text)} failed ${times}: ${health.reason}`,
+      };
+    }
+    if (!this.#underWay.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
+      void this.#probe(probe, definition, health, isStart);
+    }
+    const isAwaited = !health.hasSucceeded && nowMs - health.sinceMs < probeStartS * 1_000;
+    return isAwaited ? { ...result, awaitsProbe: true } : result;
+  }
+
+  #healthOf(sid: string, probe: string, nowMs: number): Health {
+    const known = this.#healths.get(sid);
+    if (known?.probe === probe) return known;
+    for (const [other, { sinceMs, begunMs }] of this.#healths) {
+      if (nowMs - Math.max(sinceMs, begunMs) > keptMs) this.forget(other);
+    }
+    const never = Number.NEGATIVE_INFINITY;
+    const counts = { hasSucceeded: false, failures: 0, reason: '', begunMs: never, endedMs: never, isHeldUp: false };
+    const health: Health = { probe, sinceMs: nowMs, ...counts };
+    this.#healths.set(sid, health);
+    return health;
+  }
+
+  /**
+   * Never rejects.
+   * @param isEarly the resource has only just started, so a failure does not count, however short `probeStartS` is
+   */
+  async #probe(probe: Probe, definition: ResourceDefinition, health: Health, isEarly: boolean): Promise<void> {
+    const { probeTimeoutS, probeStartS } = withDefaults(definition);
+    const { sid } = definition;
+    const timeoutMs = probeTimeoutS * 1_000;
+    const { begunMs } = health;
+    this.#underWay.add(sid);
+    health.begunMs = this.#now();
+    const work =
+      probe.type === 'command'
+        ? this.#attempts.run(`probe:${sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true })
+        : reach(probe, timeoutMs);
+    const failure = await work.catch((error: Error) => (error instanceof NotBegun ? error : error.message));
+    this.#underWay.delete(sid);
+    if (failure instanceof NotBegun) {
+      const text = `the probe of ${sid} cannot begin on this node, and is tried again: ${failure.message}`;
+      if (!health.isHeldUp) this.#tell(text);
+      health.isHeldUp = true;
+      health.begunMs = begunMs;
+      return;
+    }
+    health.isHeldUp = false;
+    health.endedMs = this.#now();
+    if (failure === null) {
+      // A probe of an earlier run says nothing about this one.
+      const isFirst = !health.hasSucceeded && this.#healths.get(sid) === health;
+      health.hasSucceeded = true;
+      health.failures = 0;
+      if (isFirst) this.onFirstSuccess(sid);
+    } else if (health.hasSucceeded || (!isEarly && health.endedMs - health.sinceMs >= probeStartS * 1_000)) {
+      health.failures++;
+      health.reason = failure;
+    }
+  }
+}
+
+/** Connects to an address, or requests a page. Resolves with the reason of a failure; null if there is none. */
+async function reach(probe: Exclude<Probe, { type: 'command' }>, timeoutMs: number): Promise<string | null> {
+  if (probe.type === 'http') {
+    // A certificate names a host, and this is an address. The probe sends no secrets, and trusts no content.
+    const status = await httpStatus(probe.url, { rejectUnauthorized: false }, timeoutMs);
+    return status < 400 ? null : `HTTP status ${status}`;
+  }
+  const signal = AbortSignal.timeout(timeoutMs);
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host: probe.address, port: probe.port, signal });
+    socket.on('error', (error) => reject(failure(error, signal, timeoutMs)));
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve(null);
+    });
+  });
+}

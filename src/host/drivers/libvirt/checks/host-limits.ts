@@ -1,0 +1,73 @@
+/** Finds out whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for. */
+
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readAttribute } from '../../../os/files.js';
+import type { Domain } from '../domain.js';
+
+/** The kernel allows no more. */
+const maxCpus = 8_192;
+
+/**
+ * Returns the cause and the remedy for each thing that is missing.
+ * @param root prefix of /sys and /etc, for tests
+ */
+export async function missingForTuning(domain: Domain, root: string): Promise<string[]> {
+  const { cpuSets, numaSets } = domain.tuning;
+  const remedy = 'change that, or keep it off this node with a rule';
+  const cpu = await firstMissing(cpuSets, join(root, 'sys/devices/system/cpu'), 'possible');
+  const node = await firstMissing(numaSets, join(root, 'sys/devices/system/node'), 'online');
+  return [
+    cpu === null ? null : `it is pinned to CPU ${cpu}, which this node does not have: ${remedy}`,
+    node === null ? null : `its memory is bound to NUMA node ${node}, which this node does not have: ${remedy}`,
+    await missingHugePages(domain, root),
+  ].filter((problem) => problem !== null);
+}
+
+async function firstMissing(sets: readonly string[], folder: string, attribute: string): Promise<number | null> {
+  const listed = sets.length === 0 ? null : await readAttribute(folder, attribute);
+  if (!listed) return null;
+  const present = membersOf(listed);
+  return sets.flatMap((set) => [...membersOf(set)]).find((member) => !present.has(member)) ?? null;
+}
+
+/** Reads a set such as `0-7,^3,9`. */
+function membersOf(set: string): Set<number> {
+  const members = new Set<number>();
+  for (const part of set.split(',')) {
+    const [, not, first, last = first] = /^\s*(\^?)(\d+)(?:-(\d+))?\s*$/.exec(part) ?? [];
+    for (let member = Number(first); member <= Math.min(Number(last), Number(first) + maxCpus); member++) {
+      if (not === '') members.add(member);
+      else members.delete(member);
+    }
+  }
+  return members;
+}
+
+/** Counts all reserved pages, not the free ones: those change with each start, and the VM itself may be using them. */
+async function missingHugePages({ tuning: { hugePages }, memoryMiB }: Domain, root: string): Promise<string | null> {
+  if (hugePages === null || (await hasOwnHook(root))) return null;
+  const folder = join(root, 'sys/kernel/mm/hugepages');
+  const reservedKiB = new Map<number, number>();
+  for (const name of await readdir(folder).catch(() => [])) {
+    const sizeKiB = Number(/\d+/.exec(name)?.[0]);
+    const read = async (attribute: string) => Number(await readAttribute(join(folder, name), attribute));
+    reservedKiB.set(sizeKiB, sizeKiB * ((await read('nr_hugepages')) + (await read('nr_overcommit_hugepages'))));
+  }
+  const remedy = 'reserve them, or keep it off this node with a rule';
+  const absent = hugePages.sizesKiB.find((size) => !reservedKiB.get(size));
+  if (absent !== undefined) return `it needs huge pages of ${absent} KiB, and this node has none: ${remedy}`;
+  const usable = [...reservedKiB].filter(
+    ([size]) => hugePages.sizesKiB.length === 0 || hugePages.sizesKiB.includes(size),
+  );
+  const totalMiB = Math.floor(usable.reduce((sum, [, kiB]) => sum + kiB, 0) / 1024);
+  if (!hugePages.isForAllMemory || totalMiB >= memoryMiB) return null;
+  return `it needs ${memoryMiB} MiB of huge pages, and this node has ${totalMiB}: ${remedy}`;
+}
+
+/** Administrators often reserve huge pages in a hook of libvirt, just before the start. Nobody can tell in advance then. */
+async function hasOwnHook(root: string): Promise<boolean> {
+  const namesIn = (folder: string) => readdir(join(root, 'etc/libvirt', folder)).catch((): string[] => []);
+  if ((await namesIn('hooks')).includes('qemu')) return true;
+  return (await namesIn('hooks/qemu.d')).some((name) => !name.includes('holdfast'));
+}

@@ -1,0 +1,123 @@
+/** Finds out what a virtual machine needs and this node does not have. */
+
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { totalmem } from 'node:os';
+import { join } from 'node:path';
+import { type CommandRunner, runChild } from '../../../os/process.js';
+import { parseXml } from '../../../os/xml.js';
+import { backingFilesOf } from '../disks/backing-files.js';
+import { activePools, childOf, type Disk, type Domain } from '../domain.js';
+import { missingForTuning } from './host-limits.js';
+import { Inspections, isPlainPath } from './inspections.js';
+
+export class Requirements {
+  readonly inspections: Inspections;
+  readonly #root: string;
+
+  /** @param root prefix of /run and /sys, for tests */
+  constructor(run: CommandRunner = runChild, root = '/') {
+    this.inspections = new Inspections(run);
+    this.#root = root;
+  }
+
+  /**
+   * Returns the cause and the remedy for each thing that is missing. Rejects if the disks do not answer: nobody can tell
+   * then whether they are there.
+   */
+  async missingFor(domain: Domain): Promise<string[]> {
+    const { disks, needs, usbDevices, memoryMiB } = domain;
+    const nodeMiB = Math.floor(totalmem() / 1024 ** 2);
+    const volumes = (await this.filesOf(disks.filter(({ pool }) => pool !== null))).map((file) => ({
+      files: [file],
+      problem: `its disk ${file} is missing: mount or create it`,
+    }));
+    const backing = (await this.#backingFiles(domain)).map((file) => ({
+      files: [file],
+      problem: `the backing file ${file} of its disk is missing: mount or copy it`,
+    }));
+    const wanted = [...needs, ...volumes, ...backing];
+    const stored = wanted.flatMap(({ files }) => files).filter((file) => !isInMemory(file));
+    const missing = new Set(await this.#missingFiles(stored));
+    const isThere = (file: string) => (isInMemory(file) ? existsSync(join(this.#root, file)) : !missing.has(file));
+    const usb = usbDevices.length === 0 ? [] : await this.#usbDevices();
+    return [
+      ...wanted.filter(({ files }) => !files.some(isThere)).map(({ problem }) => problem),
+      ...usbDevices
+        .filter((device) => !usb.includes(device))
+        .map(
+          (device) => `the USB device ${device} is missing: plug it in, or keep the machine off this node with a rule`,
+        ),
+      ...(memoryMiB > nodeMiB ? [`it needs ${memoryMiB} MiB of memory, and the node has ${nodeMiB}`] : []),
+      ...(await missingForTuning(domain, this.#root)),
+    ];
+  }
+
+  async #backingFiles({ images, backingFiles }: Domain): Promise<string[]> {
+    const ends = await this.filesOf(images.flatMap(({ openEnd, isOptional }) => (isOptional ? [] : (openEnd ?? []))));
+    return [...(await this.filesOf(backingFiles)), ...(await backingFilesOf(ends, this.inspections))];
+  }
+
+  /** Returns the files and block devices of those disks that have one. */
+  async filesOf(disks: readonly Disk[]): Promise<string[]> {
+    return (await Promise.all(disks.map((disk) => this.fileOf(disk)))).filter((file) => file !== null);
+  }
+
+  /** Returns the file or block device of a disk; null if it has none, or the pool of its volume is not active. */
+  async fileOf({ file, pool }: Disk): Promise<string | null> {
+    if (file === null || pool === null) return file;
+    try {
+      const status = parseXml(await readFile(join(this.#root, activePools, `${pool}.xml`), 'utf8'));
+      const definition = childOf(status, 'pool');
+      const directory = childOf(childOf(definition, 'target'), 'path')?.text.trim();
+      const hasFiles = ['dir', 'fs', 'netfs', 'logical'].includes(definition?.attributes.get('type') ?? '');
+      return hasFiles && directory ? join(directory, file) : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /**
+   * Returns a disk that another machine has open, perhaps on another node; null if there is none, or if nobody can tell.
+   * QEMU locks the disks that it writes to, and so does `qemu-io`, for a moment.
+   */
+  async lockedDisk({ disks }: Domain): Promise<string | null> {
+    for (const disk of disks) {
+      const file = await this.fileOf(disk);
+      if (file === null) continue;
+      const canOpen = async (...options: readonly string[]): Promise<boolean> => {
+        // The guest writes what is in the file, so its format must not be guessed.
+        const program = ['qemu-io', '-f', 'raw', ...options, '-c', 'quit'];
+        const end = await this.inspections.run('check:locks', program, [file]).catch(() => null);
+        return end?.status === 0;
+      };
+      if (!(await canOpen()) && (await canOpen('-r', '-U'))) return file;
+    }
+    return null;
+  }
+
+  async #missingFiles(paths: readonly string[]): Promise<string[]> {
+    const plain = [...new Set(paths)].filter(isPlainPath);
+    if (plain.length === 0) return [];
+    const end = await this.inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);
+    // Perhaps only QEMU may look into the directory.
+    const other = end.stderr.split('\n').find((line) => line !== '' && !/No such file or directory$/.test(line));
+    if (other !== undefined) throw new Error(other);
+    const found = new Set(end.stdout.split('\n'));
+    return plain.filter((path) => !found.has(path));
+  }
+
+  async #usbDevices(): Promise<string[]> {
+    const directory = join(this.#root, '/sys/bus/usb/devices');
+    const read = (device: string, name: string) => readFile(join(directory, device, name), 'latin1').catch(() => '');
+    const names = await readdir(directory).catch(() => []);
+    return Promise.all(
+      names.map(async (name) => `${(await read(name, 'idVendor')).trim()}:${(await read(name, 'idProduct')).trim()}`),
+    );
+  }
+}
+
+/** True for files of the kernel and of running programs, which always answer. */
+function isInMemory(file: string): boolean {
+  return /^\/(sys|run)\//.test(file);
+}

@@ -1,0 +1,85 @@
+/** Keeps in files what Holdfast removes from libvirt, and tells the operator about it until the files are deleted. */
+
+import { access } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Finding } from '../../../../ports/resource-driver.js';
+import { makeDirectory, writeDurably } from '../../../os/files.js';
+import { nameOf } from '../../outcomes.js';
+import type { Ledger, SavedItem } from './ledger.js';
+
+/** Per VM. Older files stay, but are no longer reported. */
+const itemsReported = 4;
+
+const sentences: Readonly<Record<SavedItem['kind'], (path: string) => string>> = {
+  edit: (path) =>
+    `a definition on this node differed from the cluster's and was discarded: repeat the change with 'virsh edit' on the VM's owner if you need it, then delete ${path}`,
+  snapshots: (path) =>
+    `libvirt's list of its snapshots did not follow it, although their data is still on its disks: copy the files in ${path} to the VM's owner, run 'virsh snapshot-create --redefine' there for each in order, with --current for the current one, then delete that directory`,
+};
+
+export class Archive {
+  readonly #directory: string | null;
+  readonly #ledger: Ledger;
+  readonly #warn: (text: string) => void;
+
+  /** @param directory null: nothing is kept */
+  constructor(directory: string | null, ledger: Ledger, warn: (text: string) => void) {
+    this.#directory = directory;
+    this.#ledger = ledger;
+    this.#warn = warn;
+  }
+
+  /** Keeps the copy that was removed last, without a report. Like the other methods, it rejects if that fails. */
+  async keepCopy(sid: string, xml: string): Promise<void> {
+    await this.#write(`${fileNameOf(sid)}.last.xml`, xml);
+  }
+
+  async keepEdit(sid: string, xml: string): Promise<void> {
+    await this.#report(sid, 'edit', await this.#write(`${stamped(sid)}.xml`, xml));
+  }
+
+  /** @param snapshots their XML, parents first */
+  async keepSnapshots(sid: string, snapshots: readonly string[]): Promise<void> {
+    if (this.#directory === null || snapshots.length === 0) return;
+    const name = `${stamped(sid)}.snapshots`;
+    await makeDirectory(this.#directory);
+    await makeDirectory(join(this.#directory, name));
+    for (const [at, xml] of snapshots.entries())
+      await this.#write(join(name, `${String(at + 1).padStart(3, '0')}.xml`), xml);
+    await this.#report(sid, 'snapshots', join(this.#directory, name));
+  }
+
+  async findings(sid: string): Promise<Finding[]> {
+    const found: Finding[] = [];
+    for (const { kind, path } of (await this.#ledger.get(sid))?.saved ?? []) {
+      const isThere = await access(path).then(
+        () => true,
+        () => false,
+      );
+      if (isThere) found.push({ text: sentences[kind](path), prevents: false });
+    }
+    return found;
+  }
+
+  async #write(name: string, xml: string): Promise<string | null> {
+    if (this.#directory === null) return null;
+    await makeDirectory(this.#directory);
+    await writeDurably(join(this.#directory, name), () => xml);
+    return join(this.#directory, name);
+  }
+
+  async #report(sid: string, kind: SavedItem['kind'], path: string | null): Promise<void> {
+    if (path === null) return;
+    const before = (await this.#ledger.get(sid))?.saved ?? [];
+    await this.#ledger.update(sid, { saved: [...before, { kind, path }].slice(-itemsReported) });
+    this.#warn(`${sid}: ${sentences[kind](path)}`);
+  }
+}
+
+function fileNameOf(sid: string): string {
+  return encodeURIComponent(nameOf(sid));
+}
+
+function stamped(sid: string): string {
+  return `${fileNameOf(sid)}.${new Date().toISOString().replace(/[-:]/g, '')}`;
+}

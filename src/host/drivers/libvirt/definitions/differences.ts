@@ -1,0 +1,95 @@
+/** Compares two definitions of a VM. */
+
+import { parseXml, plainText, type XmlElement } from '../../../os/xml.js';
+import { childOf, devicesOf, isWritableDisk, readDomain } from '../domain.js';
+import { type ClusterDefinition, edited } from './definition.js';
+
+const maxClauses = 8;
+/** Characters. */
+const maxSummary = 1_000;
+
+/** One setting or device, with its XML. */
+interface Part {
+  readonly xml: string;
+  /** What may be shown of it. Every user can read the decisions, and a definition may contain passwords. */
+  readonly value: string | null;
+}
+
+/** Says in a few clauses what has changed. */
+export function describeChange(before: ClusterDefinition, after: ClusterDefinition): string {
+  const [was, is] = [partsOf(before.xml), partsOf(after.xml)];
+  const clauses = [...new Set([...is.keys(), ...was.keys()])].flatMap((name) => {
+    const [old, now] = [was.get(name), is.get(name)];
+    if (now === undefined) return [`${name} removed`];
+    if (old === undefined) return [`${name} added${now.value === null ? '' : ` with ${now.value}`}`];
+    if (old.xml === now.xml) return [];
+    return [
+      old.value === now.value ? `${name} changed` : `${name} from ${old.value ?? 'none'} to ${now.value ?? 'none'}`,
+    ];
+  });
+  if (before.variables !== after.variables) clauses.push('UEFI variables changed');
+  const rest = clauses.length > maxClauses ? [`${clauses.length - maxClauses} more`] : [];
+  return [...clauses.slice(0, maxClauses), ...rest].join(', ').slice(0, maxSummary) || 'reordered';
+}
+
+function partsOf(xml: string): Map<string, Part> {
+  const root = parseXml(xml);
+  const parts = new Map<string, Part>([['hypervisor', { xml: xml.slice(0, root.place.tagTo), value: null }]]);
+  for (const element of [...root.children.filter(({ name }) => name !== 'devices'), ...devicesOf(root)]) {
+    const name = labelOf(element);
+    // Devices without a name of their own count as one part.
+    const joined = (parts.get(name)?.xml ?? '') + xml.slice(element.place.from, element.place.to);
+    parts.set(name, { xml: joined, value: shownValue(element, xml) });
+  }
+  return parts;
+}
+
+function labelOf(element: XmlElement): string {
+  const id = element.name === 'disk' ? targetOf(element) : childOf(element, 'mac')?.attributes.get('address');
+  return id === undefined ? element.name : `${element.name} ${id}`;
+}
+
+function shownValue(element: XmlElement, xml: string): string | null {
+  switch (element.name) {
+    case 'memory':
+      return `${readDomain(xml).memoryMiB} MiB`;
+    case 'name':
+    case 'uuid':
+    case 'vcpu':
+      return plainText(element);
+    case 'disk':
+    case 'interface':
+      return sourceOf(element);
+    default:
+      return null;
+  }
+}
+
+function targetOf(disk: XmlElement): string | undefined {
+  return childOf(disk, 'target')?.attributes.get('dev');
+}
+
+function sourceOf(device: XmlElement): string | null {
+  const attributes = childOf(device, 'source')?.attributes;
+  const named = ['file', 'dev', 'pool', 'volume', 'name', 'network', 'bridge'].flatMap(
+    (name) => attributes?.get(name) ?? [],
+  );
+  return named.join('/') || null;
+}
+
+/**
+ * Returns the definition with the disks to which the running VM writes. A transient VM has no definition in which libvirt
+ * could record a snapshot or a block copy. The rest of its live XML is no edit: it lacks changes that wait for the next start,
+ * and names the CPU of this node.
+ */
+export function withLiveDisks(xml: string, live: string): string {
+  const liveDisks = devicesOf(parseXml(live)).filter(isWritableDisk);
+  const edits = devicesOf(parseXml(xml))
+    .filter(isWritableDisk)
+    .flatMap((disk) => {
+      const now = liveDisks.find((each) => targetOf(each) === targetOf(disk));
+      if (now === undefined || sourceOf(now) === sourceOf(disk)) return [];
+      return [{ from: disk.place.from, to: disk.place.to, by: live.slice(now.place.from, now.place.to) }];
+    });
+  return edited(xml, edits);
+}

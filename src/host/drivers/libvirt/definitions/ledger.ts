@@ -1,0 +1,136 @@
+/**
+ * What this node remembers of each VM's definition, across restarts and reboots. Without it, an edit could not be told from a
+ * copy that is years old.
+ */
+
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
+import { makeDirectory, writeDurably } from '../../../os/files.js';
+import { NewerFormat, parseStored, withFormat } from '../../../store/stored-format.js';
+
+/** The local copy as it was last seen. Definitions are named by their digests. */
+export interface Baseline {
+  /** The XML as libvirt returned it. */
+  readonly local: string;
+  /** The definition of the cluster that says the same. */
+  readonly cluster: string;
+  /** The cluster has had that definition. */
+  readonly isStored: boolean;
+  /** Definitions of the cluster from which edits have led to this one. */
+  readonly ancestors: readonly string[];
+  /** The log index at which this node took the baseline. */
+  readonly index: number;
+}
+
+/** Something that was removed from libvirt, and of which the operator has to know. */
+export interface SavedItem {
+  readonly kind: 'edit' | 'snapshots';
+  readonly path: string;
+}
+
+export interface LedgerEntry {
+  /** Null: this node had no copy. */
+  readonly baseline: Baseline | null;
+  readonly saved: readonly SavedItem[];
+}
+
+const baseline = z.object({
+  local: z.string(),
+  cluster: z.string(),
+  isStored: z.boolean(),
+  ancestors: z.array(z.string()),
+  index: z.int(),
+});
+const saved = z.array(z.object({ kind: z.enum(['edit', 'snapshots']), path: z.string() }));
+const ledgerSchema = z.object({ vms: z.record(z.string(), z.object({ baseline: baseline.nullable(), saved })) });
+
+/** A slow or full disk must not hold up a start for longer. */
+const writeMs = 2_000;
+
+export function digestOf(xml: string): string {
+  return createHash('sha256').update(xml).digest('base64url').slice(0, 22);
+}
+
+/** If the file is lost or cannot be written, the cluster's definition wins and a differing copy is reported. */
+export class Ledger {
+  readonly #directory: string | null;
+  readonly #warn: (text: string) => void;
+  #entries: Promise<Map<string, LedgerEntry>> | null = null;
+  #isWritable = true;
+  #lastWrite: Promise<void> = Promise.resolve();
+  #isWriteQueued = false;
+
+  /** @param directory null: only this agent remembers */
+  constructor(directory: string | null, warn: (text: string) => void) {
+    this.#directory = directory;
+    this.#warn = warn;
+  }
+
+  /** Returns undefined if this node has never looked for the VM. */
+  async get(sid: string): Promise<LedgerEntry | undefined> {
+    return (await this.#load()).get(sid);
+  }
+
+  async update(sid: string, changes: Partial<LedgerEntry>): Promise<void> {
+    const entries = await this.#load();
+    const before = entries.get(sid);
+    const entry = { baseline: null, saved: [], ...before, ...changes };
+    if (JSON.stringify(entry) === JSON.stringify(before)) return;
+    entries.set(sid, entry);
+    await this.#save(entries);
+  }
+
+  async retain(sids: ReadonlySet<string>): Promise<void> {
+    const entries = await this.#load();
+    const gone = [...entries.keys()].filter((sid) => !sids.has(sid));
+    for (const sid of gone) entries.delete(sid);
+    if (gone.length > 0) await this.#save(entries);
+  }
+
+  #load(): Promise<Map<string, LedgerEntry>> {
+    this.#entries ??= this.#read();
+    return this.#entries;
+  }
+
+  async #read(): Promise<Map<string, LedgerEntry>> {
+    if (this.#directory === null) return new Map();
+    const file = fileIn(this.#directory);
+    try {
+      return new Map(Object.entries(ledgerSchema.parse(parseStored(file, await readFile(file, 'utf8'))).vms));
+    } catch (error) {
+      if (error instanceof NewerFormat) {
+        this.#isWritable = false;
+        this.#warn(error.message);
+      } else if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
+        this.#warn(`${file} cannot be read and is replaced: edits of stopped VMs that are not stored yet are reported`);
+      }
+      return new Map();
+    }
+  }
+
+  /** Changes that come during a write share the next one. */
+  async #save(entries: ReadonlyMap<string, LedgerEntry>): Promise<void> {
+    const directory = this.#directory;
+    if (directory === null || !this.#isWritable) return;
+    if (!this.#isWriteQueued) {
+      this.#isWriteQueued = true;
+      this.#lastWrite = this.#lastWrite
+        .then(async () => {
+          this.#isWriteQueued = false;
+          await makeDirectory(directory);
+          await writeDurably(fileIn(directory), () => JSON.stringify(withFormat({ vms: Object.fromEntries(entries) })));
+        })
+        .catch((error: Error) =>
+          this.#warn(`${fileIn(directory)} cannot be written (${error.message}): check its disk`),
+        );
+    }
+    await Promise.race([this.#lastWrite, sleep(writeMs, undefined, { ref: false })]);
+  }
+}
+
+function fileIn(directory: string): string {
+  return join(directory, 'ledger.json');
+}

@@ -1,0 +1,105 @@
+/** The connection with holdfast-beacon (native/beacon), the program that sends and hears beacons in the guests' networks. */
+
+import { createConnection, type Socket } from 'node:net';
+import { networkName } from '../../ports/guest-networks.js';
+
+const retryMs = 5_000;
+
+export interface BeaconSender {
+  readonly nodeId: number;
+  /** At most 32 bytes without blanks. */
+  readonly cluster: string;
+  /** The 16 bytes with which beacons are signed; null if the cluster has no secret. */
+  readonly key: Buffer | null;
+}
+
+/** The way of one network through one uplink. A tag of 0 is none. */
+export interface Lane {
+  readonly bridge: string;
+  readonly vlan: number | null;
+  readonly port: string;
+  /** The MAC address that beacons come from. */
+  readonly source: string;
+  readonly sentTag: number;
+  /** The tags with which frames of the network arrive. They may be the same. */
+  readonly heardTags: readonly [number, number];
+}
+
+export interface BeaconAnswers {
+  /** `heardMs` is by CLOCK_BOOTTIME. */
+  readonly onBeacon: (network: string, nodeId: number, heardMs: number) => void;
+  /** Called after each attempt to reach the program: with a sentence if it has failed, else with null. */
+  readonly onProblem: (problem: string | null) => void;
+}
+
+/** Connects again until it is closed. */
+export class BeaconClient {
+  readonly #socketPath: string;
+  readonly #sender: BeaconSender;
+  readonly #answers: BeaconAnswers;
+  #settings = '';
+  #socket: Socket;
+  #retryTimer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(socketPath: string, sender: BeaconSender, answers: BeaconAnswers) {
+    this.#socketPath = socketPath;
+    this.#sender = sender;
+    this.#answers = answers;
+    this.#socket = this.#connect();
+  }
+
+  /** Takes all lanes on which beacons are sent and heard, and the nodes that do not sign theirs. */
+  watch(lanes: readonly Lane[], unsignedNodeIds: readonly number[]): void {
+    const words = lanes.flatMap(({ bridge, vlan, port, source, sentTag, heardTags }) => [
+      ...[bridge, vlan ?? 0, port, source.replaceAll(':', '')],
+      ...[sentTag, ...heardTags],
+    ]);
+    const text = `${['unsigned', ...unsignedNodeIds].join(' ')}\n${['lanes', ...words].join(' ')}\n`;
+    if (text === this.#settings) return;
+    this.#settings = text;
+    this.#socket.write(text);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#retryTimer);
+    this.#socket.destroy();
+  }
+
+  #connect(): Socket {
+    let problem = "has ended: see 'journalctl --unit=holdfast-beacon@*'";
+    let received = '';
+    const socket = createConnection(this.#socketPath).setEncoding('utf8');
+    socket.unref();
+    socket.on('data', (text: string) => {
+      const lines = (received + text).split('\n');
+      received = lines.pop() ?? '';
+      if (!this.#isClosed) for (const line of lines) this.#take(line);
+    });
+    socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
+      if (['ENOENT', 'ECONNREFUSED'].includes(code)) {
+        problem = "does not run: run 'systemctl enable --now holdfast-beacon.socket'";
+      }
+    });
+    socket.on('close', () => {
+      if (this.#isClosed) return;
+      this.#answers.onProblem(
+        `only the carrier of the guests' networks is monitored, because holdfast-beacon ${problem}`,
+      );
+      this.#retryTimer = setTimeout(() => {
+        this.#socket = this.#connect();
+      }, retryMs).unref();
+    });
+    const { nodeId, cluster, key } = this.#sender;
+    const halves = [0, 8].map((at) => (key?.readBigUInt64LE(at) ?? 0n).toString(16));
+    socket.write(`${nodeId} ${cluster} ${halves.join(' ')}\n${this.#settings}`);
+    return socket;
+  }
+
+  #take(line: string): void {
+    const [bridge = '', vlan, nodeId, heardMs] = line.split(' ');
+    if (line === 'ready') this.#answers.onProblem(null);
+    else this.#answers.onBeacon(networkName(bridge, Number(vlan) || null), Number(nodeId), Number(heardMs));
+  }
+}

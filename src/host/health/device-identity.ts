@@ -1,0 +1,57 @@
+/** Names a block device so that two nodes can tell whether they have the same one. This reads only /sys, which never hangs. */
+
+import { readdir, realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import type { DiskLocation } from '../../core/state/disk-locations.js';
+import { readAttribute } from '../os/files.js';
+
+/** SATA, USB, NVMe on PCI, and volumes of ZFS. A disk behind any other controller may be on a SAN. */
+const localPlace = /\/ata\d+\/|\/usb\d+\/|\/pci[^/]*\/.*\/nvme\/|\/virtual\/block\/zd\d+/;
+/** `LVM-` and the UUID of the volume group. That of the volume follows, and changes when it is restored from a backup. */
+const volumeGroup = /^LVM-(\w{32})/;
+
+/**
+ * @param number as in `8:16`
+ * @param root prefix of /sys, for tests
+ */
+export async function identifyDevice(number: string, root = '/'): Promise<Omit<DiskLocation, 'path' | 'inode'>> {
+  const folder = await realpath(join(root, 'sys/dev/block', number)).catch(() => null);
+  if (folder === null) return { kind: 'unknown', storage: `the device ${number}`, id: '' };
+  const id = await idOf(folder, root);
+  const name = (await readAttribute(folder, 'dm/name')) ?? basename(folder);
+  if (await isLocal(folder)) return { kind: 'local', storage: `the local device ${name}`, id };
+  if (id === '') return { kind: 'unknown', storage: `the device ${name}`, id };
+  return { kind: 'device', storage: `the device ${name} (${id.slice(id.indexOf(':') + 1)})`, id };
+}
+
+async function isLocal(folder: string): Promise<boolean> {
+  // The disk below DRBD is local, but its data is not.
+  if (basename(folder).startsWith('drbd')) return false;
+  const slaves = await readdir(join(folder, 'slaves')).catch(() => []);
+  if (slaves.length === 0) return localPlace.test(folder);
+  const below = await Promise.all(
+    slaves.map((name) => realpath(join(folder, 'slaves', name)).then(isLocal, () => false)),
+  );
+  return !below.includes(false);
+}
+
+/** Returns `SCHEME:NAME`; empty if the device has no name that is the same on all nodes. */
+async function idOf(folder: string, root: string): Promise<string> {
+  const partition = await readAttribute(folder, 'partition');
+  if (partition) {
+    const disk = await idOf(dirname(folder), root);
+    return disk && `${disk} part ${partition}`;
+  }
+  const uuid = await readAttribute(folder, 'dm/uuid');
+  const [, group] = volumeGroup.exec(uuid ?? '') ?? [];
+  if (group !== undefined) return `lvm:${group} ${await readAttribute(folder, 'dm/name')}`;
+  if (uuid) return `${/^(part\d+-)?mpath-/.test(uuid) ? 'multipath' : 'dm'}:${uuid}`;
+  const [, rbd] = /^rbd(\d+)$/.exec(basename(folder)) ?? [];
+  if (rbd !== undefined) {
+    const image = join(root, 'sys/bus/rbd/devices', rbd);
+    const names = await Promise.all(['pool', 'pool_ns', 'name'].map((name) => readAttribute(image, name)));
+    return `rbd:${names.filter((name) => name).join('/')}`;
+  }
+  const wwid = (await readAttribute(folder, 'wwid')) || (await readAttribute(folder, 'device/wwid'));
+  return wwid ? `wwid:${wwid}` : '';
+}

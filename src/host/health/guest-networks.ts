@@ -1,0 +1,128 @@
+/** The networks of the guests, by /sys and through the program holdfast-beacon. */
+
+import { createHash, createHmac } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../../ports/guest-networks.js';
+import { secretOf } from '../corosync/secret.js';
+import { BeaconClient, type BeaconSender } from './beacon-client.js';
+import { type Network, type NetworkHost, readNetworks, thisHost } from './beacon-lanes.js';
+
+/** More than any cluster has. Without a secret, a guest can send beacons in any name, and must not fill the memory with them. */
+const maxNodes = 128;
+
+export interface GuestNetworksOptions {
+  /** The Unix socket of holdfast-beacon; null turns beacons off. */
+  readonly socket: string | null;
+  /** Called with a sentence when beacons can no longer be sent and heard, and with null when they can again. */
+  readonly onProblem: (problem: string | null) => void;
+  /** For tests. */
+  readonly host?: NetworkHost;
+}
+
+export class HostGuestNetworks implements GuestNetworks {
+  readonly #options: GuestNetworksOptions;
+  /** Null before the first configuration, and after the end. */
+  #identity: BeaconIdentity | null = null;
+  /** Null until the key was read. */
+  #sender: BeaconSender | null = null;
+  #client: BeaconClient | null = null;
+  #problem: string | null = null;
+  #isLooking = false;
+  /** By name; null if it does not exist. */
+  #networks: ReadonlyMap<string, Network | null> = new Map();
+  #unsignedNodeIds: readonly number[] = [];
+  /** By network and node id. */
+  readonly #heard = new Map<string, Map<number, number>>();
+
+  constructor(options: GuestNetworksOptions) {
+    this.#options = options;
+  }
+
+  configure({ localNodeId, clusterName, network }: BeaconIdentity): void {
+    const identity = { localNodeId, clusterName, network };
+    if (isDeepStrictEqual(identity, this.#identity)) return;
+    this.close();
+    this.#identity = identity;
+    this.#heard.clear();
+    this.#begin(identity);
+  }
+
+  async #begin(identity: BeaconIdentity): Promise<void> {
+    const { localNodeId, clusterName, network } = identity;
+    // Many clusters have the name that corosync's package gives them.
+    const secret = network === undefined ? '' : await secretOf(network).catch(() => '');
+    if (this.#identity !== identity) return;
+    // Other clusters and guests need not read the name, and it may be too long.
+    const cluster = createHash('sha256').update(`${clusterName}\0`).update(secret).digest('hex').slice(0, 32);
+    const key =
+      secret.length === 0 ? null : createHmac('sha256', secret).update('holdfast beacon').digest().subarray(0, 16);
+    this.#sender = { nodeId: localNodeId, cluster, key };
+    this.#send();
+  }
+
+  watch(bridges: readonly string[], unsignedNodeIds: readonly number[] = []): void {
+    this.#unsignedNodeIds = unsignedNodeIds;
+    if (!this.#isLooking) this.#look(bridges);
+  }
+
+  conditions(): BridgeCondition[] {
+    const hasBeacons = this.#options.socket !== null && this.#problem === null;
+    return [...this.#networks].map(([bridge, network]) => ({
+      bridge,
+      exists: network !== null,
+      uplinks: network?.uplinks ?? [],
+      heardMs: new Map(this.#heard.get(bridge)),
+      ...((!hasBeacons || network?.lanes === null) && { isCarrierOnly: true }),
+    }));
+  }
+
+  close(): void {
+    this.#identity = null;
+    this.#sender = null;
+    this.#client?.close();
+    this.#client = null;
+  }
+
+  async #look(bridges: readonly string[]): Promise<void> {
+    this.#isLooking = true;
+    this.#networks = await readNetworks(bridges, this.#options.host ?? thisHost);
+    this.#isLooking = false;
+    // If a network is needed again one day, the time since its last beacon is no outage.
+    for (const name of this.#heard.keys()) if (!this.#networks.has(name)) this.#heard.delete(name);
+    this.#send();
+  }
+
+  #send(): void {
+    const { socket } = this.#options;
+    const lanes = [...this.#networks.keys()].sort().flatMap((name) => this.#networks.get(name)?.lanes ?? []);
+    if (this.#sender === null || socket === null || lanes.length === 0) {
+      this.#client?.close();
+      this.#client = null;
+      this.#tell(null);
+      return;
+    }
+    this.#client ??= new BeaconClient(socket, this.#sender, {
+      onBeacon: (network, nodeId, heardMs) => this.#hear(network, nodeId, heardMs),
+      onProblem: (problem) => this.#tell(problem),
+    });
+    this.#client.watch(lanes, this.#unsignedNodeIds);
+  }
+
+  #hear(bridge: string, nodeId: number, heardMs: number): void {
+    const heard = this.#heard.get(bridge) ?? new Map<number, number>();
+    this.#heard.set(bridge, heard);
+    // The node that was heard last stands last.
+    heard.delete(nodeId);
+    heard.set(nodeId, heardMs);
+    const [first] = heard.keys();
+    if (first !== undefined && heard.size > maxNodes) heard.delete(first);
+  }
+
+  #tell(problem: string | null): void {
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    // The time without the program is no outage of a network.
+    if (problem !== null) this.#heard.clear();
+    this.#options.onProblem(problem);
+  }
+}

@@ -1,0 +1,142 @@
+/**
+ * Asks one storage about its disks, and draws a conclusion from the answers. A question may hang for ever, so nothing here waits
+ * for it, and no other is asked before it has ended: that would hang, too.
+ */
+
+import type { Clock } from '../../ports/clock.js';
+import type { StorageCondition } from '../../ports/storage-watch.js';
+
+export type Answer =
+  /** `cached` may have come from this node's memory. `missing` says nothing about the storage. */
+  | { readonly kind: 'read' | 'cached' | 'missing' }
+  /** The path leads through a symbolic link, perhaps to other storage. */
+  | { readonly kind: 'link'; readonly target: string }
+  /** `error` is null after a timeout. With `refusal`, the cause may be the reader's lack of rights or of configuration. */
+  | { readonly kind: 'failed'; readonly error: string | null; readonly refusal?: string };
+
+type Failure = Extract<Answer, { kind: 'failed' }>;
+
+export interface StorageReader {
+  /**
+   * Resolves once `read` can be called. Both reject with an error whose message is for `StorageCondition.error`.
+   * @param onEnd gets such an error if the reader has to be opened again
+   */
+  open(onEnd: (error: Error) => void): Promise<void>;
+  read(disk: string): Promise<Answer>;
+  close(): void;
+}
+
+/** Asks about a disk by way of `read`, and may overrule its answer. */
+export type Question = (read: () => Promise<Answer>) => Promise<Answer>;
+
+export class StorageProbe {
+  readonly #reader: StorageReader;
+  readonly #clock: Pick<Clock, 'bootMs'>;
+  #condition: Omit<StorageCondition, 'place'> = { answeredMs: null, watchedMs: null, error: null };
+  #questions: ReadonlyMap<string, Question> = new Map();
+  /** The last answer about each disk. */
+  readonly #answers = new Map<string, Answer>();
+  /** Counts the rounds, so that each disk has its turn. */
+  #turn = 0;
+  #hasWorked = false;
+  #isWaiting = false;
+
+  constructor(reader: StorageReader, clock: Pick<Clock, 'bootMs'>) {
+    this.#reader = reader;
+    this.#clock = clock;
+  }
+
+  get condition(): Omit<StorageCondition, 'place'> {
+    return this.#condition;
+  }
+
+  get isWaiting(): boolean {
+    return this.#isWaiting;
+  }
+
+  /** Returns where the first symbolic link in a path leads; undefined if there is none, or if it is not known yet. */
+  targetOf(path: string): string | undefined {
+    const answer = this.#answers.get(path);
+    return answer?.kind === 'link' ? answer.target : undefined;
+  }
+
+  /** Begins a round of questions, by disk, unless the last one has not ended. */
+  ask(questions: ReadonlyMap<string, Question>): void {
+    this.#questions = questions;
+    for (const disk of this.#answers.keys()) if (!questions.has(disk)) this.#answers.delete(disk);
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    this.#round()
+      .catch((error: Error) => this.#noteEnd(error))
+      .finally(() => {
+        this.#isWaiting = false;
+      });
+  }
+
+  close(): void {
+    this.#questions = new Map();
+    this.#reader.close();
+  }
+
+  /** One real read proves the storage. Without one, all disks are asked, and a failure outweighs what a cache has answered. */
+  async #round(): Promise<void> {
+    await this.#reader.open((error) => this.#noteEnd(error));
+    if (this.#condition.watchedMs === null) {
+      this.#condition = { ...this.#condition, watchedMs: this.#clock.bootMs(), error: null };
+    }
+    let failure: Failure | null = null;
+    let best: 'read' | 'cached' | null = null;
+    for (const disk of this.#order()) {
+      if (best === 'read' && this.#answers.has(disk)) continue;
+      const answer = await this.#questions.get(disk)?.(() => this.#reader.read(disk));
+      if (answer === undefined) continue;
+      const wasRead = this.#wasRead(disk);
+      this.#answers.set(disk, answer);
+      if (answer.kind === 'read') {
+        best = 'read';
+        this.#noteAnswer(true);
+      } else if (answer.kind === 'cached') {
+        best ??= 'cached';
+      } else if (answer.kind === 'failed' && best !== 'read') {
+        if (failure === null || failure.refusal !== undefined) failure = answer;
+        // The other disks may take long to fail, which would look like a hang.
+        if (wasRead) this.#noteFailure(answer);
+        if (answer.error === null) break;
+      }
+    }
+    if (best === 'read') return;
+    if (failure !== null) this.#noteFailure(failure);
+    else this.#noteAnswer(best === 'cached');
+  }
+
+  /** Returns the next disk in turn, then those that could be read last time, then the others. */
+  #order(): string[] {
+    const disks = [...this.#questions.keys()];
+    const next = disks.splice(this.#turn++ % disks.length, 1);
+    return [...next, ...disks.filter((disk) => this.#wasRead(disk)), ...disks.filter((disk) => !this.#wasRead(disk))];
+  }
+
+  #wasRead(disk: string): boolean {
+    return this.#answers.get(disk)?.kind === 'read';
+  }
+
+  #noteAnswer(hasDisks: boolean): void {
+    this.#hasWorked ||= hasDisks;
+    const { watchedMs } = this.#condition;
+    this.#condition = {
+      answeredMs: this.#clock.bootMs(),
+      watchedMs,
+      error: null,
+      ...(!hasDisks && { isAbsent: true }),
+    };
+  }
+
+  #noteEnd({ message }: Error): void {
+    this.#condition = { answeredMs: this.#condition.answeredMs, watchedMs: null, error: message };
+  }
+
+  #noteFailure({ error, refusal }: Failure): void {
+    const { answeredMs, watchedMs } = this.#condition;
+    this.#condition = { answeredMs, watchedMs, error, ...(refusal !== undefined && !this.#hasWorked && { refusal }) };
+  }
+}

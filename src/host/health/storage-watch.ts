@@ -1,0 +1,200 @@
+/** Watches the storage behind disks, with one probe for each mount, device, set of logical volumes, pool and target. */
+
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { limits } from '../../core/state/cluster-state.js';
+import type { Clock } from '../../ports/clock.js';
+import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
+import { isReadOnly, type Mount, mountOf, readMounts } from '../os/mounts.js';
+import { type CommandRunner, runChild } from '../os/process.js';
+import { type BlockStack, BlockStacks } from './block-stack.js';
+import { NetworkDiskReader, networkDiskOf } from './network-disks.js';
+import { ProbeClient } from './probe-client.js';
+import { type Answer, type Question, StorageProbe } from './storage-monitor.js';
+
+/** A load report has room for so many. src/package/holdfast-probe.socket allows for several agents. */
+const maxProbes = limits.supplies;
+/** Linux follows no more than this, either. */
+const maxLinks = 40;
+
+export interface StorageWatchOptions {
+  /** The Unix socket of holdfast-probe. */
+  readonly socket: string;
+  readonly clock: Pick<Clock, 'bootMs'>;
+  /** Runs qemu-io. */
+  readonly run?: CommandRunner;
+  /** The time between two questions to the same storage. */
+  readonly intervalMs?: number;
+  /** Prefix of /proc, /dev and /sys, for tests. */
+  readonly root?: string;
+}
+
+interface Storage {
+  /** Disks with the same key share a probe. A replaced mount has another key, because the old one may still hang. */
+  readonly key: string;
+  readonly place: string;
+  readonly isRemote: boolean;
+  readonly question: Question;
+}
+
+/** What one look knows about this node. */
+interface Layout {
+  readonly mounts: readonly Mount[];
+  readonly stacks: BlockStacks;
+  /** The devices that were found, by path. */
+  readonly devices: Map<string, BlockStack>;
+}
+
+export class HostStorageWatch implements StorageWatch {
+  readonly #options: StorageWatchOptions;
+  readonly #intervalMs: number;
+  readonly #timer: NodeJS.Timeout;
+  #disks: readonly string[] = [];
+  #isInUse: (disk: string) => boolean = () => false;
+  #leftOut: readonly string[] = [];
+  /** By the key of the storage. */
+  readonly #probes = new Map<string, StorageProbe>();
+  /** By disk. Without a probe, there is nothing to read here. */
+  #found: ReadonlyMap<string, { readonly probe: StorageProbe | null; readonly place: string }> = new Map();
+  /** Those of the last look. */
+  #devices: ReadonlyMap<string, BlockStack> = new Map();
+  #isLooking = false;
+  #isClosed = false;
+  #lookedMs = 0;
+  /** The time since which `#look` has been called without a pause. */
+  #awakeMs = 0;
+
+  constructor(options: StorageWatchOptions) {
+    this.#options = options;
+    this.#intervalMs = options.intervalMs ?? 10_000;
+    this.#timer = setInterval(() => this.#look(), this.#intervalMs).unref();
+  }
+
+  watch(disks: readonly string[], isInUse = this.#isInUse): void {
+    this.#isInUse = isInUse;
+    if (isDeepStrictEqual(disks, this.#disks)) return;
+    this.#disks = [...disks];
+    this.#look();
+  }
+
+  conditions(): ReadonlyMap<string, StorageCondition> {
+    const awakeMs = this.#awakeSince(this.#options.clock.bootMs());
+    return new Map(
+      [...this.#found].map(([disk, { probe, place }]): [string, StorageCondition] => {
+        if (probe === null) return [disk, { place, answeredMs: null, watchedMs: null, error: null, isAbsent: true }];
+        const { watchedMs } = probe.condition;
+        return [disk, { ...probe.condition, place, watchedMs: watchedMs && Math.max(watchedMs, awakeMs) }];
+      }),
+    );
+  }
+
+  get leftOut(): readonly string[] {
+    return this.#leftOut;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    for (const probe of this.#probes.values()) probe.close();
+  }
+
+  /** While this agent or the whole machine stood still, nobody asked, and the silence of the storage means nothing. */
+  #awakeSince(nowMs: number): number {
+    return nowMs - this.#lookedMs > 3 * this.#intervalMs ? nowMs : this.#awakeMs;
+  }
+
+  /** Finds out who has to be asked about what, and asks. */
+  async #look(): Promise<void> {
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    const disks = this.#disks;
+    const sorted = await this.#sort(disks).catch(() => null);
+    this.#isLooking = false;
+    if (sorted === null || this.#isClosed) return;
+    const nowMs = this.#options.clock.bootMs();
+    this.#awakeMs = this.#awakeSince(nowMs);
+    this.#lookedMs = nowMs;
+
+    const { questions, storages } = sorted;
+    const wanted = new Map([...questions].slice(0, maxProbes));
+    for (const [key, probe] of this.#probes) {
+      // One that hangs is kept, in case that somebody needs this storage again.
+      if (wanted.has(key) || probe.isWaiting) continue;
+      probe.close();
+      this.#probes.delete(key);
+    }
+    for (const [key, { isRemote, byDisk }] of wanted) {
+      if (!this.#probes.has(key) && this.#probes.size < maxProbes) this.#probes.set(key, this.#newProbe(isRemote));
+      this.#probes.get(key)?.ask(byDisk);
+    }
+    const found = [...storages].flatMap(([disk, storage]) => {
+      const probe = storage === null ? null : this.#probes.get(storage.key);
+      return probe === undefined ? [] : [[disk, { probe, place: storage?.place ?? disk }] as const];
+    });
+    this.#found = new Map(found);
+    this.#leftOut = disks.filter((disk) => !this.#found.has(disk));
+  }
+
+  #newProbe(isRemote: boolean): StorageProbe {
+    const { socket, clock, run = runChild } = this.#options;
+    return new StorageProbe(isRemote ? new NetworkDiskReader(run) : new ProbeClient(socket), clock);
+  }
+
+  /**
+   * Returns the storage of each disk, and the questions to each storage. A path with a symbolic link is asked about where
+   * the link is, too, because it may change.
+   */
+  async #sort(disks: readonly string[]) {
+    const { root } = this.#options;
+    const layout: Layout = { mounts: await readMounts(root), stacks: new BlockStacks(root), devices: new Map() };
+    const storages = new Map<string, Storage | null>();
+    const questions = new Map<string, { readonly isRemote: boolean; readonly byDisk: Map<string, Question> }>();
+    for (const disk of disks) {
+      const isPath = /^\/[^\n\0]*$/.test(disk);
+      if (!isPath && networkDiskOf(disk) === null) continue;
+      let name: string | undefined = isPath ? resolve(disk) : disk;
+      for (let links = 0; name !== undefined && links <= maxLinks; links++) {
+        const storage = await this.#storageOf(name, () => this.#isInUse(disk), layout);
+        storages.set(disk, storage);
+        if (storage === null) break;
+        const { key, isRemote, question } = storage;
+        const { byDisk } = questions.get(key) ?? { byDisk: new Map() };
+        questions.set(key, { isRemote, byDisk: byDisk.set(name, question) });
+        name = this.#probes.get(key)?.targetOf(name);
+      }
+    }
+    this.#devices = layout.devices;
+    return { questions, storages };
+  }
+
+  /** Returns null if there is nothing that this node may read. */
+  async #storageOf(name: string, isInUse: () => boolean, { mounts, stacks, devices }: Layout): Promise<Storage | null> {
+    const remote = networkDiskOf(name);
+    if (remote !== null) return { key: remote.place, place: remote.place, isRemote: true, question: (read) => read() };
+    const mount = mountOf(name, mounts);
+    if (mount !== undefined && (!name.startsWith('/dev/') || mount.point.startsWith('/dev/'))) {
+      const question: Question = async (read) => onMount(await read(), mount);
+      return { key: `${mount.number} ${mount.point}`, place: mount.point, isRemote: false, question };
+    }
+    // The kernel removes a LUN whose paths are gone. That is a fault where a VM uses it, and normal elsewhere.
+    const stack = (await stacks.of(name)) ?? (isInUse() ? this.#devices.get(name) : undefined);
+    if (stack === undefined) return null;
+    devices.set(name, stack);
+    const key = [stack.place, ...stack.disks].join(' ');
+    const mayRead = (): boolean => !stack.isExclusive || isInUse();
+    // A read that hangs still counts while its VM is being stopped.
+    if (!mayRead() && !this.#probes.get(key)?.isWaiting) return null;
+    const question: Question = async (read) => {
+      if (!mayRead()) return { kind: 'missing' };
+      const answer = await read();
+      return answer.kind === 'missing' && isInUse() ? { kind: 'failed', error: 'ENOENT' } : answer;
+    };
+    return { key, place: stack.place, isRemote: false, question };
+  }
+}
+
+/** A file system that has become read-only still reads well, but no VM can run on it. */
+function onMount(answer: Answer, mount: Mount): Answer {
+  const isFound = answer.kind === 'read' || answer.kind === 'cached';
+  return isFound && isReadOnly(mount) ? { kind: 'failed', error: 'EROFS' } : answer;
+}

@@ -1,0 +1,164 @@
+/** The pulse disk, through the program holdfast-disk. */
+
+import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
+import type { LastView } from '../../core/log/replica.js';
+import type { Clock } from '../../ports/clock.js';
+import type { ClusterConfiguration } from '../../ports/cluster.js';
+import type { DiskCondition, PulseDisk } from '../../ports/heartbeat-disk.js';
+import { decodeDiskPulse, encodeDiskPulse, highestSlot } from '../../wire/disk-pulse.js';
+import { pulseKey } from '../../wire/pulse.js';
+import { secretOf } from '../corosync/secret.js';
+import { saveLastView } from '../store/last-view.js';
+import { PulseDiskClient } from './client.js';
+import { pulseDiskProblem } from './problems.js';
+
+/** After this time, the key is read again. */
+const lookMs = 10_000;
+/** The program answers about once a second. A disk that takes longer than this is too slow to rely on. */
+const patienceMs = 5_000;
+/**
+ * Another writer uses the slot of this node if that was overwritten this often within this time. Once or twice proves nothing:
+ * the write of an earlier holdfast-disk that hung may arrive late, and a write that failed may have been made all the same.
+ */
+const overwrites = { count: 3, withinMs: 30_000 } as const;
+
+const noSecret = new Error('corosync does not tell its key: update corosync to version 3');
+
+export interface PulseDiskOptions {
+  /** A device, a file, or a directory. */
+  readonly path: string;
+  /** The Unix socket of holdfast-disk. */
+  readonly socket: string;
+  readonly stateDir: string;
+  readonly clock: Pick<Clock, 'bootMs'>;
+  readonly log: { error(fields: object, message: string): void };
+}
+
+export class HostPulseDisk implements PulseDisk {
+  readonly #options: PulseDiskOptions;
+  #handler: (fromId: number, pulse: DiskPulse) => void = () => undefined;
+  /** Null before the first one, and after the end. */
+  #configuration: ClusterConfiguration | null = null;
+  #configured = '';
+  #key: Buffer | null = null;
+  #client: PulseDiskClient | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  /** The last content of each slot that the handler got, because a new connection tells all of them again. */
+  readonly #heard = new Map<number, Buffer>();
+  #condition: DiskCondition;
+  /** The time at which the program last said anything, or was asked to begin. */
+  #heardMs = 0;
+  /** The last times at which the slot of this node was found overwritten, the oldest first. */
+  #overwrittenMs: readonly number[] = [];
+  #view: LastView | null = null;
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(options: PulseDiskOptions) {
+    this.#options = options;
+    this.#condition = { path: options.path, id: null, tookMs: null, answeredMs: null, problem: null };
+  }
+
+  start(handler: (fromId: number, pulse: DiskPulse) => void): void {
+    this.#handler = handler;
+  }
+
+  configure(configuration: ClusterConfiguration): void {
+    const { localNodeId, clusterName, nodes, network } = configuration;
+    const text = JSON.stringify([localNodeId, clusterName, nodes, network?.keyFile, network?.key]);
+    if (text === this.#configured) return;
+    this.#configured = text;
+    this.#configuration = configuration;
+    this.#key = null;
+    this.#client?.close();
+    this.#client = null;
+    this.#look(configuration);
+  }
+
+  write(pulse: DiskPulse): void {
+    if (this.#key === null || this.#configuration === null) return;
+    this.#client?.write(encodeDiskPulse(this.#configuration.localNodeId, pulse, this.#key));
+  }
+
+  get condition(): DiskCondition {
+    return { ...this.#condition, problem: this.#problem(this.#options.clock.bootMs()) };
+  }
+
+  remember(view: LastView): void {
+    const { stateDir, log } = this.#options;
+    this.#view = view;
+    this.#saving = this.#saving.then(async () => {
+      // Later ones have come while an earlier one was written.
+      if (this.#view !== view) return;
+      await saveLastView(stateDir, view).catch((error: Error) => log.error({ err: error }, error.message));
+    });
+  }
+
+  close(): void {
+    this.#configuration = null;
+    clearTimeout(this.#timer);
+    this.#client?.close();
+    this.#client = null;
+  }
+
+  #problem(nowMs: number): string | null {
+    const silentMs = this.#client === null ? 0 : nowMs - this.#heardMs;
+    if (silentMs >= patienceMs) {
+      return `has not answered for ${Math.floor(silentMs / 1_000)} s: check the storage and the way to it`;
+    }
+    // Writing continues: if both clusters stopped, each would find the disk free again.
+    const isShared =
+      this.#overwrittenMs.filter((atMs) => nowMs - atMs < overwrites.withinMs).length >= overwrites.count;
+    return this.#condition.problem ?? (isShared ? pulseDiskProblem(this.#options.path, 'overwritten') : null);
+  }
+
+  /** Reads the key, now and from time to time, and connects as soon as there is one. */
+  async #look(configuration: ClusterConfiguration): Promise<void> {
+    clearTimeout(this.#timer);
+    const { localNodeId, clusterName, network } = configuration;
+    if (localNodeId > highestSlot) {
+      const ids = `node ids up to ${highestSlot}, but this node has ${localNodeId}`;
+      this.#tell({ problem: `has slots for ${ids}: give the nodes small ids (nodeid) in corosync.conf` });
+      return;
+    }
+    const secret = network === undefined ? noSecret : await secretOf(network).catch((error: Error) => error);
+    if (configuration !== this.#configuration) return;
+    if (secret instanceof Error) {
+      this.#tell({ problem: `cannot be used, because ${secret.message}` });
+    } else {
+      this.#key = pulseKey(clusterName, secret);
+      this.#client ??= this.#connect(configuration);
+    }
+    this.#timer = setTimeout(() => this.#look(configuration), lookMs).unref();
+  }
+
+  #connect({ localNodeId, clusterName, nodes }: ClusterConfiguration): PulseDiskClient {
+    const { path, socket } = this.#options;
+    const ids = [localNodeId, ...nodes.map(({ nodeId }) => nodeId)].filter((nodeId) => nodeId <= highestSlot);
+    const request = { path, clusterName, slot: localNodeId, slots: Math.max(...ids) + 1 };
+    this.#tell({ problem: null });
+    return new PulseDiskClient(socket, request, {
+      onSlot: (slot, content) => this.#receive(slot, content),
+      onOverwritten: () => {
+        this.#overwrittenMs = [...this.#overwrittenMs, this.#options.clock.bootMs()].slice(-overwrites.count);
+      },
+      onRound: (id, tookMs) => {
+        const answeredMs = this.#options.clock.bootMs();
+        this.#tell({ id, answeredMs, problem: null, ...(tookMs === null ? {} : { tookMs }) });
+      },
+      onProblem: (problem) => this.#tell({ problem: pulseDiskProblem(path, problem) }),
+    });
+  }
+
+  #tell(change: Partial<DiskCondition>): void {
+    this.#heardMs = this.#options.clock.bootMs();
+    this.#condition = { ...this.#condition, ...change };
+  }
+
+  #receive(slot: number, content: Buffer): void {
+    if (this.#key === null || this.#heard.get(slot)?.equals(content)) return;
+    const pulse = decodeDiskPulse(content, slot, this.#key);
+    if (pulse === null) return;
+    this.#heard.set(slot, Buffer.from(content));
+    this.#handler(slot, pulse);
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Finds out why storage would fail exactly when a pulse disk is needed. Like shared-storage.ts, this touches no disk. It
+ * sends nothing either: the kernel tells the route to a server when a UDP socket is connected to it.
+ */
+
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { readdir, readlink } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { basename, join } from 'node:path';
+import { readAttribute } from '../os/files.js';
+import { type Mount, mountOf, readMounts } from '../os/mounts.js';
+import { runProcess } from '../os/process.js';
+import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } from './shared-storage.js';
+
+/**
+ * Returns what speaks against a pulse disk at this path, as sentences with a remedy.
+ * @param links the addresses of corosync's links, of any node
+ * @param root prefix of /proc, /sys, /dev and /run, for tests
+ */
+export async function storageProblems(path: string, links: readonly string[], root = '/'): Promise<string[]> {
+  if (path.startsWith('/dev/')) {
+    const { device, devices } = await deviceAt(path, root);
+    if (device === undefined) return [];
+    if (hasExclusiveLock(device)) return [lockProblem(path)];
+    const isQueueing = device.dmUuid !== '' && (await waitsForPaths(device.name, root));
+    const waiting = `writes to ${path} wait while no path works (queue_if_no_path): set no_path_retry to fail for it in multipath.conf`;
+    return [
+      ...(isQueueing ? [waiting] : []),
+      ...(await routeProblem(path, await targetsOf(device, devices, root), links)),
+    ];
+  }
+  const mount = mountOf(path, await readMounts(root));
+  if (mount === undefined) return [];
+  const refusal = refusedType(mount.type);
+  if (refusal !== null) return [`${path} cannot be the pulse disk, because ${refusal}: choose other storage`];
+  if (localTypes.includes(mount.type)) {
+    return [
+      `${path} is on a disk of this machine (${mount.type}), which no other node reaches: mount the shared storage`,
+    ];
+  }
+  return routeProblem(path, serversOf(mount), links);
+}
+
+/** Returns why the device at this path must not be prepared although it can be written, with a remedy; else null. */
+export async function deviceRefusal(path: string, root = '/'): Promise<string | null> {
+  const { device } = await deviceAt(path, root);
+  return device !== undefined && hasExclusiveLock(device) ? lockProblem(path) : null;
+}
+
+async function deviceAt(path: string, root: string) {
+  const devices = path.startsWith('/dev/') ? await readBlockDevices(root) : [];
+  const name = devices.length === 0 ? '' : basename(await readlink(join(root, path)).catch(() => path));
+  return { device: devices.find((each) => each.name === name), devices };
+}
+
+function lockProblem(path: string): string {
+  const cause =
+    'it is an RBD image with exclusive-lock, so the nodes would take the lock from each other for every write';
+  return `${path} cannot be the heartbeat disk, because ${cause}: create an image with 'rbd create --image-shared'`;
+}
+
+const localTypes: readonly string[] = [
+  'btrfs',
+  'ext2',
+  'ext3',
+  'ext4',
+  'f2fs',
+  'overlay',
+  'ramfs',
+  'tmpfs',
+  'xfs',
+  'zfs',
+];
+
+// ---- the servers ----
+
+/** Returns the addresses of the servers behind a mount; of CephFS, those of its monitors. */
+export function serversOf({ type, source, options }: Mount): string[] {
+  const option = (name: string): string | undefined =>
+    options.find((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
+  if (type === 'ceph') return addressesIn(option('mon_addr') ?? source.slice(0, source.indexOf(':/')));
+  return [option('addr') ?? []].flat();
+}
+
+function addressesIn(text: string): string[] {
+  return [...text.matchAll(/\[([\da-f:.]+)\]|(\d+\.\d+\.\d+\.\d+)/gi)].map(([, v6, v4]) => v6 ?? v4 ?? '');
+}
+
+/** Returns the addresses of the iSCSI targets or of Ceph's monitors behind a device. */
+async function targetsOf(device: BlockDevice, devices: readonly BlockDevice[], root: string): Promise<string[]> {
+  const { name, place, slaves } = device;
+  const [, image] = /^rbd(\d+)/.exec(name) ?? [];
+  if (image !== undefined) {
+    return addressesIn((await readAttribute(join(root, 'sys/bus/rbd/devices', image), 'config_info')) ?? '');
+  }
+  const [, session] = /\/session(\d+)\//.exec(place) ?? [];
+  if (session !== undefined) {
+    const connection = join(root, 'sys/class/iscsi_connection', `connection${session}:0`);
+    return [(await readAttribute(connection, 'persistent_address')) ?? []].flat();
+  }
+  const below = devices.filter((each) => slaves.includes(each.name));
+  return (await Promise.all(below.map((each) => targetsOf(each, devices, root)))).flat();
+}
+
+// ---- the routes ----
+
+async function routeProblem(path: string, servers: readonly string[], links: readonly string[]): Promise<string[]> {
+  const ofLinks = new Set((await Promise.all(links.map((link) => cardsOf(interfaceWith(link))))).flat());
+  const routes = await Promise.all(
+    servers.map(async (server) => {
+      const name = interfaceWith(await localAddressTowards(server));
+      const cards = await cardsOf(name);
+      return { server, name, isLink: cards.length > 0 && cards.every((card) => ofLinks.has(card)) };
+    }),
+  );
+  const [first] = routes;
+  // One way that is not a link of corosync is enough.
+  if (first === undefined || !routes.every(({ isLink }) => isLink)) return [];
+  const text = `${path} does not help if all links fail, because the way to its server ${first.server} is a link of corosync (${first.name})`;
+  return [`${text}: connect the storage by a network of its own`];
+}
+
+/** Returns null if there is no route. */
+async function localAddressTowards(server: string): Promise<string | null> {
+  const socket = createSocket(isIPv6(server) ? 'udp6' : 'udp4');
+  try {
+    // Any port will do, because nothing is sent.
+    socket.connect(9, server);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } catch {
+    return null;
+  } finally {
+    socket.close();
+  }
+}
+
+/** Returns the name of the interface of this machine that has the address; null if none has it. */
+function interfaceWith(address: string | null): string | null {
+  const found = Object.entries(networkInterfaces()).find(([, has]) => has?.some((each) => each.address === address));
+  return found?.[0] ?? null;
+}
+
+/** Returns the network cards below an interface, which may be a VLAN, a bridge or a bond. */
+async function cardsOf(name: string | null): Promise<string[]> {
+  if (name === null) return [];
+  const entries = await readdir(join('/sys/class/net', name)).catch(() => []);
+  const lower = entries.filter((entry) => entry.startsWith('lower_')).map((entry) => entry.slice('lower_'.length));
+  return lower.length === 0 ? [name] : (await Promise.all(lower.map(cardsOf))).flat();
+}
+
+// ---- multipath ----
+
+/** Returns false if it is not known: only root may ask. */
+async function waitsForPaths(device: string, root: string): Promise<boolean> {
+  const name = await readAttribute(join(root, 'sys/class/block', device), 'dm/name');
+  if (!name) return false;
+  const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
+  const limits = { timeoutMs: 5_000, killGraceMs: 500, keepBytes: 65_536 };
+  const { stdout } = await runProcess({ file: 'dmsetup', args: ['table', name], environment, ...limits });
+  return stdout.includes(' queue_if_no_path ');
+}

@@ -1,0 +1,32 @@
+import { runProcess } from '../os/process.js';
+
+/**
+ * Writes 4 KiB three times, as the pulse disk does, and prints how long the slowest write took. The file loses its name before
+ * the first write, so nothing is left of it.
+ */
+const program = `
+const { closeSync, constants, openSync, unlinkSync, writeSync } = require('node:fs');
+const path = process.argv[1] + '/.holdfast-' + process.pid + '-' + Date.now();
+const file = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL | constants.O_DSYNC, 0o600);
+unlinkSync(path);
+let slowest = 0;
+for (let i = 0; i < 3; i++) {
+  const began = performance.now();
+  writeSync(file, Buffer.alloc(4096, i), 0, 4096, 0);
+  slowest = Math.max(slowest, performance.now() - began);
+}
+closeSync(file);
+console.log(slowest);
+`;
+
+/**
+ * Measures how long a write to a directory takes, in milliseconds. A process of its own does it, because the storage may hang
+ * for ever. Returns `late` if there is no answer in time, and null if this user cannot write there.
+ */
+export async function measureWrite(directory: string, timeoutMs = 5_000): Promise<number | 'late' | null> {
+  const request = { file: process.execPath, args: ['-e', program, directory], environment: {} };
+  const end = await runProcess({ ...request, timeoutMs, killGraceMs: 100, keepBytes: 1_024 });
+  if (end.kind === 'timeout') return 'late';
+  const tookMs = Number.parseFloat(end.stdout);
+  return end.kind === 'exit' && end.status === 0 && Number.isFinite(tookMs) ? tookMs : null;
+}

@@ -1,0 +1,70 @@
+/**
+ * The group whose members may make changes. It may be in a directory such as LDAP, which another process asks: the answer
+ * can take long, and Node would ask with one of the few threads that also write the log to disk.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HoldfastError } from '../../core/errors.js';
+import { groupIdOf } from '../config.js';
+import { type CommandRunner, runChild } from './process.js';
+
+const answerMs = 20_000;
+/** The pause after the first question without an answer. It doubles with each further one. */
+const firstPauseMs = 5_000;
+const longestPauseMs = 600_000;
+
+interface GroupLog {
+  info(detail: object, text: string): void;
+  error(detail: object, text: string): void;
+}
+
+export interface AdminGroupOptions {
+  readonly log: GroupLog;
+  /** Default: as a child process. */
+  readonly run?: CommandRunner;
+  /** Default: those above. Tests shorten it. */
+  readonly pauseMs?: number;
+}
+
+export class AdminGroup {
+  /** The id of the group. Undefined as long as it is unknown: only root may make changes then. */
+  gid: number | undefined;
+  readonly #name: string;
+  readonly #run: CommandRunner;
+
+  /** @param name null: there is no such group */
+  constructor(name: string | null, { log, run = runChild, pauseMs = firstPauseMs }: AdminGroupOptions) {
+    this.#name = name ?? '';
+    this.#run = run;
+    if (name === null) return;
+    try {
+      this.gid = groupIdOf(name);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      void this.#search(error, log, pauseMs);
+    }
+  }
+
+  /** Asks until the group is found, since the directory may be out of reach when this node starts. Never rejects. */
+  async #search(problem: HoldfastError, log: GroupLog, firstPauseMs: number): Promise<void> {
+    log.info({}, `only root may make changes until the group ${this.#name} is found`);
+    for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+      this.gid = await this.#ask().catch(() => undefined);
+      if (this.gid !== undefined) break;
+      if (pauseMs === firstPauseMs) {
+        log.error({ err: problem }, `only root may make changes for now: ${problem.message}`);
+      }
+      await sleep(pauseMs, undefined, { ref: false });
+    }
+    log.info({ gid: this.gid }, `members of the group ${this.#name} may make changes`);
+  }
+
+  async #ask(): Promise<number | undefined> {
+    // The list of members, at the end of the line, can be long.
+    const args = ['-c', 'getent group "$0" | cut -d: -f3', this.#name];
+    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
+    const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes: 64 };
+    const { stdout } = await this.#run('group', { file: '/bin/sh', args, environment, ...limits });
+    return /^\d{1,10}\n$/.test(stdout) ? Number(stdout) : undefined;
+  }
+}

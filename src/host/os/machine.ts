@@ -1,0 +1,173 @@
+/**
+ * The machine that this agent runs on: its boot id, its clocks, whether a directory of it survives a reset,
+ * and why systemd ends the agent.
+ */
+
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { Clock } from '../../ports/clock.js';
+import type { WatchdogNative } from './native.js';
+
+/**
+ * Returns the id of this boot, `MACHINE.BOOT`. The second part is the kernel's and changes with every boot. The first part
+ * stays the same as long as both the installation and the hardware do. If neither can be identified, it changes too.
+ * @param root prefix of /proc, /sys and /etc, for tests
+ */
+export function readBootId(root = '/'): string {
+  const boot = readFileSync(join(root, '/proc/sys/kernel/random/boot_id'), 'utf8').trim();
+  const marks = machineMarks.map((path) => readText(join(root, path)));
+  const machine = createHash('sha256').update(JSON.stringify(marks.some((mark) => mark !== '') ? marks : [boot]));
+  return `${machine.digest('hex').slice(0, 16)}.${boot}`;
+}
+
+/** The installation, and the hardware by its firmware or device tree. */
+const machineMarks = [
+  '/etc/machine-id',
+  '/sys/class/dmi/id/product_uuid',
+  '/sys/firmware/devicetree/base/serial-number',
+] as const;
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8').trim();
+  } catch {
+    return '';
+  }
+}
+
+/** Vendors and products that only virtual machines have, as the firmware names them. */
+const virtualNames = /\b(QEMU|KVM|Bochs|VMware|VirtualBox|OpenStack|Virtual Machine)\b/;
+
+/**
+ * Returns the name of the hypervisor if this is a virtual machine, which can be paused from outside; else null.
+ * @param root prefix of /proc and /sys, for tests
+ */
+export function hypervisorOf(root = '/'): string | null {
+  const read = (path: string): string => readText(join(root, path));
+  // The first domain of Xen has the flag too, but it is the one that pauses others.
+  if (read('/proc/xen/capabilities').includes('control_d')) return null;
+  const firmware = `${read('/sys/class/dmi/id/sys_vendor')} ${read('/sys/class/dmi/id/product_name')}`.trim();
+  // Only x86 has the flag.
+  const isFlagged = /^flags\s*:.*\bhypervisor\b/m.test(read('/proc/cpuinfo'));
+  if (!isFlagged && !virtualNames.test(firmware)) return null;
+  return firmware || read('/sys/hypervisor/type') || 'unknown hypervisor';
+}
+
+/** Returns the machine's clocks and Node's timers. */
+export function createHostClock(native: Pick<WatchdogNative, 'boottimeMs'>): Clock {
+  return {
+    bootMs: () => Math.floor(native.boottimeMs()),
+    wallMs: () => Date.now(),
+    after(delayMs, run) {
+      const timer = setTimeout(run, delayMs);
+      return () => clearTimeout(timer);
+    },
+  };
+}
+
+/** TMPFS_MAGIC and RAMFS_MAGIC of linux/magic.h. */
+const inMemory: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
+
+/**
+ * Returns whether a directory is on a file system in memory, so that a reset loses it. A directory that does not exist
+ * yet is judged by the nearest parent that does. If the file system cannot be determined, the answer is false.
+ */
+export async function isVolatile(directory: string): Promise<boolean> {
+  try {
+    return inMemory.has((await statfs(directory)).type);
+  } catch (error) {
+    const parent = dirname(directory);
+    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT' && parent !== directory;
+    return isMissing ? isVolatile(parent) : false;
+  }
+}
+
+/** Returns a warning if the directory for everything that must survive a reset does not survive one; else null. */
+export async function volatileWarning(stateDir: string): Promise<string | null> {
+  if (!(await isVolatile(stateDir))) return null;
+  return `${stateDir} is in memory, so this node forgets the cluster with each reset: set stateDir to a directory on a disk`;
+}
+
+/** systemctl normally answers at once. After this time it is killed. */
+const answerMs = 2_000;
+/** Additional time for the killed process to disappear. */
+const killMs = 1_000;
+
+/** Paths that only tests change. */
+export interface Systemd {
+  /** Exists if systemd booted this machine. sd_booted(3) makes the same test. */
+  readonly mark: string;
+  readonly systemctl: string;
+}
+
+const systemd: Systemd = { mark: '/run/systemd/system', systemctl: 'systemctl' };
+
+/**
+ * Why an agent ends: its machine goes down, or somebody has stopped it and nobody starts it again soon. In all other
+ * cases, such as a restart, an upgrade or a signal, the next agent starts at once.
+ */
+export type Ending = 'reboot' | 'poweroff' | 'stop';
+
+/**
+ * Asks systemd why this agent ends. Resolves within three seconds, with null if the next agent starts at once, if systemd
+ * does not run here, or if systemd cannot be asked; `onProblem` is told why it cannot.
+ */
+export function endingUnderWay(
+  onProblem: (why: string) => void,
+  { mark, systemctl }: Systemd = systemd,
+): Promise<Ending | null> {
+  if (!existsSync(mark)) return Promise.resolve(null);
+  return new Promise((resolve) => {
+    let hasFailed = false;
+    const fail = (why: string): void => {
+      if (hasFailed) return;
+      hasFailed = true;
+      onProblem(`cannot ask systemd why this agent is to end (${why})`);
+      resolve(null);
+    };
+    // A process that hangs in the kernel survives even SIGKILL, so do not wait for it.
+    const late = setTimeout(() => fail(`no answer in ${answerMs + killMs} ms`), answerMs + killMs);
+    const options = { timeout: answerMs, killSignal: 'SIGKILL', encoding: 'utf8' } as const;
+    execFile(systemctl, ['list-jobs', '--no-legend', '--plain'], options, (error, output) => {
+      clearTimeout(late);
+      if (error === null) resolve(endingIn(output));
+      else fail(error.message.trim());
+    });
+  });
+}
+
+/** The targets of systemd that end all services. After a soft reboot the kernel, and so the boot id, is the same. */
+const shutdownTargets: Readonly<Record<string, 'reboot' | 'poweroff'>> = {
+  'reboot.target': 'reboot',
+  'kexec.target': 'reboot',
+  'soft-reboot.target': 'reboot',
+  'poweroff.target': 'poweroff',
+  'halt.target': 'poweroff',
+};
+
+/** Finds a shutdown in the output of `systemctl list-jobs`. */
+export function shutdownIn(output: string): 'reboot' | 'poweroff' | null {
+  const kinds = jobsIn(output).flatMap(({ unit, type }) => (type === 'start' ? [shutdownTargets[unit]] : []));
+  return kinds.find((kind) => kind === 'reboot') ?? kinds.find((kind) => kind !== undefined) ?? null;
+}
+
+/**
+ * The same for the end of this agent. A unit has one job at a time. To restart a unit, systemd gives it a job of the type
+ * `restart`, which becomes a `start` when the unit has stopped. A `stop` leaves it stopped, whether it was typed, or comes
+ * from a conflicting unit or from `systemctl isolate`.
+ */
+export function endingIn(output: string): Ending | null {
+  const isStopped = jobsIn(output).some(({ unit, type }) => unit === 'holdfast.service' && type === 'stop');
+  return shutdownIn(output) ?? (isStopped ? 'stop' : null);
+}
+
+/** Each line has the number of the job, its unit, its type and its state. */
+function jobsIn(output: string): readonly { readonly unit: string; readonly type: string }[] {
+  return output
+    .split('\n')
+    .map((line) => line.trim().split(/\s+/))
+    .map(([, unit = '', type = '']) => ({ unit, type }));
+}

@@ -1,0 +1,76 @@
+/** The incidents that this node knows, in the file `incidents` of its state directory. */
+
+import { open, readFile, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { HoldfastError } from '../../core/errors.js';
+import type { IncidentStore } from '../../ports/incident-store.js';
+import { makeDirectory, storeError, writeDurably } from '../os/files.js';
+import { refuseNewerFormat } from './stored-format.js';
+
+/** The first line. Later formats have another one, and are read by their own code. */
+const format = 'holdfast-incidents-1';
+
+export class IncidentFile implements IncidentStore {
+  readonly #directory: string;
+  readonly #path: string;
+  /** A write that was cut off has left a part of a line. */
+  #isCutOff = false;
+  #exists = false;
+  /** The format number of the file that was found; NaN if there was none. */
+  #foundFormat = Number.NaN;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.#path = join(directory, 'incidents');
+  }
+
+  async load(): Promise<readonly string[]> {
+    let text: string;
+    try {
+      await makeDirectory(this.#directory);
+      text = await readFile(this.#path, 'utf8');
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      throw storeError('read', this.#path, error);
+    }
+    const [first, ...lines] = text.split('\n');
+    this.#foundFormat = Number(/^holdfast-incidents-(\d+)$/.exec(first ?? '')?.[1]);
+    refuseNewerFormat(this.#path, this.#foundFormat);
+    if (first !== format) {
+      const aside = `${this.#path}.old`;
+      await rename(this.#path, aside).catch(() => undefined);
+      throw new HoldfastError('HF_STORE', `${this.#path} is not in the format ${format}: it is kept as ${aside}`);
+    }
+    this.#exists = true;
+    this.#isCutOff = lines.pop() !== '';
+    return lines;
+  }
+
+  async append(lines: readonly string[]): Promise<void> {
+    if (!this.#exists) return this.replace(lines);
+    try {
+      const file = await open(this.#path, 'a');
+      try {
+        await file.writeFile(`${this.#isCutOff ? '\n' : ''}${lines.map((line) => `${line}\n`).join('')}`);
+        await file.datasync();
+      } finally {
+        await file.close();
+      }
+      this.#isCutOff = false;
+    } catch (error) {
+      this.#isCutOff = true;
+      throw storeError('write', this.#path, error);
+    }
+  }
+
+  async replace(lines: readonly string[]): Promise<void> {
+    refuseNewerFormat(this.#path, this.#foundFormat);
+    try {
+      await writeDurably(this.#path, () => [format, ...lines, ''].join('\n'));
+    } catch (error) {
+      throw storeError('write', this.#path, error);
+    }
+    this.#exists = true;
+    this.#isCutOff = false;
+  }
+}
