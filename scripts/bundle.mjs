@@ -6,7 +6,7 @@ await build({
   entryPoints: [
     'src/daemon/holdfastd.ts',
     'src/cli/holdfast.ts',
-    'src/cli/fuzz-worker.ts', // a worker thread of holdfast
+    'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
   ],
   entryNames: '[name]',
   outdir: 'dist/bundle/bin',

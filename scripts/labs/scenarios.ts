@@ -1,7 +1,7 @@
 /** `npm run scenarios`: runs every scenario below a directory and compares its outcome with its expect.json. */
 
 import { parseArgs } from 'node:util';
-import { parseSeeds } from '../../src/cli/fuzz.js';
+import { parseSeeds } from '../../src/cli/simulate/fuzz.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { differences } from '../../src/sim/scenarios/differences.js';
 import {

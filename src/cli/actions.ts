@@ -9,8 +9,7 @@ import { nearestName } from '../core/names.js';
 import type { ClusterOptions } from '../core/state/settings.js';
 import { localTime } from '../host/os/local-time.js';
 import { optionNames, parseOption } from '../pve/datacenter.js';
-import { AgentClient, type Change, type CommonOptions, type Place } from './agent-client.js';
-import { nothingToDo } from './ha-manager.js';
+import { AgentClient, type Change, type CommonOptions, type Place } from './kit/agent-client.js';
 import {
   type ExitCode,
   exitCodes,
@@ -21,7 +20,9 @@ import {
   printJson,
   warn,
   withProgress,
-} from './output.js';
+} from './kit/output.js';
+import { withStacks } from './kit/service-names.js';
+import { nothingToDo } from './pve/ha-manager.js';
 import {
   renderCheck,
   renderDecision,
@@ -36,7 +37,6 @@ import {
   renderTiming,
   ruleLine,
 } from './render.js';
-import { withStacks } from './service-names.js';
 
 export interface ChangeOptions extends CommonOptions {
   readonly timeoutMs: number;

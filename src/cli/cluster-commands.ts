@@ -3,7 +3,9 @@
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import { HoldfastError } from '../core/errors.js';
 import { splitList } from '../core/state/settings.js';
-import { type Change, segment } from './agent-client.js';
+import { addUpgradeCommands } from './cluster/upgrade.js';
+import { addFenceCommands } from './fence-devices/commands.js';
+import { type Change, segment } from './kit/agent-client.js';
 import {
   changeOptions,
   changing,
@@ -17,11 +19,9 @@ import {
   severally,
   severalOptions,
   withTimeout,
-} from './command-line.js';
-import { addFenceCommands } from './fence-commands.js';
-import { addMoveCommands, stopChange } from './resource-commands.js';
-import { parseSince } from './since.js';
-import { addUpgradeCommands } from './upgrade.js';
+} from './kit/command-line.js';
+import { parseSince } from './kit/since.js';
+import { addMoveCommands, stopChange } from './resources/commands.js';
 
 /** Only `holdfast` can show a part of the services. */
 function addStatusCommand(program: Command, finish: Finish): void {
@@ -45,7 +45,7 @@ function addStatusCommand(program: Command, finish: Finish): void {
       .addOption(new Option('--sort <order>', 'the order of the services').choices(['name', 'node', 'state']));
   }
   command.action(async (...given: readonly unknown[]) => {
-    const { status } = await import('./status.js');
+    const { status } = await import('./status/status.js');
     const { verbose, node: on, state: states, sort } = command.opts();
     const filter = { names: isPve ? [] : (given[0] as readonly string[]), nodes: on, states, sort };
     finish(await status(filter, { ...common(command), verbose: verbose === true }));
@@ -70,7 +70,7 @@ export function addInformationCommands(program: Command, finish: Finish): void {
     .addOption(since('leave out what was over before').default(dayMs, 'a day ago'))
     .option('--ack', 'acknowledge these incidents, or all')
     .action(async (ids: readonly string[], { since: ageMs, ack }, command: Command) => {
-      const { acknowledge, incidents } = await import('./incidents.js');
+      const { acknowledge, incidents } = await import('./status/incidents.js');
       const options = common(command);
       finish(
         await (ack === true ? acknowledge(options, ids) : incidents({ ...options, ids, sinceMs: Date.now() - ageMs })),
@@ -148,7 +148,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
       new Argument('[kind]', 'what the machine will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
     )
     .action(async (kind: string, _options, command: Command) => {
-      const { telling, tellWhatStops } = await import('./shutdown-risks.js');
+      const { telling, tellWhatStops } = await import('./nodes/shutdown-risks.js');
       const options = common(command);
       await tellWhatStops(options, kind);
       finish(await telling(options, (await load()).shutdown(kind, options)));
@@ -162,7 +162,7 @@ function addBalance(program: Command, finish: Finish): void {
   severally(program, 'balance', 'spread the services over the nodes again, for instance after one has returned')
     .option('--interrupt', 'also move services that have to be stopped for that')
     .action(async ({ interrupt }: { readonly interrupt?: boolean }, command: Command) => {
-      const { balance } = await import('./balance.js');
+      const { balance } = await import('./placement/balance.js');
       finish(await balance(interrupt === true, severalOptions(command)));
     });
 }
@@ -185,7 +185,7 @@ function addMaintenance(parent: Command, finish: Finish): void {
       };
       const options = changeOptions(command);
       if (wait !== true || options.dryRun) return finish(await run(command, change));
-      const { emptyAndWait } = await import('./maintenance.js');
+      const { emptyAndWait } = await import('./nodes/maintenance.js');
       finish(await emptyAndWait(node, change, { ...options, waitMs: waitTimeout }));
     });
   }
@@ -237,7 +237,7 @@ function addForceQuorum(program: Command, finish: Finish): void {
   changing(program, 'force-quorum', 'continue without the unreachable nodes, after you have checked that they are off')
     .option('--yes', 'I have checked that they are off')
     .action(async ({ yes }: { readonly yes?: boolean }, command: Command) => {
-      const { forceQuorum } = await import('./force-quorum.js');
+      const { forceQuorum } = await import('./cluster/force-quorum.js');
       finish(await forceQuorum(changeOptions(command), yes === true));
     });
 }
@@ -253,7 +253,7 @@ function addImport(program: Command, finish: Finish): void {
       .option('--dry-run', 'change nothing, only show what would be imported')
       .option('--partial', 'skip what cannot be imported, instead of importing nothing'),
   ).action(async (directory: string, options, command: Command) => {
-    const { importDirectory } = await import('./import.js');
+    const { importDirectory } = await import('./pve/import.js');
     const { timeout, dryRun, partial } = options;
     const how = { timeoutMs: timeout, dryRun: dryRun === true, partial: partial === true };
     finish(await importDirectory(directory, { ...common(command), ...how }));
@@ -263,7 +263,7 @@ function addImport(program: Command, finish: Finish): void {
 /** Adds the commands that change corosync.conf. */
 function addSetupCommands(program: Command, finish: Finish): void {
   const cluster = program.command('cluster').description('make a corosync cluster, and add and remove nodes');
-  const setup = () => import('./cluster-setup.js');
+  const setup = () => import('./cluster/setup.js');
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes by ssh as root");
   const optionsOf = (command: Command) => ({ ...common(command), ssh: command.opts().ssh === true });
   cluster

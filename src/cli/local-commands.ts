@@ -3,14 +3,14 @@
 import { Argument, type Command, Option } from 'commander';
 import { HoldfastError } from '../core/errors.js';
 import type { Workload } from '../sim/fuzz/workloads.js';
-import { common, type Finish, load, namedSocket, parseInteger, parseName } from './command-line.js';
-import { type ExitCode, print } from './output.js';
+import { common, type Finish, load, namedSocket, parseInteger, parseName } from './kit/command-line.js';
+import { type ExitCode, print } from './kit/output.js';
 
 export function addLocalCommands(program: Command, finish: Finish): void {
   withConfig(program.command('doctor'))
     .description('check this node and its cluster, and say what to do about each problem')
     .action(async ({ config }, command: Command) => {
-      const { doctor } = await import('./doctor.js');
+      const { doctor } = await import('./doctor/doctor.js');
       finish(await doctor({ json: common(command).json, socket: namedSocket(command), config }));
     });
   addWhy(program, finish);
@@ -32,7 +32,7 @@ export function addLocalCommands(program: Command, finish: Finish): void {
     .command('completion')
     .description('print a script with which bash completes the words of this command')
     .action(async () => {
-      const { completionScript } = await import('./completion.js');
+      const { completionScript } = await import('./kit/completion.js');
       await print(completionScript(program).trimEnd());
     });
 }
@@ -52,7 +52,7 @@ function addWhy(program: Command, finish: Finish): void {
     .option('--all', 'show all known resets, one per line')
     .option('--ack', 'acknowledge all resets, so that the status no longer shows them')
     .action(async ({ all, ack, config }, command) => {
-      const { acknowledge, why } = await import('./why.js');
+      const { acknowledge, why } = await import('./status/why.js');
       const options = { json: common(command).json, socket: namedSocket(command), config, all: all === true };
       finish(ack === true ? await acknowledge(options) : await why(options));
     });
@@ -62,7 +62,7 @@ function addWatchdogList(watchdog: Command, finish: Finish): void {
   withConfig(watchdog.command('list'))
     .description('list the watchdogs, what is known about each, and which one the agent uses (opens none of them)')
     .action(async ({ config }, command: Command) => {
-      const { listWatchdogs } = await import('./watchdog-list.js');
+      const { listWatchdogs } = await import('./watchdog/list.js');
       finish(await listWatchdogs(config, common(command)));
     });
 }
@@ -92,7 +92,7 @@ function addWatchdogValidate(watchdog: Command, finish: Finish): void {
         .argParser((text) => parseInteger('--timeout', text, 5, 60)),
     )
     .action(async (device: string | undefined, { config, yes, result, again, timeout }, command: Command) => {
-      const { validateWatchdog } = await import('./watchdog-validate.js');
+      const { validateWatchdog } = await import('./watchdog/validate.js');
       const how = { yes: yes === true, result: result === true, again: again === true, timeoutS: timeout };
       const { json } = common(command);
       finish(await validateWatchdog(device, { json, config, socket: namedSocket(command), ...how }));
@@ -110,7 +110,7 @@ function addDiskPrepare(disk: Command, finish: Finish): void {
       ),
     )
     .action(async (path: string, _options, command: Command) => {
-      const { prepareDisk } = await import('./disk-prepare.js');
+      const { prepareDisk } = await import('./heartbeat-disk/prepare.js');
       finish(await prepareDisk(path, common(command).json));
     });
 }
@@ -120,7 +120,7 @@ function addDiskList(disk: Command, finish: Finish): void {
     .command('list', { isDefault: true })
     .description('show how each node reaches the pulse disk, and which storage could be one')
     .action(async (_options, command: Command) => {
-      const { listDisks } = await import('./disk.js');
+      const { listDisks } = await import('./heartbeat-disk/show.js');
       finish(await listDisks(common(command)));
     });
 }
@@ -133,7 +133,7 @@ function addUi(program: Command, finish: Finish): void {
     .option('--allow-changes', 'let the page also change the cluster, with the rights of this command')
     .addOption(portOption())
     .action(async ({ allowChanges, port }, command: Command) => {
-      const { serveLive } = await import('./ui.js');
+      const { serveLive } = await import('./status/ui.js');
       finish(await serveLive({ ...common(command), port, allowChanges: allowChanges === true }));
     });
 }
@@ -232,7 +232,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
   const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, supplies = false } = options;
   if (options.fuzz === true) {
     if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: leave it out');
-    const { fuzz } = await import('./fuzz.js');
+    const { fuzz } = await import('./simulate/fuzz.js');
     const features = {
       hasPulseDisk: disk,
       hasFenceDevices: fenceDevices,
@@ -243,7 +243,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
     return fuzz({ json, seeds, jobs, mix: { ...features, ...(nodes !== undefined && { nodes }) } });
   }
   if (options.ui === true) {
-    const { serveSimulator } = await import('./ui.js');
+    const { serveSimulator } = await import('./status/ui.js');
     return serveSimulator(directory ?? null, { json, port: options.port });
   }
   if (directory === undefined) {
@@ -255,7 +255,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
   if (directory === '') {
     throw new HoldfastError('HF_ARGUMENT', 'the directory must not be empty: name one, or "." for the current one');
   }
-  const { initDirectory, isRecording, replay, simulateDirectory } = await import('./simulate.js');
+  const { initDirectory, isRecording, replay, simulateDirectory } = await import('./simulate/simulate.js');
   if (options.init !== true && (await isRecording(directory))) return replay(directory, json);
   return options.init === true ? initDirectory(directory, json) : simulateDirectory(directory, { json, seed });
 }

@@ -6,12 +6,12 @@ import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { parseBoolean } from '../core/state/settings.js';
 import { addClusterCommands, addInformationCommands } from './cluster-commands.js';
-import type { Finish } from './command-line.js';
+import type { Finish } from './kit/command-line.js';
+import { crashFromOlderAgent, olderAgentContact } from './kit/older-agent.js';
+import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './kit/output.js';
 import { addLocalCommands } from './local-commands.js';
-import { crashFromOlderAgent, olderAgentContact } from './older-agent.js';
-import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './output.js';
-import { addGroupCommands, addOptionsCommand, addRuleCommands } from './policy-commands.js';
-import { addResourceCommands } from './resource-commands.js';
+import { addGroupCommands, addOptionsCommand, addRuleCommands } from './placement/commands.js';
+import { addResourceCommands } from './resources/commands.js';
 
 const exitCodeHelp = `
 Exit codes:

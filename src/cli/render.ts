@@ -23,9 +23,9 @@ import type {
   TimingReport,
 } from '../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../status/running.js';
-import { renderUnseen } from './incidents.js';
-import { type Paint, printable, type Tone } from './output.js';
-import { fenceLine, hasFenceDevice } from './render-fence.js';
+import { fenceLine, hasFenceDevice } from './fence-devices/render.js';
+import { type Paint, printable, type Tone } from './kit/output.js';
+import { renderUnseen } from './status/incidents.js';
 
 // ---- forms ----
 

@@ -1,7 +1,7 @@
 /** The warnings of nodes that hear no other over the network, but have the pulse disk. */
 
 import t from 'tap';
-import { plain } from '../../src/cli/output.js';
+import { plain } from '../../src/cli/kit/output.js';
 import { renderStatus } from '../../src/cli/render.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';

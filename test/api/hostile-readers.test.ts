@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { AgentClient } from '../../src/cli/agent-client.js';
+import { AgentClient } from '../../src/cli/kit/agent-client.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { loadNative } from '../../src/host/os/native.js';

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { needsDeviceVote, whyDeviceIsLost } from '../../src/cli/cluster-setup.js';
+import { needsDeviceVote, whyDeviceIsLost } from '../../src/cli/cluster/setup.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { debianDefault, SetupMachines } from '../fixtures/setup-machines.js';
 

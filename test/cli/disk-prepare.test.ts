@@ -3,7 +3,7 @@ import { closeSync, constants, openSync, readdirSync, readFileSync, statSync, wr
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { prepareDisk } from '../../src/cli/disk-prepare.js';
+import { prepareDisk } from '../../src/cli/heartbeat-disk/prepare.js';
 import { deviceRefusal, storageProblems } from '../../src/host/heartbeat-disk/storage-problems.js';
 import { mountOf, readMounts } from '../../src/host/os/mounts.js';
 import { needsRoot } from '../fixtures/needs-root.js';

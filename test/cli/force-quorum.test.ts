@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { terminal } from '../../src/cli/question.js';
+import { terminal } from '../../src/cli/kit/question.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';
 

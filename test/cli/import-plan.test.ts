@@ -1,6 +1,6 @@
 import t from 'tap';
 import { parseAdd, parseGroupAdd, parseOptions, parseRuleAdd } from '../../src/api/requests.js';
-import { type ImportPlan, type PresentConfiguration, planImport } from '../../src/cli/import-plan.js';
+import { type ImportPlan, type PresentConfiguration, planImport } from '../../src/cli/pve/import-plan.js';
 import type { Rule } from '../../src/core/state/cluster-state.js';
 import { defaultOptions } from '../../src/core/state/settings.js';
 import { parseDatacenter } from '../../src/pve/datacenter.js';

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { renderIncident, renderIncidents } from '../../src/cli/incidents.js';
-import { plain } from '../../src/cli/output.js';
+import { plain } from '../../src/cli/kit/output.js';
+import { renderIncident, renderIncidents } from '../../src/cli/status/incidents.js';
 import { localTime } from '../../src/host/os/local-time.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { parseNodes } from '../../src/cli/node-list.js';
+import { parseNodes } from '../../src/cli/kit/node-list.js';
 
 t.test('a list of nodes is unambiguous, whatever their names are', async (t) => {
   const cases: readonly [string, readonly (readonly [string, number])[]][] = [

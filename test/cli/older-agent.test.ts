@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { packageVersion, versionHeader } from '../../src/api/version.js';
-import { AgentClient } from '../../src/cli/agent-client.js';
-import { isOlderVersion } from '../../src/cli/older-agent.js';
+import { AgentClient } from '../../src/cli/kit/agent-client.js';
+import { isOlderVersion } from '../../src/cli/kit/older-agent.js';
 import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';
 

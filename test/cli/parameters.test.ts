@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import t from 'tap';
-import { readParameters } from '../../src/cli/parameters.js';
+import { readParameters } from '../../src/cli/kit/parameters.js';
 
 t.test('a value comes from a file as it stands there, without the last line end', async (t) => {
   const files = {
@@ -18,7 +18,7 @@ t.test('a value comes from a file as it stands there, without the last line end'
 });
 
 t.test('a value can come from standard input or from another program', async (t) => {
-  const module = new URL('../../src/cli/parameters.js', import.meta.url).href;
+  const module = new URL('../../src/cli/kit/parameters.js', import.meta.url).href;
   const program = `
     import { readParameters } from ${JSON.stringify(module)};
     process.stdout.write(JSON.stringify(await readParameters(process.argv.slice(1))));`;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { coloured, output, plain, printable, printJson } from '../../src/cli/output.js';
+import { coloured, output, plain, printable, printJson } from '../../src/cli/kit/output.js';
 import {
   renderDecision,
   renderEvent,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { terminal } from '../../src/cli/question.js';
+import { terminal } from '../../src/cli/kit/question.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import type { ServiceStatus } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { output } from '../../src/cli/output.js';
-import { telling } from '../../src/cli/shutdown-risks.js';
+import { output } from '../../src/cli/kit/output.js';
+import { telling } from '../../src/cli/nodes/shutdown-risks.js';
 
 t.test('while a shutdown is prepared, each warning about the quorum is printed once', async (t) => {
   // A path in a socket address has at most 107 bytes.

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { parseSince } from '../../src/cli/since.js';
+import { parseSince } from '../../src/cli/kit/since.js';
 
 const now = new Date(2026, 11, 24, 8, 30).getTime();
 const at = (day: number, hours = 0, minutes = 0): number => new Date(2026, 11, day, hours, minutes).getTime();

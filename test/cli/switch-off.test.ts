@@ -1,5 +1,5 @@
 import t from 'tap';
-import { maySwitchOff } from '../../src/cli/switch-off.js';
+import { maySwitchOff } from '../../src/cli/nodes/power-off.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/status/report.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';
 

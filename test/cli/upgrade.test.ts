@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { upgradeSentence } from '../../src/cli/upgrade.js';
+import { upgradeSentence } from '../../src/cli/cluster/upgrade.js';
 import type { StatusReport, VersionStatus } from '../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../fixtures/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/run-holdfast.js';

@@ -7,7 +7,7 @@ import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { refuseIfInUse } from '../../src/cli/validation-refusals.js';
+import { refuseIfInUse } from '../../src/cli/watchdog/refusals.js';
 
 async function listening(t: Test, answer: (socket: Socket) => void): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-'));

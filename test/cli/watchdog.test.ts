@@ -14,8 +14,8 @@ import { PassThrough, Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
-import { plain } from '../../src/cli/output.js';
-import { renderValidation, renderWatchdogs } from '../../src/cli/render-watchdogs.js';
+import { plain } from '../../src/cli/kit/output.js';
+import { choiceOf, leftArmed } from '../../src/cli/watchdog/list.js';
 import {
   refusalOfAgent,
   refusalOfCluster,
@@ -23,9 +23,9 @@ import {
   refusalOfDirectory,
   refusalOfStore,
   refuseIfInUse,
-} from '../../src/cli/validation-refusals.js';
-import { choiceOf, leftArmed } from '../../src/cli/watchdog-list.js';
-import { confirm, flushDisks, timeoutWithinLimits, verdictOfBoot } from '../../src/cli/watchdog-validate.js';
+} from '../../src/cli/watchdog/refusals.js';
+import { renderValidation, renderWatchdogs } from '../../src/cli/watchdog/render.js';
+import { confirm, flushDisks, timeoutWithinLimits, verdictOfBoot } from '../../src/cli/watchdog/validate.js';
 import { blankRecord } from '../../src/core/log/log.js';
 import { type ClusterState, emptyState } from '../../src/core/state/cluster-state.js';
 import { readBootId } from '../../src/host/os/machine.js';

@@ -3,7 +3,7 @@ import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFi
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { startGuardProblems } from '../../src/cli/doctor-start-guard.js';
+import { startGuardProblems } from '../../src/cli/doctor/start-guard.js';
 import { Libvirt, offBy } from '../../src/host/drivers/libvirt/libvirt.js';
 import { HostStartGuard } from '../../src/host/start-guard.js';
 import type { StartRuling } from '../../src/ports/start-guard.js';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
-import { coverage, FuzzCampaign, fuzzSummary, parseSeeds } from '../../src/cli/fuzz.js';
+import { coverage, FuzzCampaign, fuzzSummary, parseSeeds } from '../../src/cli/simulate/fuzz.js';
 import {
   type ClusterState,
   type Command,

@@ -1,6 +1,6 @@
 /** The courses that an upgrade can take. Each starts on three nodes of the release, and rejects if a step fails. */
 
-import type { Finding } from '../../../src/cli/doctor-checks.js';
+import type { Finding } from '../../../src/cli/doctor/checks.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { until } from '../command.js';
 import type { Rollout } from './rollout.js';

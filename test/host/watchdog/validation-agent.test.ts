@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { AgentClient } from '../../../src/cli/agent-client.js';
+import { AgentClient } from '../../../src/cli/kit/agent-client.js';
 import { readBootId } from '../../../src/host/os/machine.js';
 import type { Begin } from '../../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../../src/host/watchdog/validation-verdict.js';

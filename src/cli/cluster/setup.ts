@@ -1,0 +1,441 @@
+/** `holdfast cluster`: makes a corosync cluster, and adds and removes nodes. */
+
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { isIP } from 'node:net';
+import { text as readAll } from 'node:stream/consumers';
+import { HoldfastError } from '../../core/errors.js';
+import { tokenForMs } from '../../core/fencing/budget.js';
+import { list, loggedNodeNamePattern } from '../../core/names.js';
+import { splitList } from '../../core/state/settings.js';
+import { firstRecordedVersion } from '../../core/versions.js';
+import { loadConfig } from '../../host/config.js';
+import {
+  type ConfNode,
+  type CorosyncConf,
+  type NewNode,
+  newConf,
+  withNode,
+  withoutNode,
+  withVersion,
+} from '../../host/corosync/conf.js';
+import {
+  decodeToken,
+  encodeToken,
+  findIds,
+  findSelf,
+  hear,
+  type Installation,
+  install,
+  isFormed,
+  type Ring,
+  readClusterFiles,
+  readRing,
+  refuseProxmox,
+} from '../../host/corosync/setup.js';
+import type { NodeStatus, StatusReport } from '../../status/report.js';
+import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import {
+  type ExitCode,
+  exitCodes,
+  output,
+  paintFor,
+  print,
+  printable,
+  printJson,
+  warn,
+  withProgress,
+} from '../kit/output.js';
+import { canAsk, readHidden } from '../kit/question.js';
+
+export interface SetupOptions extends CommonOptions {
+  /** Runs `holdfast cluster join` on the other nodes by ssh, instead of printing a token. */
+  readonly ssh: boolean;
+}
+
+// ---- the commands ----
+
+export async function createCluster(
+  name: string,
+  typed: readonly string[],
+  witnesses: readonly string[],
+  options: SetupOptions,
+): Promise<ExitCode> {
+  refuse('pvecm create');
+  if (!/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/.test(name)) {
+    throw new HoldfastError('HF_ARGUMENT', `the cluster name "${name}" must be letters, digits, "_", "." and "-"`);
+  }
+  const nodes = [...typed.map((each) => parseNode(each, false)), ...witnesses.map((each) => parseNode(each, true))];
+  const wanted = newConf(name, nodes, tokenForMs(loadConfig(undefined).fenceBoundMs, nodes.length));
+  const self = await findSelf(wanted.nodes);
+  if (self === undefined) {
+    const message =
+      'none of these nodes has an address of this machine: run this on one of the nodes, and name them all';
+    throw new HoldfastError('HF_ARGUMENT', message);
+  }
+  const { conf, key } = await readClusterFiles();
+  if (conf !== null && conf.text !== wanted.text) {
+    const message = `this machine belongs to the cluster ${conf.clusterName} already: use 'holdfast cluster add' to add nodes`;
+    throw new HoldfastError('HF_EXISTS', message);
+  }
+  if (conf === null && key !== null) {
+    const message = '/etc/corosync/authkey exists, and may belong to another cluster: remove it if nobody needs it';
+    throw new HoldfastError('HF_EXISTS', message);
+  }
+  const next = { conf: wanted, key: key ?? randomBytes(256), with: [self.nodeId] };
+  await uninterrupted(async (ended) => {
+    await withProgress('corosync', install(next, conf !== null, ended));
+    if (options.ssh) await joinAll(next, self);
+  });
+  await report(next, self, options, `created the cluster ${name}`);
+  return exitCodes.done;
+}
+
+export async function addNode(typed: string, isWitness: boolean, options: SetupOptions): Promise<ExitCode> {
+  refuse('pvecm add');
+  const node = parseNode(typed, isWitness);
+  const { conf, key, ring, self } = await membership();
+  const members = { key, with: [...ring.versions.keys()] };
+  const listed = conf.nodes.find(
+    ({ name, addresses }) => name === node.name && addresses.join() === node.addresses.join(),
+  );
+  if (listed !== undefined) {
+    if (isWitness && listed.isWitness !== true) {
+      const message = `${node.name} is in the cluster already, and is no witness: remove it first, then add it again`;
+      throw new HoldfastError('HF_EXISTS', message);
+    }
+    // This prints the token again, for a node that has lost it or missed a change.
+    const present = { ...members, conf };
+    if (options.ssh) await joinAll(present, self);
+    await report(present, self, options, `${node.name} is in the configuration of ${conf.clusterName} already`);
+    return exitCodes.done;
+  }
+  refuseDisagreement(conf, ring);
+  const next = { ...members, conf: withNode(conf, node) };
+  await refuseTrouble(node.name, conf, ring, options);
+  await change(conf, next, self, options);
+  await report(next, self, options, `added ${node.name} to the cluster ${conf.clusterName}`);
+  return exitCodes.done;
+}
+
+export async function removeNode(name: string, options: SetupOptions): Promise<ExitCode> {
+  refuse('pvecm delnode');
+  const { conf, key, ring, self } = await membership();
+  const status = await askAgent(options);
+  // After a forced quorum, corosync has none until the lost nodes are removed.
+  refuseDisagreement(conf, { ...ring, quorate: ring.quorate || status?.cluster.quorate === true });
+  const next = { conf: withoutNode(conf, name), key, with: [...ring.versions.keys()] };
+  if (name === self.name) throw new HoldfastError('HF_CONFLICT', `this is ${name}: remove it on another node`);
+  const removed = conf.nodes.find((node) => node.name === name);
+  if (removed !== undefined && ring.versions.has(removed.nodeId)) {
+    const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, and then 'systemctl disable --now holdfast corosync' on it`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+  const obstacle = status !== null && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
+  if (removed !== undefined && obstacle !== null) {
+    const place = `${name}=${removed.addresses.join()}`;
+    const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: install ${name} again, and run 'holdfast cluster add ${place}' for its token`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+  const services = status?.nodes.find((node) => node.name === name)?.services ?? 0;
+  if (services > 0) {
+    const message = `${name} may still run ${services} services: wait until they have been recovered, see 'holdfast status'`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+  await change(conf, next, self, options);
+  await report(next, self, options, `removed ${name} from the cluster ${conf.clusterName}`);
+  note(
+    `Before ${name} is used again, delete /etc/corosync/corosync.conf, /etc/corosync/authkey and /var/lib/holdfast on it.`,
+  );
+  return exitCodes.done;
+}
+
+export async function joinCluster({ json }: CommonOptions): Promise<ExitCode> {
+  refuse('pvecm add');
+  const token = decodeToken(await readToken());
+  const next = { ...token, conf: await findIds(token.conf) };
+  const self = await findSelf(next.conf.nodes);
+  if (self === undefined) {
+    const message = `no node of the cluster ${next.conf.clusterName} has an address of this machine: run 'holdfast cluster add' there first`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+  refuseOther(await readClusterFiles(), next);
+  const before = await readRing();
+  const isMember = next.with.includes(self.nodeId) || (before !== null && isFormed(before, next));
+  const ring = await uninterrupted(async (ended) => {
+    if (!isMember) await withProgress('the other nodes', hear(self, next.conf, next.with, ended));
+    return withProgress('corosync', install(next, isMember, ended));
+  });
+  const { clusterName, version } = next.conf;
+  if (json) await printJson({ cluster: clusterName, node: self.name, version, quorate: ring.quorate });
+  else
+    await print(
+      `${self.name} is in the cluster ${clusterName} (${ring.quorate ? 'quorum OK' : 'no quorum yet'}, ${votesIn(ring)})`,
+    );
+  return exitCodes.done;
+}
+
+/** @throws HF_EXISTS, HF_CONFLICT */
+function refuseOther({ conf, key }: Awaited<ReturnType<typeof readClusterFiles>>, next: Installation): void {
+  const hasKey = Buffer.from(key ?? '').equals(Buffer.from(next.key ?? ''));
+  if ((conf !== null && conf.clusterName !== next.conf.clusterName) || (!hasKey && (conf !== null || key !== null))) {
+    const other = conf === null ? 'has the key of another cluster' : `belongs to another cluster, ${conf.clusterName}`;
+    const message = `this machine ${other}: if nobody needs that, stop corosync and remove corosync.conf and authkey from /etc/corosync`;
+    throw new HoldfastError('HF_EXISTS', message);
+  }
+  if (conf !== null && conf.text !== next.conf.text && conf.version >= next.conf.version) {
+    const message = `this machine has version ${conf.version} of the configuration, and the token has ${next.conf.version}: use the newest token`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+}
+
+export async function clusterStatus({ json }: CommonOptions): Promise<ExitCode> {
+  needRoot();
+  const { conf } = await readClusterFiles();
+  if (conf === null) throw noCluster();
+  const ring = await readRing();
+  const { clusterName, version } = conf;
+  const nodes = conf.nodes.map((node) => ({
+    ...node,
+    inRing: ring?.versions.has(node.nodeId) ?? false,
+    version: ring?.versions.get(node.nodeId) ?? null,
+    links: ring?.links.get(node.nodeId) ?? null,
+  }));
+  const problems = problemsOf(conf, ring);
+  if (json) {
+    const { quorate = false, votes = 0, expectedVotes = 0, quorumVotes = 0 } = ring ?? {};
+    await printJson({ cluster: clusterName, version, quorate, votes, expectedVotes, quorumVotes, nodes, problems });
+  } else {
+    const paint = paintFor();
+    const lines = nodes.map(({ nodeId, name, addresses, isWitness, inRing, links }) => {
+      const state = inRing ? paint('good', 'in the ring') : paint('bad', 'NOT in the ring');
+      const bad = links?.flatMap((works, link) => (works ? [] : [`, ${paint('bad', `link ${link} is DOWN`)}`])) ?? [];
+      return `node ${printable(name)} (id ${nodeId}, ${isWitness ? 'witness, ' : ''}${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
+    });
+    const quorum = `quorum ${ring?.quorate ? paint('good', 'OK') : paint('bad', 'NONE')} (${ring === null ? 'corosync does not run' : votesIn(ring)})`;
+    await print([`cluster ${printable(clusterName)} (configuration ${version})`, quorum, ...lines].join('\n'));
+    for (const problem of problems) warn(problem);
+  }
+  return ring?.quorate && problems.length === 0 ? exitCodes.done : exitCodes.failed;
+}
+
+/** Returns sentences about what keeps the nodes from working together. */
+function problemsOf(conf: CorosyncConf, ring: Ring | null): readonly string[] {
+  if (ring === null) return ["corosync does not run: run 'systemctl start corosync'"];
+  return [...differences(conf, ring), ...fragility(conf)];
+}
+
+/** Warns of a cluster of two nodes. */
+function fragility({ nodes, hasQuorumDevice }: CorosyncConf): readonly string[] {
+  if (nodes.length !== 2 || hasQuorumDevice) return [];
+  if (nodes.some(({ isWitness }) => isWitness))
+    return ['with one server and a witness, the loss of either stops all services: add a second server'];
+  return [
+    "with two nodes, the loss of one stops the services of both: add a witness with 'holdfast cluster add --witness', or a third node",
+  ];
+}
+
+function differences({ nodes, version }: CorosyncConf, { versions, selfId }: Ring): readonly string[] {
+  return nodes.flatMap(({ nodeId, name, addresses }) => {
+    const used = versions.get(nodeId) ?? version;
+    if (used === version) return [];
+    const remedy =
+      nodeId === selfId
+        ? "run 'corosync-cfgtool -R'"
+        : `run 'holdfast cluster join' there, with the token of 'holdfast cluster add ${name}=${addresses}'`;
+    return [`${name} uses version ${used} of the configuration, and the file here is version ${version}: ${remedy}`];
+  });
+}
+
+function votesIn({ votes, expectedVotes, quorumVotes }: Ring): string {
+  return `${votes} of ${expectedVotes} votes, ${quorumVotes} needed`;
+}
+
+// ---- checks ----
+
+function refuse(pvecm: string): void {
+  needRoot();
+  refuseProxmox(pvecm);
+}
+
+function needRoot(): void {
+  if (process.getuid?.() === 0) return;
+  throw new HoldfastError('HF_FORBIDDEN', 'only root may ask corosync or change the cluster: run this as root');
+}
+
+/** Reads `node1=192.0.2.1` or `node1=192.0.2.1,198.51.100.1`. */
+function parseNode(typed: string, isWitness: boolean): NewNode {
+  const [name = '', text = ''] = typed.split(/=(.*)/s);
+  const addresses = splitList(text);
+  const isFine = addresses.length >= 1 && addresses.length <= 2 && addresses.every((address) => isIP(address) !== 0);
+  if (loggedNodeNamePattern.test(name) && isFine) return { name, addresses, ...(isWitness && { isWitness }) };
+  const message = `"${typed}" must be written NODE=ADDRESS, or NODE=ADDRESS,ADDRESS for two links, with IP addresses`;
+  throw new HoldfastError('HF_ARGUMENT', message);
+}
+
+interface Membership {
+  readonly conf: CorosyncConf;
+  readonly key: Uint8Array | null;
+  readonly ring: Ring;
+  readonly self: ConfNode;
+}
+
+/** @throws HF_NOT_FOUND, HF_COROSYNC */
+async function membership(): Promise<Membership> {
+  const { conf, key } = await readClusterFiles();
+  if (conf === null) throw noCluster();
+  const ring = await readRing();
+  const self = conf.nodes.find(({ nodeId }) => nodeId === ring?.selfId);
+  if (ring === null || self === undefined) {
+    throw new HoldfastError(
+      'HF_COROSYNC',
+      `corosync does not run with corosync.conf: run 'systemctl restart corosync'`,
+    );
+  }
+  return { conf, key, ring, self };
+}
+
+/** @throws HF_NO_QUORUM, HF_CONFLICT unless there is a quorum, and all nodes in the ring have the same configuration */
+function refuseDisagreement(conf: CorosyncConf, ring: Ring): void {
+  if (!ring.quorate) {
+    const message = `this node has no quorum (${votesIn(ring)}): start the other nodes, see 'holdfast cluster status'`;
+    throw new HoldfastError('HF_NO_QUORUM', message);
+  }
+  const [difference] = differences(conf, ring);
+  if (difference !== undefined) throw new HoldfastError('HF_CONFLICT', difference);
+}
+
+export function noCluster(): HoldfastError {
+  const message =
+    "this machine is in no cluster: run 'holdfast cluster create', or 'holdfast cluster join' with a token";
+  return new HoldfastError('HF_NOT_FOUND', message);
+}
+
+/** @throws HF_NO_QUORUM, HF_CONFLICT if one more node would disturb the others */
+async function refuseTrouble(name: string, { nodes }: CorosyncConf, ring: Ring, options: CommonOptions): Promise<void> {
+  // A node that comes back with the old list does not answer the new node. No ring could form then (issue 760 of corosync).
+  const off = nodes.filter(({ nodeId }) => !ring.versions.has(nodeId)).map((node) => node.name);
+  if (off.length > 0) {
+    const message = `${list(off)} would miss the change, and disturb the cluster on its return: start it first, or remove it`;
+    throw new HoldfastError('HF_CONFLICT', message);
+  }
+  const neededVotes = Math.floor((ring.expectedVotes + 1) / 2) + 1;
+  if (ring.votes >= neededVotes) return;
+  if (nodes.length > 1) {
+    const message = `with ${name}, a quorum needs ${neededVotes} votes, and only ${ring.votes} are present: check the quorum device`;
+    throw new HoldfastError('HF_NO_QUORUM', message);
+  }
+  const status = await askAgent(options);
+  if (status === null || status.disarm?.phase === 'disarmed' || status.services.length === 0) return;
+  const message = `this node has no quorum until ${name} has joined, and would be reset: run 'holdfast disarm' first, and 'holdfast arm' afterwards`;
+  throw new HoldfastError('HF_CONFLICT', message);
+}
+
+/** True if the nodes in the ring have a quorum only together with a quorum device. Each node of such a cluster has one vote. */
+export function needsDeviceVote(
+  { nodes }: { readonly nodes: readonly unknown[] },
+  { versions, expectedVotes, quorumVotes }: Pick<Ring, 'versions' | 'expectedVotes' | 'quorumVotes'>,
+): boolean {
+  return expectedVotes > nodes.length && versions.size < quorumVotes;
+}
+
+/** Returns why the vote of the quorum device would not count with that configuration, as a clause; null if it would. */
+export function whyDeviceIsLost(
+  { nodes, deviceAlgorithm }: Pick<CorosyncConf, 'nodes' | 'deviceAlgorithm'>,
+  status: { readonly nodes: readonly Pick<NodeStatus, 'mode' | 'protocol'>[] },
+): string | null {
+  if (deviceAlgorithm === 'lms' && nodes.length < 2) return 'with the algorithm lms it has no vote for a single node';
+  const hasOlder = status.nodes.some(({ mode, protocol }) => mode !== null && (protocol ?? 0) < firstRecordedVersion);
+  return hasOlder ? 'older agents do not count its vote while the votes change' : null;
+}
+
+/** Returns null if no agent runs here. */
+async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null> {
+  try {
+    return await new AgentClient(socket).get('/v1/status');
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code === 'HF_UNREACHABLE') return null;
+    throw error;
+  }
+}
+
+// ---- bringing a change to all nodes ----
+
+/** Changes the configuration here and, with --ssh, on the others. If one of them fails, all get the former one back. */
+async function change(before: CorosyncConf, next: Installation, self: ConfNode, { ssh }: SetupOptions): Promise<void> {
+  await uninterrupted(async (ended) => {
+    await withProgress('corosync', install(next, true, ended));
+    if (!ssh) return;
+    await joinAll(next, self).catch(async (error: unknown) => {
+      const former = { ...next, conf: withVersion(before, next.conf.version + 1) };
+      await install(former, true, new AbortController().signal);
+      const members = othersOf(former, self).filter(({ nodeId }) => former.with.includes(nodeId));
+      for (const node of members) await joinBySsh(node, former).catch((failure: Error) => warn(failure.message));
+      throw error;
+    });
+  });
+}
+
+/** Returns the other nodes, those in the ring first, because a new node may start only when all of them know it. */
+function othersOf({ conf, with: members }: Installation, self: ConfNode): readonly ConfNode[] {
+  const rank = ({ nodeId }: ConfNode) => (members.includes(nodeId) ? 0 : 1);
+  return conf.nodes.filter(({ nodeId }) => nodeId !== self.nodeId).sort((a, b) => rank(a) - rank(b));
+}
+
+async function joinAll(next: Installation, self: ConfNode): Promise<void> {
+  for (const node of othersOf(next, self)) await joinBySsh(node, next);
+}
+
+/** Says what was done, and prints the token with which the other nodes get the new configuration. */
+async function report(next: Installation, self: ConfNode, { json, ssh }: SetupOptions, done: string): Promise<void> {
+  const { clusterName: cluster, version } = next.conf;
+  const join = ssh ? [] : othersOf(next, self).map(({ name }) => name);
+  const token = join.length > 0 ? encodeToken(next) : null;
+  if (json) await printJson({ cluster, version, join, token });
+  else note(done);
+  if (!json && token !== null) {
+    const where = `on ${join.join(', ')}${join.length > 1 ? ', in this order' : ''}`;
+    note(`Now run 'holdfast cluster join' ${where}, and paste this token. It is as secret as a password.`);
+    await print(token);
+  }
+  for (const warning of fragility(next.conf)) warn(warning);
+}
+
+/** Prints on standard error, so that only the token is on standard output and can be piped. */
+function note(text: string): void {
+  output.stderr.write(`${printable(text)}\n`);
+}
+
+const sshMs = 180_000;
+
+async function joinBySsh({ name, addresses: [address = ''] }: ConfNode, next: Installation): Promise<void> {
+  const args = ['-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=10', `root@${address}`, 'holdfast cluster join'];
+  // Ssh may ask for a password on the terminal.
+  const child = spawn('ssh', args, { stdio: ['pipe', 'ignore', 'inherit'], timeout: sshMs });
+  child.stdin.on('error', () => undefined);
+  child.stdin.end(`${encodeToken(next)}\n`);
+  const [code, signal] = await withProgress(name, once(child, 'exit')).catch((error: Error) => [error.message]);
+  if (code === 0) return;
+  const message = `${name} has not taken over the configuration ('ssh root@${address} holdfast cluster join' ended with ${code ?? signal}): correct that, or leave out --ssh`;
+  throw new HoldfastError('HF_COROSYNC', message);
+}
+
+/**
+ * Reads the token from standard input. It is a secret, and all users of the machine can see the arguments of a command.
+ */
+function readToken(): Promise<string> {
+  return canAsk() ? readHidden('Paste the token (it is not shown): ') : readAll(process.stdin);
+}
+
+/** Runs an action that must be able to undo its changes. Ctrl-C and SIGTERM do not end it, but abort its signal. */
+async function uninterrupted<Result>(action: (ended: AbortSignal) => Promise<Result>): Promise<Result> {
+  const controller = new AbortController();
+  const end = () => controller.abort();
+  process.on('SIGINT', end).on('SIGTERM', end);
+  try {
+    return await action(controller.signal);
+  } finally {
+    process.off('SIGINT', end).off('SIGTERM', end);
+  }
+}

@@ -1,0 +1,53 @@
+/** `holdfast upgrade`: shows how far a rolling upgrade is, and finishes it. */
+
+import type { Command } from 'commander';
+import { HoldfastError } from '../../core/errors.js';
+import type { StatusReport, VersionStatus } from '../../status/report.js';
+import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import { changing, common, type Finish, run } from '../kit/command-line.js';
+import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
+
+export function addUpgradeCommands(program: Command, finish: Finish): void {
+  const upgrade = program.command('upgrade').description('show and finish a rolling upgrade of Holdfast');
+  upgrade
+    .command('status', { isDefault: true })
+    .description('show the version of each node, and whether a downgrade is still possible')
+    .action(async (_options, command: Command) => finish(await showUpgrade(common(command))));
+  changing(upgrade, 'finish', 'raise the cluster version now; after that, no node can be downgraded')
+    .option('--force', 'do not wait for unreachable nodes')
+    .action(async ({ force = false }: { readonly force?: boolean }, command: Command) => {
+      const done = (): string => 'the upgrade is finished: all features are available';
+      finish(await run(command, { path: '/v1/upgrade/finish', body: { force }, done }));
+    });
+}
+
+/** @returns the exit code 1 if a node is left out */
+async function showUpgrade({ socket, json }: CommonOptions): Promise<ExitCode> {
+  const status = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
+  const { versions } = status;
+  if (versions === undefined) {
+    const text = `the running agent (${status.version}) is older than this command: run 'systemctl restart holdfast'`;
+    throw new HoldfastError('HF_CONFLICT', text);
+  }
+  const nodes = status.nodes.map(({ name, version, protocol = null }) => ({ name, version, protocol }));
+  if (json) await printJson({ ...versions, nodes });
+  else await print([...nodeLines(status, versions), upgradeSentence(versions)].map(printable).join('\n'));
+  return versions.leftOut.length === 0 ? exitCodes.done : exitCodes.failed;
+}
+
+function nodeLines({ nodes }: StatusReport, { leftOut }: VersionStatus): string[] {
+  return nodes.map(({ name, version, protocol }) => {
+    if (protocol == null) return `${name}: unreachable, version unknown`;
+    const remark = leftOut.includes(name) ? ', LEFT OUT until it is upgraded' : '';
+    return `${name}: ${version ?? 'unknown release'}, protocol ${protocol}${remark}`;
+  });
+}
+
+/** Says whether a downgrade is possible, and for how long. */
+export function upgradeSentence({ cluster, downgradeTo, finishesInMs }: VersionStatus): string {
+  if (downgradeTo === null) return `cluster version ${cluster}: no downgrade to an earlier protocol is possible`;
+  const possible = `cluster version ${cluster}: nodes can still be downgraded to ${downgradeTo}`;
+  if (finishesInMs === null) return `${possible}, until an hour after the last node is upgraded`;
+  if (finishesInMs === 0) return `${possible}, until all nodes are reachable`;
+  return `${possible}, for about ${Math.ceil(finishesInMs / 60_000)} min or until 'holdfast upgrade finish'`;
+}

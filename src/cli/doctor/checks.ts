@@ -1,0 +1,405 @@
+/**
+ * The checks of `holdfast doctor`. Each is a function of facts that were collected before. The agent's own warnings are
+ * not checked again. Each of them names the check that it belongs to.
+ */
+
+import { list } from '../../core/names.js';
+import { type CorosyncConf, isDebianDefault } from '../../host/corosync/conf.js';
+import type { StatusReport, Warning } from '../../status/report.js';
+import { isUnderWay, runningOf } from '../../status/running.js';
+import { protectionLevel, protectionWarning } from '../../status/warnings.js';
+import { upgradeSentence } from '../cluster/upgrade.js';
+import type { WatchdogList } from '../watchdog/render.js';
+import type { CorosyncFacts } from './corosync-facts.js';
+
+export interface Facts extends CorosyncFacts {
+  /** Null if the agent does not answer. */
+  readonly status: StatusReport | null;
+  /** By corosync.conf, this machine is a witness. */
+  readonly isWitness: boolean;
+  /** Sentences that say why the agent does not answer, or would not start again. */
+  readonly agentProblems: readonly string[];
+  /** The state of the agent's unit, such as `enabled`; empty if there is none, null if systemd does not run here. */
+  readonly unitState: string | null;
+  readonly watchdogs: WatchdogList;
+  /** The programs that are configured to take the watchdog of the agent when they start. */
+  readonly rivals: readonly ('corosync' | 'systemd')[];
+  /** A warning if the state of this node does not survive a reset; else null. */
+  readonly volatileWarning: string | null;
+  readonly files: readonly FileFacts[];
+  /** Null if it is not known. */
+  readonly isClockSynchronized: boolean | null;
+  /** The kinds of sleep that systemd would put this node into, such as `suspend`; null if logind does not answer. */
+  readonly sleepModes: readonly string[] | null;
+  /** See host/drivers/libvirt/checks/moves.ts. */
+  readonly moveProblems: readonly Line[];
+  /** Sentences about the pulse disk of this node, see host/heartbeat-disk/storage-problems.ts. */
+  readonly diskProblems: readonly string[];
+  /** See start-guard.ts. Null if there are no VMs or containers to guard. */
+  readonly startGuardProblems: readonly string[] | null;
+}
+
+export interface FileFacts {
+  readonly path: string;
+  readonly userId: number;
+  readonly mode: number;
+  /** Only root may read it. */
+  readonly isSecret: boolean;
+}
+
+export interface Finding {
+  readonly check: string;
+  /** `good`: the check has found nothing. The other levels are those of `Warning`. */
+  readonly level: 'good' | Warning['level'];
+  readonly text: string;
+  readonly remedy: string | null;
+}
+
+/** A level, and a sentence in the form that `Warning` describes. */
+type Line = readonly [Warning['level'], string];
+
+interface Check {
+  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'start-guard';
+  /** Returns false if there is nothing to check, so that nothing is to be said. Default: true. */
+  readonly isNeeded?: (facts: Facts) => boolean;
+  /** Describes the state if nothing was found. */
+  readonly good: (facts: Facts) => string;
+  /** Returns why the result of the check is not known, or null. */
+  readonly unknown?: (facts: Facts) => string | null;
+  /** Finds what the agent does not warn about. */
+  readonly look?: (facts: Facts) => readonly Line[];
+}
+
+const withoutAgent = ({ status }: Facts): string | null => (status === null ? 'the agent does not answer' : null);
+const withoutCorosync = (facts: Facts): string | null =>
+  withoutAgent(facts) ?? (facts.status?.cluster.connected ? null : 'the agent does not reach corosync');
+const withoutConf = ({ corosyncConf }: Facts): string | null =>
+  corosyncConf === null ? 'corosync.conf cannot be read' : null;
+
+/** A witness needs no watchdog, and may sleep: it runs nothing that could run twice. */
+function runsResources({ status, isWitness }: Facts): boolean {
+  return status === null ? !isWitness : status.protection !== 'not needed (witness)';
+}
+
+export const checks: Readonly<Record<string, readonly Check[]>> = {
+  'Programs of this node': [
+    {
+      name: 'agent',
+      good: ({ status }) => `holdfastd ${status?.version} runs`,
+      look: ({ agentProblems }) => agentProblems.map((text) => ['problem', text]),
+    },
+    { name: 'corosync', good: () => 'corosync runs', look: lookAtCorosync },
+    {
+      name: 'boot',
+      good: () => 'systemd starts the agent at boot',
+      unknown: ({ unitState }) => (unitState === null ? 'systemd does not run here' : null),
+      look: ({ unitState }) => {
+        if (unitState === null || unitState === 'enabled') return [];
+        const state = unitState === '' ? 'there is no holdfast.service' : `holdfast.service is ${unitState}`;
+        return [['warning', `nothing starts the agent at boot (${state}): run 'systemctl enable holdfast'`]];
+      },
+    },
+  ],
+  Fencing: [
+    {
+      name: 'watchdog',
+      isNeeded: runsResources,
+      good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this machine, and no other program takes it`,
+      look: lookAtWatchdog,
+    },
+    {
+      name: 'sleep',
+      isNeeded: runsResources,
+      good: () => 'systemd neither suspends nor hibernates this node',
+      unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
+      look: lookAtSleep,
+    },
+    { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
+    { name: 'resets', good: () => 'all unexpected resets of this node are acknowledged', unknown: withoutAgent },
+  ],
+  Cluster: [
+    {
+      name: 'quorum',
+      good: ({ status }) => `${status?.cluster.votes} votes, and ${status?.cluster.quorumVotes} are needed`,
+      unknown: withoutCorosync,
+    },
+    {
+      name: 'links',
+      good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them work`,
+      unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
+      look: lookAtLinks,
+    },
+    {
+      name: 'disk',
+      isNeeded: ({ status }) => status !== null && status.pulseDisk !== null,
+      good: () =>
+        'all nodes hear each other through the disk, and nothing is known that would make it fail with the network',
+      unknown: ({ status }) => {
+        const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
+        return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
+      },
+      look: ({ diskProblems }) => diskProblems.map((text) => ['warning', text]),
+    },
+    {
+      name: 'fence-devices',
+      isNeeded: ({ status }) => status !== null && status.fenceDevices.length > 0,
+      good: () => 'every node that runs resources has a fence device that works',
+      look: lookAtFenceDevices,
+    },
+    {
+      name: 'encryption',
+      good: () => 'corosync accepts messages only from those who have its key',
+      unknown: withoutConf,
+      look: lookAtEncryption,
+    },
+    {
+      name: 'nodes',
+      good: () => 'all other nodes are present and protected',
+      unknown: withoutCorosync,
+      look: lookAtNodes,
+    },
+    {
+      name: 'versions',
+      good: ({ status }) =>
+        `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
+      unknown: withoutCorosync,
+      look: lookAtVersions,
+    },
+    {
+      name: 'services',
+      good: () => 'all run that should, and none starts by itself or runs twice',
+      unknown: withoutCorosync,
+      look: lookAtServices,
+    },
+    {
+      name: 'start-guard',
+      isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
+      good: () => 'this node refuses to start the VMs and containers that it does not own',
+      look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((text) => ['warning', text]),
+    },
+    {
+      name: 'moves',
+      isNeeded: runsResources,
+      good: () => 'nothing hinders the virtual machines that run here',
+      unknown: withoutCorosync,
+      look: ({ moveProblems }) => moveProblems,
+    },
+  ],
+  'This machine': [
+    {
+      name: 'store',
+      good: () => 'this node can store the state of the cluster, and keeps it over a reset',
+      unknown: withoutAgent,
+      look: ({ volatileWarning }) => (volatileWarning === null ? [] : [['warning', volatileWarning]]),
+    },
+    {
+      name: 'notifications',
+      good: () => "none has failed: 'holdfast notify test' tries them",
+      unknown: withoutAgent,
+    },
+    {
+      name: 'permissions',
+      good: () => 'only root can change the configuration and the store, or read the key of corosync',
+      look: ({ files }) => files.flatMap(lookAtFile),
+    },
+    {
+      name: 'clock',
+      good: () => 'it is synchronized',
+      unknown: ({ isClockSynchronized }) => (isClockSynchronized === null ? 'timedatectl does not answer' : null),
+      look: ({ isClockSynchronized }) => {
+        const text = "it is not synchronized, so the logs of the nodes do not match: run 'timedatectl set-ntp true'";
+        return isClockSynchronized === false ? [['warning', text]] : [];
+      },
+    },
+  ],
+};
+
+export function diagnose(facts: Facts): readonly Finding[] {
+  return Object.values(checks)
+    .flat()
+    .filter(({ isNeeded }) => isNeeded?.(facts) ?? true)
+    .flatMap((check) => {
+      const told = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
+      const lines = [...told.map(({ level, text }): Line => [level, text]), ...(check.look?.(facts) ?? [])];
+      const found = lines.map(([level, sentence]) => ({ check: check.name, level, ...inParts(sentence) }));
+      return found.some(({ level }) => level !== 'note') ? found : [verdict(check, facts), ...found];
+    });
+}
+
+/** Separates the remedy, which follows the last colon of a sentence. */
+function inParts(sentence: string): Pick<Finding, 'text' | 'remedy'> {
+  const at = sentence.lastIndexOf(': ');
+  return at < 0 ? { text: sentence, remedy: null } : { text: sentence.slice(0, at), remedy: sentence.slice(at + 2) };
+}
+
+/** Returns the finding of a check that has found nothing wrong. */
+function verdict({ name, good, unknown }: Check, facts: Facts): Finding {
+  const why = unknown?.(facts) ?? null;
+  if (why !== null) return { check: name, level: 'note', text: `not known, because ${why}`, remedy: null };
+  return { check: name, level: 'good', text: good(facts), remedy: null };
+}
+
+// ---- corosync ----
+
+function lookAtCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
+  if (confProblem !== null) return [['problem', confProblem]];
+  if (corosyncConf !== null && isDebianDefault(corosyncConf)) {
+    return [['problem', "this machine is in no cluster: run 'holdfast cluster create', or 'holdfast cluster join'"]];
+  }
+  if (status !== null || neighbours !== null) return [];
+  if (corosyncConf === null) {
+    return [['problem', 'corosync has no configuration: make a cluster, or copy corosync.conf from another node']];
+  }
+  return [['problem', "corosync does not answer: run 'systemctl start corosync', or look in its journal"]];
+}
+
+function linksIn({ nodes }: CorosyncConf): number {
+  return Math.max(0, ...nodes.map(({ addresses }) => addresses.length));
+}
+
+function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null {
+  if (neighbours === null) return 'corosync does not answer';
+  const missing = (corosyncConf?.nodes.length ?? 0) - 1 - [...neighbours.matchAll(/^nodeid: \d+ reachable/gm)].length;
+  return missing > 0 ? `corosync does not reach ${missing} of the other nodes` : null;
+}
+
+function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
+  const lines: Line[] = [];
+  const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
+  if (isolated.length > 0) {
+    lines.push(['problem', `all links to ${list(isolated)} are down: check the cables and switches`]);
+  }
+  if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksIn(corosyncConf) < 2) {
+    const text = 'corosync has a single link, so one cable or switch can cut off a node';
+    lines.push(['warning', `${text}: add a second network (ring1_addr in corosync.conf)`]);
+  }
+  // Corosync lists only the nodes that it reaches. So these links are broken, and another one works.
+  const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
+  const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
+  if (pairs.length > 0) lines.push(['warning', `corosync has no connection ${list(pairs)}: check that network`]);
+  return lines;
+}
+
+function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
+  const { fenceDevices = [], nodes = [] } = status ?? {};
+  const without = nodes
+    .filter(({ name, isWitness }) => !isWitness && !fenceDevices.some(({ node }) => node === name))
+    .map(({ name }) => name);
+  const addresses = (corosyncConf?.nodes ?? []).flatMap((node) => node.addresses);
+  // Most networks have such prefixes, and a wrong guess only costs a note.
+  const networkOf = (address: string): string => address.slice(0, address.lastIndexOf('.') + 1);
+  const shared = fenceDevices.filter(({ parameters: { ip = '' } }) => {
+    return ip !== null && networkOf(ip) !== '' && addresses.some((address) => networkOf(address) === networkOf(ip));
+  });
+  const lines: Line[] = [];
+  if (without.length > 0) {
+    const text = `${list(without)} ${without.length === 1 ? 'has' : 'have'} no fence device, so services start elsewhere only a minute after a loss`;
+    lines.push(['note', `${text}: run 'holdfast fence add'`]);
+  }
+  if (shared.length > 0) {
+    const text = `corosync and the fence device${shared.length === 1 ? '' : 's'} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
+    lines.push(['note', `${text}: connect the devices to another switch if you can`]);
+  }
+  return lines;
+}
+
+function lookAtEncryption({ status, corosyncConf }: Facts): Line[] {
+  if (corosyncConf === null || corosyncConf.isAuthenticated || isDebianDefault(corosyncConf)) return [];
+  const remedy =
+    'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key of corosync-keygen to all nodes';
+  const secrets = status?.fenceDevices.length ? ', and read the passwords of the fence devices' : '';
+  return [['warning', `anybody on the network of corosync can make services run twice${secrets}: ${remedy}`]];
+}
+
+// ---- the watchdog ----
+
+const rivalTexts = {
+  corosync: 'corosync takes it at its next start: set watchdog_device to off in corosync.conf',
+  systemd: 'systemd takes it at the next boot: set RuntimeWatchdogSec=0 in system.conf',
+} as const;
+
+function lookAtWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
+  const lines: Line[] = notes.map((note) => ['warning', note]);
+  if (status?.disarm) {
+    lines.push([
+      'warning',
+      "the cluster is disarmed, so lost services stay lost: run 'holdfast arm' when you are done",
+    ]);
+  }
+  if (choice === null) return lines;
+  const { device, protection, problem, holder } = choice;
+  // A running agent has its own warning about this.
+  const warning = status === null ? protectionWarning(protection, device, problem) : null;
+  if (warning !== null) lines.push([protectionLevel(protection), warning]);
+  if (holder !== null) lines.push(['problem', holder]);
+  else lines.push(...rivals.map((rival): Line => ['warning', `${device} is free, but ${rivalTexts[rival]}`]));
+  if (watchdogs.some((each) => each.device === device && each.nowayout)) {
+    const text = `${device} cannot be stopped, so this node is reset if its agent stops for more than 10 minutes`;
+    lines.push(['note', `${text}: if you do not want that, load the driver with nowayout=0`]);
+  }
+  return lines;
+}
+
+/** A watchdog does not count while its node sleeps, so the node outlives its lease. */
+function lookAtSleep({ sleepModes }: Facts): Line[] {
+  if (sleepModes === null || sleepModes.length === 0) return [];
+  const text = `systemd allows ${list(sleepModes)} here, and on resume this node's resources would briefly run twice`;
+  const settings = 'AllowSuspend, AllowHibernation, AllowHybridSleep and AllowSuspendThenHibernate';
+  return [['warning', `${text}: set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`]];
+}
+
+// ---- nodes and files ----
+
+function lookAtNodes({ status }: Facts): Line[] {
+  if (!status?.cluster.connected) return [];
+  const others = status.nodes.filter(({ nodeId, state }) => nodeId !== status.local.nodeId && state !== 'gone');
+  const faults = others.flatMap(({ name, mode, protection, storeOk }) => {
+    if (mode === null) return [`${name} is missing`];
+    if (protection?.startsWith('UNPROTECTED')) return [`${name} is ${protection}`];
+    return storeOk === false ? [`${name} cannot write to its disk`] : [];
+  });
+  return faults.length === 0 ? [] : [['warning', `${list(faults)}: run 'holdfast doctor' there`]];
+}
+
+/** More lines than this would hide the others. */
+const maxServices = 5;
+
+function lookAtServices({ status }: Facts): Line[] {
+  // Without quorum, this node does not know what runs elsewhere. It has a problem of its own then.
+  if (!status?.cluster.connected || !status.cluster.quorate) return [];
+  const { missing } = runningOf(status);
+  // Without the detail: it may name values of parameters, and what this prints often goes to a log.
+  const lines = missing.slice(0, maxServices).map((service): Line => {
+    const { sid, state, node } = service;
+    const where = node === null ? '' : ` on ${node}`;
+    const text = `${sid} should run and does not (${state}${where})`;
+    return [isUnderWay(service, status) ? 'warning' : 'problem', `${text}: run 'holdfast explain ${sid}'`];
+  });
+  const more = missing.length - maxServices;
+  return more > 0
+    ? [...lines, ['problem', `${more} more services should run and do not: see 'holdfast status'`]]
+    : lines;
+}
+
+function lookAtVersions({ status }: Facts): Line[] {
+  const heard = (status?.nodes ?? []).filter(({ mode }) => mode !== null);
+  // Two releases call themselves 0.1.0, and only their protocol tells them apart.
+  const labelOf = ({ version, protocol }: (typeof heard)[number]): string =>
+    `${version ?? 'an unknown one'}${protocol == null ? '' : ` with protocol ${protocol}`}`;
+  const labels = [...new Set(heard.map(labelOf))];
+  if (labels.length < 2) return [];
+  const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);
+  const texts = labels.map((label) => `${label} on ${list(nodesWith(label))}`);
+  return [['warning', `the agents have different versions (${texts.join('; ')}): upgrade all nodes to the newest`]];
+}
+
+const writableByOthers = 0o022;
+const openToOthers = 0o077;
+
+function lookAtFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
+  const excess = mode & (isSecret ? openToOthers : writableByOthers);
+  if (userId !== 0) return [['problem', `${path} belongs to another user than root: run 'chown root ${path}'`]];
+  if (excess === 0) return [];
+  const verb = (excess & writableByOthers) === 0 ? 'read' : 'change';
+  return [['problem', `users other than root can ${verb} ${path}: run 'chmod ${isSecret ? 'go=' : 'go-w'} ${path}'`]];
+}

@@ -1,0 +1,56 @@
+/** Reads corosync's configuration, and asks its programs about this node. The agent is not needed for that. */
+
+import { dirname, join } from 'node:path';
+import { HoldfastError } from '../../core/errors.js';
+import { type CorosyncConf, parseConf } from '../../host/corosync/conf.js';
+import { readPart } from '../../host/os/files.js';
+import { runProcess } from '../../host/os/process.js';
+
+export interface CorosyncFacts {
+  /** Null if there is no corosync.conf, or a faulty one. */
+  readonly corosyncConf: CorosyncConf | null;
+  /** A sentence that says why corosync would not start again; null if there is a good corosync.conf or none at all. */
+  readonly confProblem: string | null;
+  /** The output of `corosync-cfgtool -n`; null if corosync does not answer. */
+  readonly neighbours: string | null;
+}
+
+/** Enough for the nodes and links of the largest cluster. */
+const maxOutputBytes = 262_144;
+
+export async function corosyncFacts(): Promise<
+  CorosyncFacts & { readonly confPath: string; readonly keyPath: string }
+> {
+  // Corosync itself uses this variable.
+  const confPath = process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf';
+  const { corosyncConf, confProblem } = await readPart(confPath, 'head', maxOutputBytes).then(
+    ({ text }) => corosyncConfiguration(text),
+    () => ({ corosyncConf: null, confProblem: null }),
+  );
+  const keyPath = corosyncConf?.keyFile ?? join(dirname(confPath), 'authkey');
+  return { corosyncConf, confProblem, neighbours: await outputOf('corosync-cfgtool', '-n'), confPath, keyPath };
+}
+
+function corosyncConfiguration(text: string): Pick<CorosyncFacts, 'corosyncConf' | 'confProblem'> {
+  try {
+    return { corosyncConf: parseConf(text), confProblem: null };
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    return { corosyncConf: null, confProblem: error.message };
+  }
+}
+
+/** Returns the addresses of all links, of this node and of others. */
+export function linkAddresses({ corosyncConf, neighbours }: CorosyncFacts): string[] {
+  // The configuration may have names instead.
+  const present = [...(neighbours ?? '').matchAll(/\((\S+)->/g)].map(([, own = '']) => own);
+  return [...new Set([...present, ...(corosyncConf?.nodes ?? []).flatMap(({ addresses }) => addresses)])];
+}
+
+/** Returns what a program has printed; null if it has failed, is missing, or does not end in time. */
+export async function outputOf(file: string, ...args: readonly string[]): Promise<string | null> {
+  const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
+  const limits = { timeoutMs: 5_000, killGraceMs: 500, keepBytes: maxOutputBytes };
+  const end = await runProcess({ file, args, environment, ...limits });
+  return end.kind === 'exit' && end.status === 0 ? end.stdout.trim() : null;
+}

@@ -1,0 +1,97 @@
+/** Declares `holdfast fence`. */
+
+import { type Command, Option } from 'commander';
+import { limits } from '../../core/state/cluster-state.js';
+import { segment } from '../kit/agent-client.js';
+import {
+  changing,
+  collect,
+  common,
+  type Finish,
+  parseInteger,
+  parsePairs,
+  parseUnset,
+  run,
+  withTimeout,
+  withUnset,
+} from '../kit/command-line.js';
+import { readParameters } from '../kit/parameters.js';
+import { readSecrets } from '../kit/question.js';
+
+interface DeviceOptions {
+  readonly level?: number;
+  readonly secret?: readonly string[];
+  readonly from?: readonly string[];
+}
+
+function levelOption(description: string): Option {
+  return new Option('--level <number>', description).argParser((text) =>
+    parseInteger('--level', text, 1, limits.fenceLevel),
+  );
+}
+
+const secretOption = (): Option =>
+  new Option('--secret <name>', 'ask for the value of this parameter, without showing it; may be repeated').argParser(
+    collect,
+  );
+
+async function parametersOf(
+  typed: readonly string[],
+  { secret = [], from = [] }: DeviceOptions,
+): Promise<Record<string, string>> {
+  return { ...parsePairs('parameter', [...typed, ...(await readParameters(from))]), ...(await readSecrets(secret)) };
+}
+
+export function addFenceCommands(program: Command, finish: Finish): void {
+  const fence = program.command('fence').description('manage the devices that switch nodes off, such as BMCs');
+  fence
+    .command('list')
+    .alias('status')
+    .description('show the fence devices, and whether they work')
+    .action(async (_options, command: Command) =>
+      finish(await (await import('./list.js')).listFenceDevices(common(command))),
+    );
+  fence
+    .command('scan')
+    .description('find the BMC of this machine, and show the command that adds it')
+    .action(async (_options, command: Command) => finish(await (await import('./list.js')).scanFence(common(command))));
+  addDeviceCommands(fence, finish);
+  withTimeout(
+    fence
+      .command('validate <node>')
+      .description('empty a node, and have its fence devices switch it off and on, to prove that they work')
+      .addOption(levelOption('only the devices of this level'))
+      .option('--yes', 'do not ask before the node is switched off'),
+  ).action(async (node: string, { level, yes, timeout }, command: Command) => {
+    const { validateFence } = await import('./validate.js');
+    const options = { ...common(command), yes: yes === true, timeoutMs: timeout };
+    finish(await validateFence(node, level === undefined ? options : { ...options, level }));
+  });
+}
+
+function addDeviceCommands(fence: Command, finish: Finish): void {
+  changing(fence, 'add <node> <name=value...>', 'add a device that switches this node off')
+    .option('--agent <name>', 'the fence agent', 'fence_ipmilan')
+    .addOption(levelOption('the lowest level is used first; all devices of a level are used together').default(1))
+    .addOption(secretOption())
+    .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
+    .action(async (node: string, typed: readonly string[], options, command: Command) => {
+      const { agent, level } = options;
+      const body = { node, agent, level, parameters: await parametersOf(typed, options) };
+      finish(await run(command, { path: '/v1/fence-devices', body, done: (id) => `${id} was added` }));
+    });
+  withUnset(changing(fence, 'set <device> [name=value...]', 'change a device, such as node3/1'), 'a parameter')
+    .addOption(levelOption('the new level'))
+    .addOption(secretOption())
+    .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
+    .action(async (id: string, typed: readonly string[], options, command: Command) => {
+      const { level } = options;
+      const changes = { parameters: await parametersOf(typed, options), unset: parseUnset(options) ?? [] };
+      const body = level === undefined ? changes : { ...changes, level };
+      finish(await run(command, { path: `/v1/fence-devices/${segment(id)}`, body, done: () => `${id} was changed` }));
+    });
+  changing(fence, 'remove <device>', 'remove a device').action(async (id: string, _options, command: Command) => {
+    const path = `/v1/fence-devices/${segment(id)}/remove`;
+    finish(await run(command, { path, body: {}, done: () => `${id} was removed` }));
+  });
+}

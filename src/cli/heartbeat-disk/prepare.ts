@@ -1,0 +1,97 @@
+/** `holdfast disk prepare`: makes a pulse disk of an empty one. Other processes touch it, because it may hang for ever. */
+
+import { resolve } from 'node:path';
+import { HoldfastError } from '../../core/errors.js';
+import { defaultConfigFile } from '../../host/config.js';
+import { readClusterFiles } from '../../host/corosync/setup.js';
+import { pulseDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
+import { deviceRefusal, storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
+import { runProcess } from '../../host/os/process.js';
+import { packageFile } from '../../host/package-files.js';
+import { noCluster } from '../cluster/setup.js';
+import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
+import { section } from '../render.js';
+
+const diskProgram = packageFile('build/Release/holdfast-disk');
+/** A disk that takes longer is of no use for pulses. */
+const timeoutMs = 60_000;
+
+/**
+ * @param corosyncDirectory for tests
+ * @param root prefix of /proc, /sys, /dev and /run, for tests
+ */
+export async function prepareDisk(
+  typed: string,
+  json: boolean,
+  corosyncDirectory?: string,
+  root = '/',
+): Promise<ExitCode> {
+  const path = resolve(typed);
+  if (process.getuid?.() !== 0) {
+    throw new HoldfastError('HF_FORBIDDEN', `the pulse disk ${path} can only be prepared by root: run this as root`);
+  }
+  const hidden = sandboxProblem(path);
+  if (hidden !== null) throw new HoldfastError('HF_CONFLICT', `the pulse disk ${path} ${hidden}`);
+  const { conf } = await readClusterFiles(corosyncDirectory);
+  if (conf === null) throw noCluster();
+  const unfit = await deviceRefusal(path, root);
+  if (unfit !== null) throw new HoldfastError('HF_CONFLICT', unfit);
+  const result = await withProgress(path, prepare(path, conf.clusterName));
+  if (result !== 'prepared' && result !== 'ready') throw refusal(path, result);
+  const unchanged = result === 'ready';
+  // Laboratories may use storage that is of no use elsewhere.
+  const links = conf.nodes.flatMap(({ addresses }) => addresses);
+  const warnings = await storageProblems(path, links, root);
+  if (json) await printJson({ path, cluster: conf.clusterName, unchanged, warnings });
+  else {
+    const done = unchanged ? 'is prepared already' : 'is prepared';
+    await print(`the pulse disk ${printable(path)} ${done} for the cluster ${printable(conf.clusterName)}`);
+    const steps = [
+      `add this line to ${defaultConfigFile}: pulseDisk = ${printable(JSON.stringify(path))}`,
+      'run this: systemctl restart holdfast',
+    ];
+    await print(section('to use it, do this on all nodes', steps).join('\n'));
+    for (const warning of warnings) warn(warning);
+  }
+  return exitCodes.done;
+}
+
+/** Returns `prepared`, `ready`, or a problem (native/pulse_disk/problems.h). */
+async function prepare(path: string, clusterName: string): Promise<string> {
+  // blkid also finds what is at the end of a disk.
+  const found = await run(path, 'blkid', ['-p', '-o', 'export', path]);
+  const signature = found.status === 8 ? 'several signatures' : signatureIn(found.stdout);
+  if (signature !== null) return `signature ${signature}`;
+  return (await run(path, diskProgram, ['--prepare', path, clusterName])).stdout.trim();
+}
+
+/** Returns the first thing that blkid has found on the disk. Of an empty partition, it only tells where that is. */
+function signatureIn(output: string): string | null {
+  const values = output.split('\n').filter((line) => line !== '' && !/^(DEVNAME|PART_ENTRY_\w+)=/.test(line));
+  return values.find((line) => /^(PT)?TYPE=/.test(line))?.replace(/.*=/, '') ?? values[0] ?? null;
+}
+
+/** @throws HF_ADDON, HF_OUTCOME_UNKNOWN */
+async function run(path: string, file: string, args: readonly string[]) {
+  const environment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
+  const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: 65_536 });
+  if (end.kind === 'exit') return end;
+  if (end.kind === 'unstartable') {
+    throw new HoldfastError(
+      'HF_ADDON',
+      `${file} cannot be started (${end.code}): install util-linux and holdfast again`,
+    );
+  }
+  const message = `the pulse disk ${path} does not answer: check the storage and the way to it, and repeat this`;
+  throw new HoldfastError('HF_OUTCOME_UNKNOWN', message);
+}
+
+function refusal(path: string, problem: string): HoldfastError {
+  if (problem === 'missing') {
+    const message = `there is no ${path}: name a block device, or a directory on a file system that all nodes share`;
+    return new HoldfastError('HF_NOT_FOUND', message);
+  }
+  // A write that failed may have been made in part.
+  const code = problem.startsWith('write') ? 'HF_OUTCOME_UNKNOWN' : 'HF_CONFLICT';
+  return new HoldfastError(code, `the pulse disk ${path} ${pulseDiskProblem(path, problem)}`);
+}

@@ -1,0 +1,126 @@
+/** `holdfast disk`: shows the pulse disk, and which storage could be one. */
+
+import { list } from '../../core/names.js';
+import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
+import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
+import type { DiskCandidate, DiskReport, NodePulseDisk } from '../../status/report.js';
+import { corosyncFacts, linkAddresses } from '../doctor/corosync-facts.js';
+import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import {
+  type ExitCode,
+  exitCodes,
+  type Paint,
+  paintFor,
+  print,
+  printable,
+  printJson,
+  warn,
+  withProgress,
+} from '../kit/output.js';
+import { pulseDiskLine, section, verdictOnDisk } from '../render.js';
+
+/** A candidate that this node has examined. */
+export interface ExaminedCandidate extends DiskCandidate {
+  /** The reasons that would make it useless, as sentences with a remedy. */
+  readonly problems: readonly string[];
+  /** The slowest of three writes; null if it was not measured, as on block devices. */
+  readonly writeMs: number | null;
+}
+
+export interface ExaminedDisks extends DiskReport {
+  readonly candidates: readonly ExaminedCandidate[];
+}
+
+export async function listDisks({ socket, json }: CommonOptions): Promise<ExitCode> {
+  const report = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/disks'));
+  const disks = { ...report, candidates: await withProgress('the storage', examine(report.candidates)) };
+  if (json) await printJson(disks);
+  else await print(renderDisks(disks, paintFor()).join('\n'));
+  const isFaulty = report.pulseDisk !== null && verdictOnDisk(report.pulseDisk) !== 'OK';
+  return isFaulty ? exitCodes.failed : exitCodes.done;
+}
+
+async function examine(candidates: readonly DiskCandidate[]): Promise<ExaminedCandidate[]> {
+  const links = linkAddresses(await corosyncFacts());
+  return Promise.all(
+    candidates.map(async (candidate) => {
+      const { path, against, missingOn } = candidate;
+      if (against.length > 0 || missingOn.length > 0) return { ...candidate, problems: [], writeMs: null };
+      const problems = await storageProblems(path, links);
+      // Writing to a device would damage the data on it.
+      const took = path.startsWith('/dev/') ? null : await measureWrite(path);
+      if (took !== 'late') return { ...candidate, problems, writeMs: took };
+      const late = `${path} does not answer: check the storage and the way to it`;
+      return { ...candidate, problems: [...problems, late], writeMs: null };
+    }),
+  );
+}
+
+// ---- the page ----
+
+/** More lines than this would hide the others. */
+const maxUnsuitable = 10;
+
+export function renderDisks({ pulseDisk, candidates }: ExaminedDisks, paint: Paint): readonly string[] {
+  const others = candidates.filter(({ path }) => pulseDisk?.nodes.every((node) => node.path !== path) ?? true);
+  const suitable = others.filter(({ against, missingOn }) => against.length === 0 && missingOn.length === 0);
+  const unsuitable = others.filter((candidate) => !suitable.includes(candidate));
+  const rest = unsuitable.length - maxUnsuitable;
+  const lines = [
+    ...(pulseDisk === null ? ['no node has a pulse disk'] : pulseDiskLine({ pulseDisk }, paint)),
+    ...(pulseDisk?.nodes ?? []).map((node) => `\t${nodeLine(node, paint)}`),
+    ...group(
+      'storage that all nodes have',
+      suitable.flatMap((candidate) => suitableLines(candidate, paint)),
+    ),
+    ...group('storage that cannot be the pulse disk now', [
+      ...unsuitable.slice(0, maxUnsuitable).map(unsuitableLine),
+      ...(rest > 0 ? [`${rest} more: --json lists them`] : []),
+    ]),
+  ];
+  return pulseDisk === null ? [...lines, ...nextStep(suitable)] : lines;
+}
+
+function group(heading: string, lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : section(heading, lines);
+}
+
+function nodeLine({ node, state, path, tookMs, problem }: NodePulseDisk, paint: Paint): string {
+  const where = path === null ? '' : `${path} `;
+  const texts: Readonly<Record<NodePulseDisk['state'], string>> = {
+    ok: `${where}${paint('good', 'OK')}${tookMs === null ? '' : ` (${Math.ceil(tookMs)} ms)`}`,
+    failed: `${where}${paint('bad', 'FAILED')}: it ${problem}`,
+    other: `${where}${paint('bad', 'is another disk')} than on the other nodes`,
+    none: paint('notable', 'none is configured'),
+    outdated: paint('notable', 'its agent knows no pulse disks'),
+    unknown: `${where}${paint('notable', 'UNKNOWN')}: no other node confirms that it is heard through the disk`,
+  };
+  return `${printable(node)}: ${texts[state]}`;
+}
+
+function suitableLines({ id, path, writeMs, problems }: ExaminedCandidate, paint: Paint): readonly string[] {
+  const facts = [
+    ...(path.endsWith(id) ? [] : [id]),
+    ...(writeMs === null ? [] : [`a write takes ${Math.ceil(writeMs)} ms`]),
+  ];
+  return [
+    printable(`${path}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}`),
+    ...problems.map((problem) => `\t${paint('notable', 'WARNING:')} ${printable(problem)}`),
+  ];
+}
+
+function unsuitableLine({ path, against, missingOn }: DiskCandidate): string {
+  const missing = missingOn.length === 0 ? [] : [`it is missing on ${list(missingOn)}`];
+  return printable(`${path}: ${[...against, ...missing].join('; ')}`);
+}
+
+function nextStep(suitable: readonly ExaminedCandidate[]): readonly string[] {
+  const best = suitable.find(({ problems }) => problems.length === 0);
+  if (best === undefined) {
+    return ["no storage was found that suits: 'man holdfast' says what does, under THE PULSE DISK"];
+  }
+  const { path } = best;
+  const typed = /^[\w./:@+-]+$/.test(path) ? path : `'${printable(path).replaceAll("'", "'\\''")}'`;
+  // The answer of that command says how to go on.
+  return [`to use the first one that suits, run this on one node: holdfast disk prepare ${typed}`];
+}

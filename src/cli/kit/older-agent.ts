@@ -1,0 +1,98 @@
+/**
+ * Copes with a running agent that is older than this command, as it is between a package upgrade and the agent's restart.
+ * Its answers are completed where that is possible. Everything else ends in one error that says to restart the agent.
+ */
+
+import type { Acts, Reads } from '../../api/answers.js';
+import { packageVersion } from '../../api/version.js';
+import type { CheckReport, DecisionAnswer } from '../../control/control.js';
+import { HoldfastError } from '../../core/errors.js';
+import type { Preview } from '../../core/explain/preview.js';
+import type { NodeStatus, StatusReport, Warning } from '../../status/report.js';
+
+/** @param announced the value of the version header */
+export function isOlderVersion(announced: unknown): boolean {
+  return typeof announced !== 'string' || announced.localeCompare(packageVersion, 'en', { numeric: true }) < 0;
+}
+
+/** @param consequence continues the sentence after "and" */
+export function olderAgentSentence(consequence: string): string {
+  return `the running agent is older than this command, and ${consequence}: restart it with 'systemctl restart holdfast'`;
+}
+
+export function unsupportedByAgent(): HoldfastError {
+  return new HoldfastError('HF_CONFLICT', olderAgentSentence('does not support this'));
+}
+
+/** An older agent rejects a field that it does not know in the same way as a wrong value, so both causes are named. */
+export function rejectedByAgent({ code, message }: HoldfastError): HoldfastError {
+  return new HoldfastError(code, `${message}; ${olderAgentSentence('may not support this')}`);
+}
+
+/** What the current command has done with an older agent. One process runs one command at a time. */
+export const olderAgentContact = { hasAnswered: false, hasCommitted: false };
+
+/** Returns the error to report instead of a crash that followed an answer of an older agent; otherwise null. */
+export function crashFromOlderAgent(): HoldfastError | null {
+  if (!olderAgentContact.hasAnswered) return null;
+  if (!olderAgentContact.hasCommitted) return unsupportedByAgent();
+  const consequence = 'the change may have been made only in part, so check before you repeat it';
+  return new HoldfastError('HF_OUTCOME_UNKNOWN', olderAgentSentence(consequence));
+}
+
+/** Stands in for a list that the agent does not report. It renders as empty, but JSON omits it: unknown is not "none". */
+const unreported: readonly never[] = Object.freeze(Object.assign([], { toJSON: () => undefined }));
+
+export function isReported(list: readonly unknown[]): boolean {
+  return list !== unreported;
+}
+
+// Each default is true of an agent that lacks the field, or means "unknown".
+const statusDefaults = {
+  cutOff: null,
+  pulseDisk: null,
+  fenceDevices: [],
+  losses: unreported,
+  lostSupplies: unreported,
+  incidents: unreported,
+} satisfies Partial<StatusReport>;
+
+const nodeDefaults = {
+  heardOnDiskOnly: false,
+  power: null,
+  staying: unreported,
+  empty: null,
+  otherGuests: null,
+  quorumLeft: null,
+} satisfies Partial<NodeStatus>;
+
+const restartWarning: Warning = { about: 'agent', level: 'warning', text: olderAgentSentence('may report less') };
+
+function completeStatus(report: StatusReport): StatusReport {
+  return {
+    ...statusDefaults,
+    ...report,
+    nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
+    warnings: [...report.warnings, restartWarning],
+  };
+}
+
+function completeDecisions(answer: DecisionAnswer): DecisionAnswer {
+  return { ...answer, decisions: answer.decisions.map((decision) => ({ ...decision, by: decision.by ?? null })) };
+}
+
+export function completePreview(preview: Preview): Preview {
+  return { ...preview, staying: preview.staying ?? unreported };
+}
+
+type Completions<Answers> = { readonly [Path in keyof Answers]?: (answer: Answers[Path]) => Answers[Path] };
+
+/** A field that is added to an answer needs a default here, unless its readers cope with its absence. */
+export const readCompletions: Completions<Reads> = {
+  '/v1/status': completeStatus,
+  '/v1/decisions': completeDecisions,
+};
+
+export const actCompletions: Completions<Acts> = {
+  '/v1/check': (report: CheckReport) => ({ ...report, warnings: report.warnings ?? unreported }),
+};

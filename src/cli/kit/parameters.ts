@@ -1,0 +1,71 @@
+import { type FileHandle, open } from 'node:fs/promises';
+import { HoldfastError } from '../../core/errors.js';
+import { limits } from '../../core/state/cluster-state.js';
+
+/** The longest value, with a byte order mark and a line end. */
+const maxBytes = limits.text + 5;
+const standardInput = '/dev/stdin';
+
+/**
+ * Reads the values of parameters from files, because what is typed stands in the history of the shell and in the list of
+ * processes.
+ * @param pairs each NAME=FILE; `-` as the file is standard input
+ * @returns the same as NAME=VALUE, without the line end at the end of the file
+ * @throws HF_ARGUMENT
+ */
+export async function readParameters(pairs: readonly string[] = []): Promise<readonly string[]> {
+  const read: string[] = [];
+  // One after the other: standard input has only one value.
+  for (const pair of pairs) {
+    const at = pair.indexOf('=');
+    if (at < 1 || at === pair.length - 1) {
+      throw new HoldfastError('HF_ARGUMENT', `the parameter "${pair}" must be written NAME=FILE`);
+    }
+    const name = pair.slice(0, at);
+    const file = pair.slice(at + 1);
+    read.push(`${name}=${await readValue(name, file === '-' ? standardInput : file)}`);
+  }
+  return read;
+}
+
+async function readValue(name: string, path: string): Promise<string> {
+  const refuse = (why: string) =>
+    new HoldfastError('HF_ARGUMENT', `the parameter ${name} cannot be read from ${path}: ${why}`);
+  const bytes = await readStart(path).catch((error: NodeJS.ErrnoException) => {
+    throw refuse(`the system says ${error.code ?? error.message}; check the name of the file and its permissions`);
+  });
+  if (bytes.length > maxBytes) throw refuse(`it has more than ${limits.text} bytes; name a file with only the value`);
+  const text = decode(bytes)?.replace(/\r?\n$/, '');
+  if (text === undefined) throw refuse('it is not UTF-8 text; save it as UTF-8');
+  // More likely, the program that should have written the value has failed.
+  if (text === '') throw refuse(`it is empty; for an empty value, write ${name}=`);
+  return text;
+}
+
+/** Returns at most one byte more than a value may have. The file may be a pipe, such as `<(pass show db)`. */
+async function readStart(path: string): Promise<Buffer> {
+  const file = await open(path);
+  try {
+    return await fill(file, Buffer.alloc(maxBytes + 1));
+  } finally {
+    await file.close();
+  }
+}
+
+async function fill(file: FileHandle, buffer: Buffer): Promise<Buffer> {
+  let length = 0;
+  for (let count = -1; count !== 0 && length < buffer.length; length += count) {
+    count = (await file.read(buffer, length, buffer.length - length, null)).bytesRead;
+  }
+  return buffer.subarray(0, length);
+}
+
+/** Returns undefined for anything but UTF-8 text. Drops a byte order mark. */
+function decode(bytes: Buffer): string | undefined {
+  try {
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    return text.includes('\0') ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}

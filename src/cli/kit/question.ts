@@ -1,0 +1,53 @@
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { Writable } from 'node:stream';
+import { text as readAll } from 'node:stream/consumers';
+import { HoldfastError } from '../../core/errors.js';
+import { output } from './output.js';
+
+/** The input of the terminal. Tests replace it. */
+export const terminal: { input: NodeJS.ReadableStream & { readonly isTTY?: boolean } } = { input: process.stdin };
+
+/** True if there is somebody who can be asked. */
+export function canAsk(): boolean {
+  return terminal.input.isTTY === true;
+}
+
+/** Asks a question that only "y" or "yes" answers with yes. The question does not get mixed up with the result. */
+export async function isConfirmed(question: string): Promise<boolean> {
+  output.stderr.write(`${question} [y/N] `);
+  const lines = createInterface({ input: terminal.input });
+  const answer = await Promise.race([
+    once(lines, 'line').then(([line]) => String(line)),
+    once(lines, 'close').then(() => ''),
+  ]);
+  lines.close();
+  return /^y(es)?$/i.test(answer.trim());
+}
+
+/** Reads a line that is not shown while it is typed. */
+export async function readHidden(prompt: string): Promise<string> {
+  output.stderr.write(prompt);
+  const silent = new Writable({ write: (_chunk, _encoding, written) => written() });
+  const lines = createInterface({ input: terminal.input, output: silent, terminal: true });
+  const [line] = await Promise.race([once(lines, 'line'), once(lines, 'close')]);
+  lines.close();
+  output.stderr.write('\n');
+  return String(line ?? '');
+}
+
+/**
+ * Asks for the values of these parameters, because what is typed on the command line is seen by all users of the machine. Without
+ * a terminal, standard input has one line for each.
+ * @throws HF_ARGUMENT if a value is missing
+ */
+export async function readSecrets(names: readonly string[]): Promise<Record<string, string>> {
+  const values: Record<string, string> = {};
+  const piped = canAsk() || names.length === 0 ? [] : (await readAll(terminal.input)).split(/\r?\n/);
+  for (const name of names) {
+    const value = canAsk() ? await readHidden(`${name} (it is not shown): `) : (piped.shift() ?? '');
+    if (value === '') throw new HoldfastError('HF_ARGUMENT', `${name} is empty: type it, or pipe it to this command`);
+    values[name] = value;
+  }
+  return values;
+}

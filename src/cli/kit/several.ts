@@ -1,0 +1,222 @@
+/**
+ * Commands for several resources: one preview of everything that follows, one question, and then one change after the other.
+ * Each of them is a command of its own in the log, so some may be made and others refused.
+ */
+
+import type { ChangeAnswer } from '../../api/answers.js';
+import { stackNamed } from '../../control/changes/stacks.js';
+import type { ListPreview } from '../../control/control.js';
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { type ChangeOptions, change, made } from '../actions.js';
+import { renderListPreview } from '../render.js';
+import { AgentClient, type Change } from './agent-client.js';
+import {
+  type ExitCode,
+  exitCodeOf,
+  exitCodes,
+  output,
+  paintFor,
+  print,
+  printable,
+  printJson,
+  warn,
+  withProgress,
+} from './output.js';
+import { canAsk, isConfirmed } from './question.js';
+import { isPattern, sidsNamed, withStacks } from './service-names.js';
+
+export interface SeveralOptions extends ChangeOptions {
+  /** Do not ask. */
+  readonly yes: boolean;
+}
+
+export interface Several {
+  /** The names and patterns that were typed. */
+  readonly names: readonly string[];
+  /** The verb of the question, such as `Stop`. */
+  readonly verb: string;
+  readonly changeOf: (sid: string) => Change;
+  /** A pattern means only the resources in this state. */
+  readonly state?: string;
+  /** The change takes a whole stack along, so the agent gets the name of the stack. */
+  readonly isMove?: boolean;
+  /** The changes are made in the order in which the names were typed. */
+  readonly isOrdered?: boolean;
+}
+
+/** Changes one resource as any command does, or several after a question. */
+export async function changeSeveral(several: Several, options: SeveralOptions): Promise<ExitCode> {
+  const { names, changeOf } = several;
+  const [only] = names;
+  const isOne = options.asHaManager === true || (names.length === 1 && !isPattern(only ?? ''));
+  const isStack = stackNamed(only ?? '') !== null && several.isMove !== true;
+  if (only !== undefined && isOne && !isStack) return change(changeOf(only), options);
+  const changes = (await sidsOf(several, options)).map((sid) => ({ sid, change: changeOf(sid) }));
+  // A stack is one thing, so it needs no question.
+  return changeAll({ verb: several.verb, changes }, { ...options, yes: options.yes || isOne });
+}
+
+async function sidsOf(
+  { names, state, isMove, isOrdered }: Several,
+  { socket }: ChangeOptions,
+): Promise<readonly string[]> {
+  const { services } = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
+  const known = services.map(({ sid }) => sid);
+  const stacks = names.filter((name) => stackNamed(name) !== null);
+  const others = names.filter((name) => !stacks.includes(name));
+  const named = isOrdered ? others.flatMap((name) => sidsNamed([name], known)) : sidsNamed(others, known);
+  // The highest part comes first, because the lower ones cannot be removed before it.
+  const sids = [...new Set([...(isMove ? stacks : withStacks(stacks, services).reverse()), ...named])];
+  if (state === undefined || !others.every(isPattern)) return sids;
+  const inState = sids.filter((sid) => services.some((service) => service.sid === sid && service.state === state));
+  if (inState.length > 0) return inState;
+  throw new HoldfastError('HF_NOT_FOUND', `no resource that fits is in the state ${state}: nothing was changed`);
+}
+
+interface Named {
+  readonly sid: string;
+  readonly change: Change;
+}
+
+export interface ChangeList {
+  readonly verb: string;
+  readonly changes: readonly Named[];
+  /** The user was told what follows, so no preview is needed. */
+  readonly isKnown?: boolean;
+}
+
+interface Failure {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/** The end of one of the changes. It is `unchanged` if there was nothing to do. */
+type Result = { readonly sid: string } & (
+  | { readonly answer: ChangeAnswer }
+  | { readonly unchanged: string }
+  | { readonly error: Failure }
+);
+
+/** Shows what all changes lead to together, asks, and makes them. */
+export async function changeAll(
+  { verb, changes, isKnown = false }: ChangeList,
+  options: SeveralOptions,
+): Promise<ExitCode> {
+  const { json, dryRun, yes } = options;
+  const these = changes.length === 1 ? 'this resource' : `these ${changes.length} resources`;
+  if (!dryRun && !yes && !canAsk()) {
+    const text = `nothing was changed, because there is no terminal to ask on: add --yes to ${verb.toLowerCase()} ${these}`;
+    throw new HoldfastError('HF_ARGUMENT', text);
+  }
+  const refused = dryRun || !(yes || isKnown) ? await showPreview(changes, options) : new Map<string, Failure>();
+  const open = changes.filter(({ sid }) => !refused.has(sid));
+  if (dryRun) return open.length === changes.length ? exitCodes.done : codeFor([...refused.values()], 0);
+  const count = open.length === 1 ? 'this resource' : `these ${open.length} resources`;
+  if (!yes && open.length > 0 && !(await isConfirmed(`${verb} ${count}?`))) {
+    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
+  }
+  const made = await makeAll(open, options);
+  const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
+  if (json) await printJson({ changes: results.map(shown) });
+  return conclude(results, json);
+}
+
+/** Returns the changes that would be refused. @throws the refusal if it is the same for all */
+async function showPreview(changes: readonly Named[], options: SeveralOptions): Promise<Map<string, Failure>> {
+  const { socket, json, dryRun, timeoutMs } = options;
+  const requests = changes.map(({ change: { path, body } }) => ({ path, body }));
+  const client = new AgentClient(socket);
+  const preview = await withProgress('the preview', client.act('/v1/preview', { changes: requests }, timeoutMs));
+  const [first] = preview.refusals;
+  if (first !== undefined && preview.refusals.length === changes.length && preview.refusals.every(isLike(first))) {
+    throw new HoldfastError(first.code, first.message);
+  }
+  const sids = changes.map(({ sid }) => sid);
+  if (json && dryRun) await printJson({ sids, ...preview });
+  else if (json)
+    output.stderr.write(`${renderListPreview(sids, preview, paintFor(output.stderr), dryRun).join('\n')}\n`);
+  else await print(renderListPreview(sids, preview, paintFor(), dryRun).join('\n'));
+  return new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
+}
+
+function isLike(first: Failure): (refusal: ListPreview['refusals'][number]) => boolean {
+  return ({ message }) => message === first.message;
+}
+
+/** After these errors, the next change would fail too, or nobody could tell any more what was made. */
+const lastingErrors: ReadonlySet<ErrorCode> = new Set([
+  'HF_FORBIDDEN',
+  'HF_NO_QUORUM',
+  'HF_OUTCOME_UNKNOWN',
+  'HF_UNREACHABLE',
+]);
+
+async function makeAll(changes: readonly Named[], options: SeveralOptions): Promise<readonly Result[]> {
+  const results: Result[] = [];
+  let end: string | null = null;
+  for (const { sid, change } of changes) {
+    if (end !== null) {
+      results.push({
+        sid,
+        error: { code: 'HF_BUSY', message: `${sid} was not tried, because the change of ${end} failed` },
+      });
+      continue;
+    }
+    const result = await resultOf(sid, change, options);
+    results.push(result);
+    if ('error' in result && lastingErrors.has(result.error.code)) end = sid;
+    if (!options.json) await tell(result, change);
+  }
+  return results;
+}
+
+async function resultOf(sid: string, change: Change, options: SeveralOptions): Promise<Result> {
+  try {
+    return { sid, answer: await made(change, options) };
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    const { code, message } = error;
+    return code === 'HF_EXISTS' ? { sid, unchanged: message } : { sid, error: { code, message } };
+  }
+}
+
+async function tell(result: Result, { done }: Change): Promise<void> {
+  if ('answer' in result) {
+    await print(printable(done(result.sid)));
+    for (const warning of result.answer.warnings) warn(warning);
+  } else if ('unchanged' in result) await print(printable(result.unchanged));
+}
+
+function shown(result: Result): object {
+  return 'answer' in result ? { ...result.answer, sid: result.sid } : result;
+}
+
+/** Says which changes were not made, and why. */
+function conclude(results: readonly Result[], json: boolean): ExitCode {
+  const failed = results.flatMap((result) => ('error' in result ? result : []));
+  const errors = failed.map(({ error }) => error);
+  const [first] = errors;
+  if (first === undefined) return exitCodes.done;
+  // The reason may be the same for all, such as a node that does not exist.
+  const isSame = failed.length > 1 && errors.every(({ message }) => message === first.message);
+  const lines = isSame ? [failureLine(first)] : failed.map(({ sid, error }) => failureLine(error, sid));
+  const unclear = errors.filter(({ code }) => code === 'HF_OUTCOME_UNKNOWN').length;
+  const notMade = failed.length - unclear;
+  const summary = `${notMade} of ${results.length} changes ${notMade === 1 ? 'was' : 'were'} not made`;
+  const more = unclear === 0 ? '' : `, and ${unclear} may have been made`;
+  if (!json) output.stderr.write(`${[...lines, summary + more].join('\n')}\n`);
+  return codeFor(errors, results.length - failed.length);
+}
+
+function failureLine({ code, message }: Failure, sid = ''): string {
+  const mark = code === 'HF_OUTCOME_UNKNOWN' ? 'unclear:' : 'not done:';
+  const text = message.includes(sid) ? message : `${sid}: ${message}`;
+  return `${paintFor(output.stderr)('bad', mark)} ${printable(text)} [${code}]`;
+}
+
+/** The codes of refusals say that nothing was changed, which is not so if others were made. */
+function codeFor(failures: readonly Failure[], doneCount: number): ExitCode {
+  if (failures.some(({ code }) => code === 'HF_OUTCOME_UNKNOWN')) return exitCodes.outcomeUnknown;
+  const [first] = failures;
+  return first === undefined || doneCount > 0 ? exitCodes.failed : exitCodeOf(first.code);
+}

@@ -1,0 +1,170 @@
+/** The commands for rules, groups and the options of the cluster. */
+
+import { type Command, Option } from 'commander';
+import { HoldfastError } from '../../core/errors.js';
+import type { NodePriority } from '../../core/state/cluster-state.js';
+import { splitList } from '../../core/state/settings.js';
+import { type Change, segment } from '../kit/agent-client.js';
+import {
+  changing,
+  common,
+  type Finish,
+  flag,
+  load,
+  parsePairs,
+  parseUnset,
+  run,
+  type UnsetArguments,
+  withUnset,
+} from '../kit/command-line.js';
+import { parseNodes } from '../kit/node-list.js';
+import type { ExitCode } from '../kit/output.js';
+
+interface GroupArguments extends UnsetArguments {
+  readonly nodes?: unknown;
+  readonly restricted?: boolean;
+  readonly nofailback?: boolean;
+  readonly comment?: string;
+}
+
+const nodesOption = (required: boolean): Option =>
+  new Option('--nodes <node[:priority],...>', 'the nodes; those with a higher priority are preferred; may be repeated')
+    .argParser((text, earlier: readonly NodePriority[] = []) => [...earlier, ...parseNodes(text)])
+    .makeOptionMandatory(required);
+
+function withGroupOptions(command: Command, adds: boolean): Command {
+  return command
+    .addOption(nodesOption(adds))
+    .addOption(flag('restricted', 'never run the resources of this group on other nodes'))
+    .addOption(flag('nofailback', 'do not move resources back when a preferred node is available again'))
+    .option('--comment <text>', 'a note for people');
+}
+
+function groupBody({ nodes, restricted, nofailback, comment }: GroupArguments): Readonly<Record<string, unknown>> {
+  return { nodes, restricted, nofailback, comment };
+}
+
+export function addGroupCommands(program: Command, finish: Finish): void {
+  program
+    .command('groupconfig')
+    .description('show the groups of nodes')
+    .action(async (_options, command) => finish(await (await load()).groups(common(command))));
+  withGroupOptions(changing(program, 'groupadd <group>', 'add a group of nodes'), true).action(
+    async (name: string, given: GroupArguments, command: Command) => {
+      const body = { name, ...groupBody(given) };
+      finish(await run(command, { path: '/v1/groups', body, done: (group) => `added group ${group}` }));
+    },
+  );
+  withUnset(
+    withGroupOptions(changing(program, 'groupset <group>', 'change a group of nodes'), false),
+    'a setting',
+  ).action(async (name: string, given: GroupArguments, command: Command) => {
+    const body = { ...groupBody(given), unset: parseUnset(given) };
+    const path = `/v1/groups/${segment(name)}`;
+    finish(await run(command, { path, body, done: (group) => `changed group ${group}` }));
+  });
+  changing(program, 'groupremove <group>', 'remove a group of nodes').action(
+    async (name: string, _options, command: Command) => {
+      const path = `/v1/groups/${segment(name)}/remove`;
+      finish(await run(command, { path, body: {}, done: (group) => `removed group ${group}` }));
+    },
+  );
+}
+
+interface RuleArguments extends UnsetArguments {
+  readonly resources?: readonly string[];
+  readonly nodes?: unknown;
+  readonly strict?: boolean;
+  readonly affinity?: string;
+  readonly disable?: boolean;
+  readonly comment?: string;
+  readonly force?: boolean;
+}
+
+function withRuleOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--resources <sids>', 'the resources that the rule is about; may be repeated').argParser(
+        (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
+      ),
+    )
+    .addOption(nodesOption(false))
+    .addOption(flag('strict', 'node-affinity: never run them on other nodes'))
+    .addOption(
+      new Option(
+        '--affinity <affinity>',
+        'positive: on the same node, or on the given nodes; negative: on different nodes, or not on the given nodes',
+      ).choices(['positive', 'negative']),
+    )
+    .addOption(flag('disable', 'keep the rule, but do not apply it'))
+    .option('--comment <text>', 'a note for people')
+    .option('--force', 'accept the rule even if it cannot be applied, for example because it contradicts another');
+}
+
+function ruleBody(given: RuleArguments): Readonly<Record<string, unknown>> {
+  const { resources, nodes, strict, affinity, disable, comment, force } = given;
+  return { resources, nodes, strict, affinity, disabled: disable, comment, force };
+}
+
+/** Mentions --force in the error if the agent refuses a rule because it could not be applied. */
+async function runRule(command: Command, change: Change, { force }: RuleArguments): Promise<ExitCode> {
+  try {
+    return await run(command, change);
+  } catch (error) {
+    // Only these refusals begin with the name of a rule.
+    const mayBeForced =
+      error instanceof HoldfastError && error.code === 'HF_CONFLICT' && /^rules? /.test(error.message);
+    if (force === true || !mayBeForced) throw error;
+    throw new HoldfastError(error.code, `${error.message} (--force accepts the rule anyway)`);
+  }
+}
+
+export function addRuleCommands(program: Command, finish: Finish): void {
+  const rules = program.command('rules').description('show or change the rules for where resources run');
+  for (const [name, description] of [
+    ['list', 'list the rules, one per line'],
+    ['config', 'show the rules with all their settings'],
+  ] as const) {
+    rules
+      .command(`${name} [id]`)
+      .description(description)
+      .addOption(new Option('--type <type>', 'only rules of this type').choices(['node-affinity', 'resource-affinity']))
+      .option('--resource <sid>', 'only rules about this resource')
+      .action(async (id: string | undefined, filter, command: Command) => {
+        finish(await (await load()).rules({ id, ...filter }, name === 'list', common(command)));
+      });
+  }
+  withRuleOptions(changing(rules, 'add <type> <id>', 'add a rule: node-affinity or resource-affinity')).action(
+    async (type: string, id: string, given: RuleArguments, command: Command) => {
+      const body = { type, id, ...ruleBody(given) };
+      const change: Change = { path: '/v1/rules', body, done: (rule) => `added rule ${rule}` };
+      finish(await runRule(command, change, given));
+    },
+  );
+  withUnset(withRuleOptions(changing(rules, 'set <type> <id>', 'change a rule')), 'a setting').action(
+    async (type: string, id: string, given: RuleArguments, command: Command) => {
+      const body = { type, ...ruleBody(given), unset: parseUnset(given) };
+      const change: Change = { path: `/v1/rules/${segment(id)}`, body, done: (rule) => `changed rule ${rule}` };
+      finish(await runRule(command, change, given));
+    },
+  );
+  changing(rules, 'remove <id>', 'remove a rule').action(async (id: string, _options, command: Command) => {
+    const path = `/v1/rules/${segment(id)}/remove`;
+    finish(await run(command, { path, body: {}, done: (rule) => `removed rule ${rule}` }));
+  });
+}
+
+export function addOptionsCommand(program: Command, finish: Finish): void {
+  changing(
+    program,
+    'options [name=value...]',
+    'show or change the options of the cluster, named as in datacenter.cfg',
+  ).action(async (pairs: readonly string[], _options, command: Command) => {
+    const commands = await load();
+    if (pairs.length === 0) finish(await commands.options(common(command)));
+    else {
+      const body = commands.optionChanges(parsePairs('option', pairs));
+      finish(await run(command, { path: '/v1/options', body, done: () => 'changed the cluster options' }));
+    }
+  });
+}

@@ -1,0 +1,114 @@
+/**
+ * The habits of `ha-manager`. Scripts for Proxmox VE call this program by that name and expect them. Nothing here applies to
+ * `holdfast`.
+ */
+
+import { HoldfastError } from '../../core/errors.js';
+import { sidRule } from '../../core/names.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
+import { AgentClient, type Change } from '../kit/agent-client.js';
+import { printable } from '../kit/output.js';
+
+/** The types of resources that Proxmox VE has. A number stands for one of them. */
+export function isGuest(sid: string): boolean {
+  return /^(vm:|ct:|\d+$)/.test(sid);
+}
+
+/** Only the type says whether a removed resource goes on running. @throws HF_ARGUMENT for a name without one */
+export function checkTyped(sid: string): void {
+  if (sid.includes(':') || isGuest(sid)) return;
+  throw new HoldfastError('HF_ARGUMENT', `the name of the resource ${sidRule}, not "${sid}"`);
+}
+
+/** Changes that Proxmox VE accepts although there is nothing to do. */
+const repeatable = /\/(maintenance|arm|disarm|migrate|relocate)$/;
+
+/** Returns why there is nothing to do if that is why the agent has refused the change; else null. */
+export async function nothingToDo(error: unknown, { path, body }: Change, socket: string): Promise<string | null> {
+  if (!(error instanceof HoldfastError) || error.code !== 'HF_EXISTS' || !repeatable.test(path)) return null;
+  if (!path.endsWith('/disarm')) return error.message;
+  const { disarm } = await new AgentClient(socket).get('/v1/status');
+  return disarm?.mode === Reflect.get(Object(body), 'mode') ? error.message : null;
+}
+
+// ---- status ----
+
+/** As `ha-manager status` prints it: nothing but the state stands in the parentheses of a service. */
+export function renderManagerStatus(report: StatusReport, verbose: boolean): readonly string[] {
+  const { cluster, local, leader, disarm, options, wallMs, services } = report;
+  const scheduling = options.scheduler === 'basic' ? '' : ` - ${options.scheduler} load CRS`;
+  const disarmed = disarm === null ? '' : ` - ${disarm.phase}, resource mode: ${disarm.mode}`;
+  return [
+    `quorum ${cluster.quorate ? 'OK' : `No quorum on node '${printable(local.name ?? '')}'!`}`,
+    ...(leader === null ? [] : [`master ${printable(leader)} (active, ${timeOf(wallMs)})${disarmed}${scheduling}`]),
+    ...report.nodes.map((node) => `lrm ${printable(node.name)} (${lrmState(node)}, ${timeOf(heardMs(node, report))})`),
+    ...services.map((service) => {
+      return `service ${printable(service.sid)} (${printable(service.node ?? '---')}, ${serviceState(service)})`;
+    }),
+    ...(verbose ? ['full cluster state:', JSON.stringify(managerStatus(report), null, 3)] : []),
+  ];
+}
+
+/** The local time as ctime(3) writes it. */
+function timeOf(wallMs: number): string {
+  const [day, month, date, year, time] = new Date(wallMs).toString().split(' ');
+  return `${day} ${month} ${String(Number(date)).padStart(2)} ${time} ${year}`;
+}
+
+function heardMs({ lastHeardAgoMs }: NodeStatus, { wallMs }: StatusReport): number {
+  return wallMs - (lastHeardAgoMs ?? wallMs);
+}
+
+function lrmState({ state, lrm, maintenance, mode }: NodeStatus): string {
+  if (maintenance) return 'maintenance mode';
+  if (state !== 'online' || lrm === 'unknown') return 'old timestamp - dead?';
+  return mode === null || mode === 'active' ? lrm : `${mode} mode`;
+}
+
+function serviceState({ state, requested, running, detail }: ServiceStatus): string {
+  if (detail === 'being removed') return 'deleting';
+  if (requested === 'ignored') return 'ignored';
+  if (state === 'stopped' && requested === 'started') return 'starting';
+  if (state === 'stopped' && requested === 'disabled') return 'disabled';
+  if (state === 'started' && !running) return 'starting';
+  if (state === 'started' && requested !== 'started') return 'stopping';
+  return state === 'error' && requested === 'disabled' ? 'clearing error flag' : printable(state);
+}
+
+/** The names that Proxmox VE has for the states of nodes. */
+const nodeStates: Readonly<Record<NodeStatus['state'], string>> = {
+  online: 'online',
+  maintenance: 'maintenance',
+  unknown: 'unknown',
+  released: 'unknown',
+  fence: 'fence',
+  fenced: 'unknown',
+  gone: 'gone',
+};
+
+/** The fields of Proxmox VE's `manager_status` for which Holdfast has a value. */
+function managerStatus(report: StatusReport): object {
+  const { nodes, services, leader, local, cluster, wallMs, disarm } = report;
+  const seconds = (ms: number): number => Math.floor(ms / 1_000);
+  return {
+    lrm_status: Object.fromEntries(
+      nodes.map((node) => {
+        const state = node.lrm === 'active' ? 'active' : 'wait_for_agent_lock';
+        const mode = node.maintenance ? 'maintenance' : (node.mode ?? 'active');
+        return [node.name, { mode, state, timestamp: seconds(heardMs(node, report)) }];
+      }),
+    ),
+    manager_status: {
+      ...(disarm === null ? {} : { disarm: { mode: disarm.mode, state: disarm.phase } }),
+      master_node: leader,
+      node_status: Object.fromEntries(nodes.map(({ name, state }) => [name, nodeStates[state]])),
+      service_status: Object.fromEntries(
+        services.map(({ sid, state, node, target, running }) => {
+          return [sid, { node, running: running ? 1 : 0, state, ...(target === null ? {} : { target }) }];
+        }),
+      ),
+      timestamp: seconds(wallMs),
+    },
+    quorum: { node: local.name, quorate: cluster.quorate ? '1' : '0' },
+  };
+}

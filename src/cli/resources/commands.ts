@@ -1,0 +1,295 @@
+/** The commands that add, change, start, stop and move resources. */
+
+import { type Command, Option } from 'commander';
+import { stackNamed } from '../../control/changes/stacks.js';
+import { HoldfastError } from '../../core/errors.js';
+import {
+  allowedValues,
+  parseValue,
+  type ResourceSetting,
+  requestedStates,
+  resourceSettings,
+  showValue,
+} from '../../core/state/settings.js';
+import { check } from '../actions.js';
+import { type Change, type CommonOptions, resourcePath } from '../kit/agent-client.js';
+import {
+  changing,
+  collect,
+  type Finish,
+  flag,
+  isHaManager,
+  parseInteger,
+  parsePairs,
+  parseUnset,
+  run,
+  runSeveral,
+  severally,
+  type UnsetArguments,
+  withUnset,
+} from '../kit/command-line.js';
+import { readParameters } from '../kit/parameters.js';
+import { checkTyped, isGuest } from '../pve/ha-manager.js';
+
+/** Each setting, by its name in a request, with the flag that sets it. */
+const settingFlags = Object.entries<ResourceSetting>(resourceSettings).map(
+  ([name, row]) => [name, flagOf(row)] as const,
+);
+
+function flagOf(row: ResourceSetting): Option {
+  const initial = showValue(row.default);
+  const range = 'min' in row ? `${row.min} to ${row.max}, ` : '';
+  const help = initial === '' ? row.help : `${row.help} (${range}default ${initial})`;
+  if (row.type === 'boolean') return flag(row.flag, help);
+  const alias = row.pveName === undefined || row.pveName === row.flag ? '' : `--${row.pveName}, `;
+  return new Option(`${alias}--${row.flag} <${row.type}>`, help).argParser((text, earlier: unknown) => {
+    const value = parseValue(row, text);
+    // A list may be given in parts.
+    if (Array.isArray(value) && Array.isArray(earlier)) return [...earlier, ...value];
+    if (value !== null) return value;
+    throw new HoldfastError('HF_ARGUMENT', `--${row.flag} must be ${allowedValues(row)}, not "${text}"`);
+  });
+}
+
+/** As in Proxmox VE, `ha-manager` takes one name. */
+function sidArgument(program: Command): string {
+  return isHaManager(program) ? '<sid>' : '<sid...>';
+}
+
+function withResourceOptions(command: Command): Command {
+  command
+    .option('--agent <agent>', 'the resource agent, such as ocf:heartbeat:IPaddr2')
+    .option('--param <name=value>', 'a parameter of the resource agent; may be repeated', collect)
+    .option('--from <name=file>', 'a parameter whose value is in a file, such as a password; may be repeated', collect)
+    .addOption(
+      new Option(
+        '--state <state>',
+        'the requested state; "disabled" also clears the error state, "ignored" leaves it unmanaged',
+      ).choices([...requestedStates, 'enabled']),
+    );
+  for (const [, option] of settingFlags) command.addOption(option);
+  return command;
+}
+
+/** The options of `add` and `set`, as commander passes them. */
+interface ResourceArguments {
+  readonly param?: readonly string[];
+  readonly from?: readonly string[];
+  readonly [option: string]: unknown;
+}
+
+/** Returns the body of a request with everything that was given. */
+async function bodyOf(pairs: readonly string[], given: ResourceArguments): Promise<Readonly<Record<string, unknown>>> {
+  const { agent, state, param = [], from } = given;
+  const parameters = parsePairs('parameter', [...param, ...(await readParameters(from)), ...pairs]);
+  const settings = settingFlags.map(([name, option]) => [name, given[option.attributeName()]]);
+  return {
+    agent,
+    state,
+    parameters: Object.keys(parameters).length === 0 ? undefined : parameters,
+    ...Object.fromEntries(settings),
+  };
+}
+
+export function addResourceCommands(program: Command, finish: Finish): void {
+  withResourceOptions(changing(program, 'add <sid> [name=value...]', 'add a resource and start it'))
+    .option('--node <node>', 'the node to start it on, if the rules allow it')
+    .addOption(flag('fix', 'fix what prevents it on this node, such as a start at boot'))
+    .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {
+      const body = { sid, node: given.node, fix: given.fix, ...(await bodyOf(pairs, given)) };
+      finish(await run(command, { path: '/v1/resources', body, done: (name) => `added ${name}` }));
+    });
+  const set = severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources');
+  if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
+  withUnset(withResourceOptions(set), 'a setting or parameter').action(
+    async (sid: string, rest: readonly string[], given: ResourceArguments & UnsetArguments, command: Command) => {
+      // Names of resources contain no equals sign, and stand first.
+      const more = isHaManager(program) ? 0 : rest.findIndex((word) => word.includes('='));
+      const names = [sid, ...rest.slice(0, more < 0 ? rest.length : more)];
+      if (given.stack !== undefined && names.some((name) => stackNamed(name) !== null)) {
+        const text =
+          'a stack cannot be renamed or joined to another: dissolve it with --unset stack, then name its parts from the bottom up';
+        throw new HoldfastError('HF_ARGUMENT', text);
+      }
+      const body = { ...(await bodyOf(rest.slice(names.length - 1), given)), unset: parseUnset(given) };
+      const changeOf = (each: string): Change => ({
+        path: resourcePath(each),
+        body,
+        done: (name) => `changed ${name}`,
+      });
+      finish(await runSeveral(command, { names, verb: 'Change', changeOf, isOrdered: given.stack !== undefined }));
+    },
+  );
+  addRemoveCommand(program, finish);
+  addCheckCommand(program, finish);
+  addStateCommands(program, finish);
+  addMoveCommands(program, finish);
+}
+
+/** As in Proxmox VE, `ha-manager remove` lets a guest go on running, and also removes it from rules. */
+function addRemoveCommand(program: Command, finish: Finish): void {
+  const isPve = isHaManager(program);
+  severally(
+    program,
+    `remove ${sidArgument(program)}`,
+    `${isPve ? 'remove' : 'stop'} resources and delete their configuration`,
+  )
+    .addOption(
+      flag(
+        'purge',
+        `also remove them from rules and from the dependencies of other resources${isPve ? ' (default 1)' : ''}`,
+      ),
+    )
+    .addOption(flag('keep-running', `do not stop them${isPve ? ' (default 1 for VMs and containers)' : ''}`))
+    .action(async (sids: string | readonly string[], given: RemoveArguments, command: Command) => {
+      const purge = given.purge ?? (isPve || undefined);
+      if (isPve) [sids].flat().forEach(checkTyped);
+      const { removalOfRunning } = await import('./removal.js');
+      const changeOf = (sid: string): Change =>
+        (given.keepRunning ?? (isPve && isGuest(sid)))
+          ? removalOfRunning(sid, purge === true)
+          : { path: resourcePath(sid, 'remove'), body: { purge }, done: (name) => `stopping and removing ${name}` };
+      finish(await runSeveral(command, { names: [sids].flat(), verb: 'Remove', changeOf }));
+    });
+}
+
+interface RemoveArguments {
+  readonly purge?: boolean;
+  readonly keepRunning?: boolean;
+}
+
+function addCheckCommand(program: Command, finish: Finish): void {
+  program
+    .command('check <sid> [node]')
+    .description('find out which nodes can run a resource, before or after it is added')
+    .option('--agent <agent>', 'the resource agent of a resource that is not added yet')
+    .option('--param <name=value>', 'a parameter of that agent; may be repeated', collect)
+    .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
+    .addOption(flag('fix', 'fix on this node what would harm it, such as a start at boot'))
+    .action(async (sid: string, node: string | undefined, given: ResourceArguments, command: Command) => {
+      if (given.fix && node !== undefined) {
+        const text = `--fix works on this node, and cannot be combined with the name of one: leave out ${node}`;
+        throw new HoldfastError('HF_ARGUMENT', text);
+      }
+      const { agent, parameters } = await bodyOf([], given);
+      const request = { sid, agent, parameters, fix: given.fix };
+      finish(await check(request, node, command.optsWithGlobals<CommonOptions>()));
+    });
+}
+
+/** The commands that need nothing but names. */
+const stateCommands = [
+  {
+    action: 'enable',
+    verb: 'Start',
+    description: 'start resources and keep them running',
+    done: (name: string) => `enabled ${name}`,
+  },
+  {
+    action: 'disable',
+    verb: 'Disable',
+    description: 'stop resources and keep them stopped; also clears the error state',
+    done: (name: string) => `disabled ${name}`,
+  },
+] as const;
+
+function addStateCommands(program: Command, finish: Finish): void {
+  for (const { action, verb, description, done } of stateCommands) {
+    const command = severally(program, `${action} ${sidArgument(program)}`, description);
+    if (action === 'enable') command.alias('start');
+    command.action(async (sids: string | readonly string[], _options, command: Command) => {
+      const changeOf = (sid: string): Change => ({ path: resourcePath(sid, action), body: {}, done });
+      finish(await runSeveral(command, { names: [sids].flat(), verb, changeOf }));
+    });
+  }
+  addRetryCommand(program, finish);
+  addStopCommand(program, finish);
+}
+
+function addRetryCommand(program: Command, finish: Finish): void {
+  severally(program, `retry ${sidArgument(program)}`, 'try resources in the state error again at once').action(
+    async (sids: string | readonly string[], _options, command: Command) => {
+      const changeOf = (sid: string): Change => ({
+        path: resourcePath(sid, 'retry'),
+        body: {},
+        done: (name) => `trying ${name} again`,
+        ifUnknown: `${sid} may have stayed disabled: if 'holdfast status' says so, run 'holdfast enable ${sid}'`,
+      });
+      finish(await runSeveral(command, { names: [sids].flat(), verb: 'Retry', changeOf, state: 'error' }));
+    },
+  );
+}
+
+function addStopCommand(program: Command, finish: Finish): void {
+  const description = 'stop resources; [seconds] limits how long that may take, 0 forces it';
+  if (isHaManager(program)) {
+    changing(program, 'stop <sid> [seconds]', description).action(
+      async (sid: string, seconds: string | undefined, _options, command: Command) => {
+        finish(await run(command, stopChange(sid, seconds)));
+      },
+    );
+    return;
+  }
+  severally(program, 'stop <sid...>', description)
+    .usage('[options] <sid...> [seconds]')
+    .option('--within <seconds>', 'the same as [seconds], which can follow only one name or pattern')
+    .action(async (words: readonly string[], { within }: { readonly within?: string }, command: Command) => {
+      const { names, seconds } = readStop(words, within);
+      const changeOf = (sid: string): Change => stopChange(sid, seconds);
+      // A wrong time limit is refused before anything is asked.
+      changeOf('');
+      finish(await runSeveral(command, { names, verb: 'Stop', changeOf }));
+    });
+}
+
+/** Tells the time limit from the names. A number after one name is always the limit, and after several it may be either. */
+function readStop(
+  words: readonly string[],
+  within: string | undefined,
+): { readonly names: readonly string[]; readonly seconds: string | undefined } {
+  const last = words.at(-1) ?? '';
+  if (words.length === 1 || !/^[-+.\d]/.test(last) || last.includes(':')) return { names: words, seconds: within };
+  if (words.length === 2 && within === undefined) return { names: words.slice(0, 1), seconds: last };
+  const text = `${last} may be a resource or a time limit: write vm:${last}, or --within ${last}`;
+  throw new HoldfastError('HF_ARGUMENT', text);
+}
+
+/** @throws HF_ARGUMENT */
+export function stopChange(sid: string, seconds: string | undefined): Change {
+  const timeoutS = seconds === undefined ? undefined : parseInteger('the time limit', seconds, 0, 86_400);
+  return { path: resourcePath(sid, 'stop'), body: { timeoutS }, done: (name) => `stopping ${name}` };
+}
+
+const moves = [
+  ['migrate', 'move resources to another node, live if their type allows it'],
+  ['relocate', 'stop resources and start them on another node'],
+] as const;
+
+export function addMoveCommands(parent: Command, finish: Finish): void {
+  // Scripts for Proxmox VE give one name.
+  const isPve = isHaManager(parent) || parent.name() === 'crm-command';
+  const sid = isPve ? '<sid>' : '<sid...>';
+  severally(parent, `cancel ${sid}`, 'cancel live migrations, so that the resources stay where they are').action(
+    async (sids: string | readonly string[], _options, command: Command) => {
+      const done = (name: string) => `cancelling the move of ${name}`;
+      const changeOf = (each: string): Change => ({ path: resourcePath(each, 'cancel'), body: {}, done });
+      finish(
+        await runSeveral(command, { names: [sids].flat(), verb: 'Cancel the moves of', changeOf, state: 'migrate' }),
+      );
+    },
+  );
+  for (const [kind, description] of moves) {
+    const command = severally(parent, `${kind} <sid> <node${isPve ? '' : '...'}>`, description);
+    if (!isPve) command.usage('[options] <sid...> <node>');
+    command.action(async (sid: string, rest: string | readonly string[], _options, command: Command) => {
+      const words = [sid, rest].flat();
+      const node = words.at(-1) ?? '';
+      const changeOf = (each: string): Change => ({
+        path: resourcePath(each, kind),
+        body: { node },
+        done: (name) => `${name} will move to ${node}`,
+      });
+      finish(await runSeveral(command, { names: words.slice(0, -1), verb: 'Move', changeOf, isMove: true }));
+    });
+  }
+}

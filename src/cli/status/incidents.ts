@@ -1,0 +1,144 @@
+/** `holdfast incidents`: tells what has happened, such as during the last night, and who has changed something. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { localTime } from '../../host/os/local-time.js';
+import type { Incident } from '../../incidents/story.js';
+import type { StatusReport } from '../../status/report.js';
+import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import {
+  type ExitCode,
+  exitCodes,
+  type Paint,
+  paintFor,
+  print,
+  printable,
+  printJson,
+  warn,
+  withProgress,
+} from '../kit/output.js';
+
+export interface IncidentsOptions extends CommonOptions {
+  readonly sinceMs: number;
+  /** Only these. */
+  readonly ids: readonly string[];
+}
+
+const answerMs = 30_000;
+
+export async function incidents({ socket, json, sinceMs, ids }: IncidentsOptions): Promise<ExitCode> {
+  const query = `since=${ids.length > 0 ? 0 : Math.max(0, Math.floor(sinceMs))}`;
+  const answer = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/incidents', { query }));
+  const chosen = answer.incidents.filter(({ id }) => ids.length === 0 || ids.includes(id));
+  const missing = ids.find((id) => !chosen.some((each) => each.id === id));
+  if (missing !== undefined) {
+    throw new HoldfastError(
+      'HF_NOT_FOUND',
+      `there is no incident ${missing}: 'holdfast incidents --since 52w' lists all`,
+    );
+  }
+  const paint = paintFor();
+  if (json) await printJson({ incidents: chosen });
+  else if (ids.length > 0) await print(chosen.flatMap((each) => renderIncident(each, paint)).join('\n'));
+  else await print(renderIncidents(chosen, sinceMs, paint).join('\n'));
+  return exitCodes.done;
+}
+
+export async function acknowledge({ socket, json }: CommonOptions, ids: readonly string[]): Promise<ExitCode> {
+  const body = ids.length === 0 ? {} : { ids };
+  const answer = await new AgentClient(socket).act('/v1/incidents/acknowledge', body, answerMs);
+  const { acknowledged } = answer;
+  if (json) await printJson(answer);
+  else if (acknowledged === 0) await print('there was nothing to acknowledge');
+  else await print(`acknowledged ${acknowledged} ${acknowledged === 1 ? 'incident' : 'incidents'}`);
+  return exitCodes.done;
+}
+
+const mostUnseen = 3;
+
+/** Returns the newest failures that nobody has acknowledged yet, for the status. */
+export function renderUnseen({ incidents }: Pick<StatusReport, 'incidents'>, paint: Paint): readonly string[] {
+  const lines = incidents.slice(-mostUnseen).map(({ beganMs, endedMs, title, outcome }) => {
+    const mark = paint(endedMs === null ? 'bad' : 'notable', 'INCIDENT:');
+    return `${mark} ${localTime(beganMs)} ${printable([title, outcome].filter((part) => part !== null).join('; '))}`;
+  });
+  const rest = incidents.length - lines.length;
+  const hint = `${rest > 0 ? `${rest} more: ` : ''}'holdfast incidents' tells all, and with --ack acknowledges it`;
+  return lines.length === 0 ? [] : [...lines, paint('faint', hint)];
+}
+
+/** Changes that a user makes one right after the other, by a script for instance, are one line if there are more than this. */
+const mostChanges = 5;
+const pauseMs = 60_000;
+
+export function renderIncidents(all: readonly Incident[], sinceMs: number, paint: Paint): readonly string[] {
+  if (all.length === 0) return [`nothing has happened since ${localTime(sinceMs)}`];
+  const unseen = all.filter(({ kind, acknowledged }) => kind === 'failure' && acknowledged === null).length;
+  const hint = `${unseen === 1 ? 'one failure is' : `${unseen} failures are`} not acknowledged: run 'holdfast incidents --ack'`;
+  return [
+    ...inSeries(all).flatMap((series) => renderSeries(series, paint)),
+    ...(unseen === 0 ? [] : [paint('faint', hint)]),
+  ];
+}
+
+/** Puts changes of one kind together that the same user has made one right after the other. */
+function inSeries(all: readonly Incident[]): readonly (readonly Incident[])[] {
+  const series: Incident[][] = [];
+  for (const each of all) {
+    const last = series.at(-1)?.at(-1);
+    const isNext =
+      last !== undefined &&
+      each.by !== null &&
+      last.change === each.change &&
+      last.by?.user === each.by.user &&
+      last.by.node === each.by.node &&
+      each.beganMs - last.beganMs < pauseMs;
+    if (isNext) series.at(-1)?.push(each);
+    else series.push([each]);
+  }
+  return series;
+}
+
+function renderSeries(series: readonly Incident[], paint: Paint): readonly string[] {
+  const [first] = series;
+  if (series.length <= mostChanges || first === undefined) return series.flatMap((each) => renderLines(each, paint));
+  const user = first.by?.user.split(' ')[0] ?? '';
+  const text = `made ${series.length} changes, from "${first.title}" to "${series.at(-1)?.title}"`;
+  return [
+    `${paint('faint', localTime(first.beganMs))}  ${who(first)} ${printable(text)}`,
+    `    ${paint('faint', `'holdfast decisions --user ${printable(user)} --limit 1000' lists them`)}`,
+  ];
+}
+
+/** The time and what has happened, and below it what followed. */
+function renderLines(incident: Incident, paint: Paint): readonly string[] {
+  const { id, kind, beganMs, endedMs, title, outcome, acknowledged } = incident;
+  const time = paint('faint', localTime(beganMs));
+  if (kind === 'change') return [`${time}  ${who(incident)}: ${printable(title)}`];
+  const isOpen = endedMs === null;
+  const tone = kind === 'note' ? 'faint' : isOpen ? 'bad' : acknowledged === null ? 'notable' : 'good';
+  const more = [outcome, isOpen ? 'this goes on' : null].filter((part) => part !== null);
+  return [
+    `${time}  ${paint(tone, printable(title))} ${paint('faint', `(${printable(id)})`)}`,
+    ...more.map((part) => `    ${printable(part)}`),
+  ];
+}
+
+function who({ by }: Incident): string {
+  return by === null ? 'somebody' : printable(`${by.user} on ${by.node}`);
+}
+
+/** All that is known about one incident. */
+export function renderIncident(incident: Incident, paint: Paint): readonly string[] {
+  const { steps, acknowledged } = incident;
+  return [
+    ...renderLines(incident, paint),
+    ...steps.map(({ atMs, text }) => `    ${paint('faint', localTime(atMs))}  ${printable(text)}`),
+    ...(acknowledged === null
+      ? []
+      : [
+          printable(
+            `    acknowledged by ${acknowledged.user} on ${acknowledged.node}, ${localTime(acknowledged.atMs)}`,
+          ),
+        ]),
+  ];
+}

@@ -1,0 +1,132 @@
+/** Watchdogs and the verdicts of their validations as text. */
+
+import { localTime } from '../../host/os/local-time.js';
+import type { KnownWatchdog } from '../../host/watchdog/choice.js';
+import { type Board, unknownBoard, type Validation } from '../../host/watchdog/validation-record.js';
+import type { StatusReport } from '../../status/report.js';
+import { type Paint, printable } from '../kit/output.js';
+import { seconds, section } from '../render.js';
+
+export interface WatchdogList extends Board {
+  readonly watchdogs: readonly KnownWatchdog[];
+  /** The watchdog that the agent uses; null if the records of validations cannot be read. */
+  readonly choice: AgentChoice | null;
+  readonly notes: readonly string[];
+}
+
+export interface AgentChoice {
+  /** Null if the agent uses no device. */
+  readonly device: string | null;
+  readonly reason: string;
+  readonly protection: StatusReport['protection'];
+  /** The reason why the agent does not trust this device, and the remedy; else null. */
+  readonly problem: string | null;
+  /** Names another program that has the device open, with the remedy; else null. */
+  readonly holder: string | null;
+}
+
+export function renderWatchdogs(list: WatchdogList, paint: Paint): readonly string[] {
+  return [
+    `${boardOf(list.board)}${list.firmware === null ? '' : `, firmware ${printable(list.firmware)}`}`,
+    ...list.watchdogs.flatMap((watchdog) => renderWatchdog(watchdog, list.choice !== null, paint)),
+    ...list.notes.map((note) => paint('notable', printable(note))),
+    choiceLine(list.choice, paint),
+  ];
+}
+
+function boardOf(board: string): string {
+  return board === unknownBoard ? board : `board ${printable(board)}`;
+}
+
+function choiceLine(choice: WatchdogList['choice'], paint: Paint): string {
+  if (choice === null) return paint('notable', 'the choice of the agent is not known: run this as root');
+  const { device, reason } = choice;
+  if (device === null) return `${paint('bad', 'the agent uses no watchdog')}: ${printable(reason)}`;
+  const problems = [choice.problem, choice.holder].filter((problem) => problem !== null);
+  if (problems.length === 0) return `the agent uses ${printable(device)}: ${printable(reason)}`;
+  const would = paint('bad', `the agent would use ${printable(device)}`);
+  return `${would} (${printable(reason)}), but it starts no services, because ${printable(problems.join('; '))}`;
+}
+
+/** @param isRead the records of validations could be read */
+function renderWatchdog(watchdog: KnownWatchdog, isRead: boolean, paint: Paint): readonly string[] {
+  const kind =
+    watchdog.kind === 'hardware' ? '' : ` (${paint('notable', 'not hardware')}: it cannot reset a kernel that hangs)`;
+  const driver = watchdog.driver === null ? 'driver unknown' : `driver ${printable(watchdog.driver)}`;
+  return section(watchdog.device, [
+    `${printable(watchdog.identity)}, ${driver}${kind}`,
+    stateOf(watchdog),
+    holderOf(watchdog),
+    ...(watchdog.problem === null ? [] : [`${paint('bad', 'refused')}: ${printable(watchdog.problem)}`]),
+    isRead ? recordOf(watchdog, paint) : paint('notable', 'its validations can be read only by root'),
+  ]);
+}
+
+function stateOf(watchdog: KnownWatchdog): string {
+  if (!watchdog.inSysfs) {
+    const timeout = watchdog.timeoutS > 0 ? `, timeout ${watchdog.timeoutS} s` : '';
+    return `not in sysfs${timeout}: its state is not known, because opening it would arm it`;
+  }
+  const { minTimeoutS, maxTimeoutS, timeLeftS } = watchdog;
+  const left = timeLeftS === null ? '' : `, ${timeLeftS} s left`;
+  return [
+    watchdog.active ? `armed${left}` : 'not armed',
+    `timeout ${watchdog.timeoutS} s (${minTimeoutS} to ${maxTimeoutS > 0 ? maxTimeoutS : 'any'})`,
+    `pretimeout ${watchdog.pretimeoutS} s`,
+    watchdog.nowayout ? 'cannot be stopped once it is armed (nowayout)' : 'can be stopped',
+  ].join(', ');
+}
+
+function holderOf({ holder, active }: KnownWatchdog): string {
+  if (holder === null) return active ? 'not open by any visible process; the kernel may pet it' : 'not open';
+  const setting = holder.setting === null ? '' : `, ${holder.setting}`;
+  return `open by pid ${holder.pid} (${printable(holder.program)}${printable(setting)})`;
+}
+
+function recordOf({ validation, foreign, damagedRecord, hasNewerRecord }: KnownWatchdog, paint: Paint): string {
+  if (hasNewerRecord) return paint('bad', 'its record was written by a newer version of Holdfast');
+  if (damagedRecord !== null)
+    return `${paint('bad', 'its record is damaged')} (${printable(damagedRecord)}): validate it again`;
+  if (validation !== null) return verdictLine(validation, paint);
+  if (foreign === null)
+    return paint('notable', "never validated: 'holdfast watchdog validate' tests it, and resets this machine");
+  return invalidLine(foreign.validation, foreign.why, paint);
+}
+
+/** Returns a verdict with all measurements. @param why the reason why the verdict is no longer valid, or null */
+export function renderValidation(validation: Validation, why: string | null, paint: Paint): readonly string[] {
+  const { pets, rounding, timeLeftS } = validation;
+  const rounded = rounding.filter(({ askedS, setS }) => askedS !== setS);
+  const roundings = rounded.map(({ askedS, setS }) => `${askedS} s ${setS === null ? 'refused' : `becomes ${setS} s`}`);
+  return section(`${validation.device} (${printable(validation.identity)})`, [
+    why === null ? verdictLine(validation, paint) : invalidLine(validation, why, paint),
+    ...validation.evidence.map(printable),
+    `${boardOf(validation.board)}, firmware ${printable(validation.firmware ?? 'unknown')}, driver ${printable(validation.driver ?? 'unknown')}`,
+    ...(rounding.length === 0 ? [] : [`timeouts: ${roundings.length === 0 ? 'all accepted' : roundings.join(', ')}`]),
+    ...(timeLeftS === null ? [] : [`time left after a pet: ${timeLeftS} s`]),
+    ...(pets === null
+      ? []
+      : [`a pet takes ${pets.medianMs.toFixed(3)} ms, at most ${pets.maxMs.toFixed(3)} ms of ${pets.count}`]),
+  ]);
+}
+
+function invalidLine({ sentence }: Validation, why: string, paint: Paint): string {
+  return `${paint('notable', 'a verdict that is no longer valid')} (${printable(why)}): ${printable(sentence)}`;
+}
+
+const verdictWords: Readonly<Record<Validation['verdict'], string>> = {
+  resets: 'resets this machine',
+  'did-not-reset': 'DID NOT RESET',
+  unfinished: 'no verdict',
+};
+
+function verdictLine(validation: Validation, paint: Paint): string {
+  const { verdict, measuredMs, uncertaintyMs, kappa } = validation;
+  const time =
+    measuredMs === null || uncertaintyMs === null
+      ? ''
+      : `, after ${seconds(measuredMs)} ± ${seconds(uncertaintyMs)} with a timeout of ${validation.timeoutS} s`;
+  const factor = kappa === null ? '' : `, kappa ${kappa}`;
+  const words = paint(verdict === 'resets' ? 'good' : 'bad', verdictWords[verdict]);
+  return `${words}${time}${factor} (validated ${localTime(Date.parse(validation.when))}): ${printable(validation.sentence)}`;
+}
