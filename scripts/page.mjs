@@ -21,7 +21,7 @@ async function bundle(entry, options) {
   return outputFiles[0].text;
 }
 
-const worker = await bundle('src/page/worker.ts', {
+const worker = await bundle('src/page/simulator/worker.ts', {
   alias: { 'node:util': file('src/page/shims/util.ts'), 'node:timers/promises': file('src/page/shims/timers.ts') },
 });
 const script = await bundle('src/page/ui/main.tsx', {

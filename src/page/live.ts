@@ -5,10 +5,10 @@ import type { Explanation } from '../core/explain/explanation.js';
 import type { Group } from '../core/state/cluster-state.js';
 import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
-import { cutOffStates, withdrawn } from './outage.js';
-import { groupText, ruleText } from './policies.js';
-import { fenced, tellStory } from './story.js';
-import { markOf, shot } from './switching.js';
+import { markOf, shot } from './text/fence-devices.js';
+import { cutOffStates, withdrawn } from './text/outage.js';
+import { groupText, ruleText } from './text/policies.js';
+import { fenced, tellStory } from './text/story.js';
 import {
   type LogEntry,
   lateMs,

@@ -4,10 +4,10 @@ import t from 'tap';
 import type { Mutation, ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
-import { isHarmless, moveText, quietChanges } from '../../src/page/consequences.js';
 import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
-import { everything, found } from '../../src/page/service-words.js';
+import { isHarmless, moveText, quietChanges } from '../../src/page/text/consequences.js';
+import { everything, found } from '../../src/page/text/resources.js';
 import { plainResource } from '../fixtures/fake-agent-control.js';
 
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };

@@ -1,9 +1,9 @@
 /** The page's view of a live cluster, from what one agent knows. */
 
 import t from 'tap';
-import { lifeOf } from '../../src/page/life.js';
 import { liveView } from '../../src/page/live.js';
-import { timeText } from '../../src/page/times.js';
+import { lifeOf } from '../../src/page/text/node-events.js';
+import { timeText } from '../../src/page/text/times.js';
 import type { Silence } from '../../src/page/view.js';
 import type { AgentEvent, CutOff, FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/status/report.js';
 import { healthyReport } from '../fixtures/fake-agent-control.js';

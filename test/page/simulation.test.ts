@@ -1,8 +1,8 @@
 /** The simulator behind the page: what it tells of a takeover, and how it carries out what people want. */
 
 import t from 'tap';
-import { lifeOf } from '../../src/page/life.js';
-import { Simulation } from '../../src/page/simulation.js';
+import { Simulation } from '../../src/page/simulator/simulation.js';
+import { lifeOf } from '../../src/page/text/node-events.js';
 import { newRecording } from '../../src/sim/recording.js';
 
 const open = () => Simulation.open(newRecording(1));

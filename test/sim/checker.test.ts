@@ -3,7 +3,7 @@
 import t from 'tap';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { type Fault, FaultInjection } from '../../src/sim/faults.js';
-import { recordWithDevices } from '../../src/sim/fuzz/power-faults.js';
+import { recordWithDevices } from '../../src/sim/fuzz/fence-device-faults.js';
 import { Checker } from '../../src/sim/invariants/checker.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import { World } from '../../src/sim/world/world.js';

@@ -14,7 +14,7 @@ import { runPlan } from '../../src/sim/fuzz/run.js';
 import { shrink } from '../../src/sim/fuzz/shrink.js';
 import { emptySum } from '../../src/sim/fuzz/sum.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
-import { breachAt, PlacementJudge, rulesInForce } from '../../src/sim/invariants/placement.js';
+import { breachAt, PlacementJudge, rulesInForce } from '../../src/sim/invariants/rules/placement.js';
 import { scheduleLine } from '../../src/sim/schedule.js';
 import { add, defaultSettings } from '../fixtures/add-resource.js';
 

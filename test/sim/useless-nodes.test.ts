@@ -1,8 +1,8 @@
 import t from 'tap';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ClusterOptions } from '../../src/core/state/settings.js';
+import type { StorageState } from '../../src/sim/world/health.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
-import type { StorageState } from '../../src/sim/world/supplies.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';
 import { prefer, restrict, together } from '../fixtures/placement-world.js';

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { renderStatus } from '../../src/cli/render.js';
-import { recordWithDevices } from '../../src/sim/fuzz/power-faults.js';
+import { recordWithDevices } from '../../src/sim/fuzz/fence-device-faults.js';
 import type { SimNodeOptions, WorldOptions } from '../../src/sim/world/options.js';
 import { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/add-resource.js';

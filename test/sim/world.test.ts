@@ -1,6 +1,6 @@
 import t from 'tap';
-import { SimCorosync } from '../../src/sim/world/corosync.js';
-import { SimNetwork } from '../../src/sim/world/network.js';
+import { SimCorosync } from '../../src/sim/world/network/corosync.js';
+import { SimNetwork } from '../../src/sim/world/network/network.js';
 import type { SimNodeOptions, WorldOptions } from '../../src/sim/world/options.js';
 import { Random, Timeline } from '../../src/sim/world/time.js';
 import { World } from '../../src/sim/world/world.js';

@@ -3,7 +3,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import { Simulation } from '../../page/simulation.js';
+import { Simulation } from '../../page/simulator/simulation.js';
 import type { LogEntry } from '../../page/view.js';
 import { longestRecording, parseRecording } from '../../sim/recording.js';
 import { readScenario } from '../../sim/scenarios/directory.js';

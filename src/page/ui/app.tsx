@@ -1,25 +1,25 @@
 /** The page: what it shows, and the keys that change it. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { FromSimulator, Speed } from '../messages.js';
-import { everything, gradeOf, type Search } from '../service-words.js';
+import type { FromSimulator, Speed } from '../simulator/messages.js';
+import { everything, gradeOf, type Search } from '../text/resources.js';
 import type { NodeView, ServiceView, View } from '../view.js';
-import type { Catalogue } from './add-form.js';
-import { Bar, backMs, type Pace, speeds } from './bar.js';
-import { ChangeDialog, useChanges } from './changes.js';
 import type { Choice } from './choice.js';
-import { ClusterPanel } from './cluster-panel.js';
-import { Headline } from './headline.js';
-import { type Diary, Incidents } from './incidents.js';
+import type { Catalogue } from './forms/add-form.js';
+import { ChangeDialog, useChanges } from './forms/changes.js';
 import { Help, useKeys } from './keys.js';
-import { Log } from './log.js';
-import { breakPart, mostLargeCards, NodeCard } from './node-card.js';
-import { NodePanel, otherMaintenance } from './node-panel.js';
-import { ServiceChip } from './service-chip.js';
-import { fewServices, ServiceList } from './service-list.js';
-import { ServicePanel } from './service-panel.js';
+import { Bar, backMs, type Pace, speeds } from './overview/bar.js';
+import { Headline } from './overview/headline.js';
+import { type Diary, Incidents } from './overview/incidents.js';
+import { Log } from './overview/log.js';
+import { breakPart, mostLargeCards, NodeCard } from './overview/node-card.js';
+import { ServiceChip } from './overview/service-chip.js';
+import { fewServices, ServiceList } from './overview/service-list.js';
+import { TimeLine } from './overview/timeline.js';
+import { ClusterPanel } from './panels/cluster-panel.js';
+import { NodePanel, otherMaintenance } from './panels/node-panel.js';
+import { ServicePanel } from './panels/service-panel.js';
 import type { Send } from './simulator.js';
-import { TimeLine } from './time-line.js';
 
 interface AppProps {
   readonly isLive: boolean;

@@ -5,10 +5,10 @@ import type { Preview } from '../../core/explain/preview.js';
 import type { Incident } from '../../incidents/story.js';
 import type { AgentEvent } from '../../status/report.js';
 import { type LiveState, liveView } from '../live.js';
-import { done, type FromSimulator, type Reply } from '../messages.js';
 import { requestOf } from '../requests.js';
-import type { Catalogue } from './add-form.js';
-import type { Diary } from './incidents.js';
+import { done, type FromSimulator, type Reply } from '../simulator/messages.js';
+import type { Catalogue } from './forms/add-form.js';
+import type { Diary } from './overview/incidents.js';
 import type { Server } from './server.js';
 import type { Send } from './simulator.js';
 

@@ -1,6 +1,6 @@
 /** Starts the thread of the simulator, and passes messages to and from it. */
 
-import { type FromSimulator, firstCluster, type ToSimulator } from '../messages.js';
+import { type FromSimulator, firstCluster, type ToSimulator } from '../simulator/messages.js';
 import type { Server } from './server.js';
 
 export type Send = (message: ToSimulator) => void;

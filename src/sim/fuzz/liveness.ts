@@ -26,8 +26,8 @@ import {
   without,
 } from '../invariants/eligibility.js';
 import { excuseIn, type Pleas } from '../invariants/excuses.js';
-import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/placement.js';
-import type { Verdict } from '../invariants/rules.js';
+import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/rules/placement.js';
+import type { Verdict } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 

@@ -6,7 +6,7 @@
 import type { Command } from '../../core/state/cluster-state.js';
 import { settingDefaults } from '../../core/state/settings.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
-import { storages } from '../world/supplies.js';
+import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
 

@@ -3,12 +3,12 @@
  */
 
 import type { TimedFault } from '../faults.js';
-import type { CorosyncTimes } from '../world/corosync.js';
+import type { CorosyncTimes } from '../world/network/corosync.js';
 import type { NetworkOptions, SimNodeOptions } from '../world/options.js';
 import type { ResourceBehaviour } from '../world/resources.js';
 import { Random, type Range } from '../world/time.js';
 import { type Draft, randomCommand, sidsOf, startingCommands } from './commands.js';
-import { deviceIncidents, type Incident, incidents } from './incidents.js';
+import { deviceIncidents, type Incident, incidents } from './patterns.js';
 
 /** Plain data, so that a plan can be shortened. */
 export interface FuzzPlan {
@@ -19,11 +19,11 @@ export interface FuzzPlan {
   readonly fenceBoundMs: number;
   /** Votes of the quorum device; 0: there is none. */
   readonly deviceVotes: number;
-  /** The machines share a disk for pulses, see disk-faults.ts. */
+  /** The machines share a disk for pulses, see heartbeat-disk-faults.ts. */
   readonly hasPulseDisk?: boolean;
-  /** The machines have fence devices, see power-faults.ts. */
+  /** The machines have fence devices, see fence-device-faults.ts. */
   readonly hasFenceDevices?: boolean;
-  /** Virtual machines need storage and a network, see supply-faults.ts. */
+  /** Virtual machines need storage and a network, see health-faults.ts. */
   readonly hasSupplies?: boolean;
   /** Absent: the short times that a `World` has by default. */
   readonly times?: CorosyncTimes & { readonly bootMs: Range };

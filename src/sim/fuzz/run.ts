@@ -5,16 +5,16 @@ import type { Entry } from '../../core/protocol/messages.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { type Fault, FaultInjection } from '../faults.js';
 import { Checker } from '../invariants/checker.js';
-import { checkDryRun } from '../invariants/dry-runs.js';
 import type { Excuse } from '../invariants/excuses.js';
 import { deviceMs, takeoverMs } from '../invariants/promises.js';
-import type { FuzzRule, FuzzViolation, Proof } from '../invariants/rules.js';
+import { checkDryRun } from '../invariants/rules/dry-runs.js';
+import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
 import type { WorldOptions } from '../world/options.js';
 import { World } from '../world/world.js';
+import { recordWithDevices } from './fence-device-faults.js';
 import { Settling } from './liveness.js';
 import type { FuzzPlan } from './plan.js';
-import { recordWithDevices } from './power-faults.js';
 import { Triggers } from './triggers.js';
 
 export interface FuzzOutcome {

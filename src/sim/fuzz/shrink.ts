@@ -1,7 +1,7 @@
 /** Shortens the schedule of a run that has broken a rule. */
 
 import type { TimedFault } from '../faults.js';
-import type { FuzzViolation } from '../invariants/rules.js';
+import type { FuzzViolation } from '../invariants/verdict.js';
 import type { FuzzPlan } from './plan.js';
 import { type FuzzOutcome, runPlan } from './run.js';
 

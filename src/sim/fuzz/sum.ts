@@ -1,7 +1,7 @@
 /** The results of many random runs, added up. */
 
 import { type Excuse, excuses } from '../invariants/excuses.js';
-import { countedRules, type FuzzRule, type FuzzViolation, type Proof, proofs } from '../invariants/rules.js';
+import { countedRules, type FuzzRule, type FuzzViolation, type Proof, proofs } from '../invariants/verdict.js';
 import type { FuzzOutcome } from './run.js';
 import type { FuzzMix } from './swarm.js';
 

@@ -8,11 +8,11 @@ import type { ClusterOptions } from '../../core/state/settings.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
-import { withPulseDisk } from './disk-faults.js';
+import { withFenceDevices } from './fence-device-faults.js';
+import { withSupplies } from './health-faults.js';
+import { withPulseDisk } from './heartbeat-disk-faults.js';
 import { drawOutage, type Features, type Outage, outages, outagesFor } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
-import { withFenceDevices } from './power-faults.js';
-import { withSupplies } from './supply-faults.js';
 import { type Workload, withWorkload } from './workloads.js';
 
 /** What every seed has, whatever it draws. */

@@ -6,18 +6,18 @@ import type { Fault, FaultInjection } from '../faults.js';
 import type { Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';
-import { DecisionChecker } from './decisions.js';
 import type { Pleas } from './excuses.js';
-import { FailoverChecker } from './failover.js';
 import type { Rule, Violation } from './invariants.js';
-import { PlacementJudge } from './placement.js';
-import { PowerChecker } from './power.js';
 import { deviceMs, newViewMs } from './promises.js';
-import { RescueChecker } from './rescues.js';
-import { ResetChecker } from './resets.js';
-import { Verdict } from './rules.js';
+import { DecisionChecker } from './rules/decisions.js';
+import { RescueChecker } from './rules/evacuations.js';
+import { FailoverChecker } from './rules/failover.js';
+import { PowerChecker } from './rules/fence-devices.js';
+import { PlacementJudge } from './rules/placement.js';
+import { ResetChecker } from './rules/resets.js';
+import { WorkloadChecker } from './rules/workloads.js';
 import { UnseenCopies } from './unseen-copies.js';
-import { WorkloadChecker } from './workloads.js';
+import { Verdict } from './verdict.js';
 
 /** A service that ran on a node this recently may be found there. That is not a placement. */
 const foundMs = 30_000;

@@ -9,7 +9,7 @@ import { isDeviceQuorum, isDeviceQuorumWithout, isQuorum, isVoter, votersOf } fr
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
 import { firstRecordedVersion } from '../../core/versions.js';
 import type { Fault } from '../faults.js';
-import { areQuorate } from '../world/corosync.js';
+import { areQuorate } from '../world/network/corosync.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 import { Spans } from './spans.js';

@@ -2,7 +2,7 @@
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
 import { defaultCapacity } from '../world/resources.js';
-import { breachAt, isAt, type RulesInForce } from './placement.js';
+import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
 export function shouldRun(state: ClusterState, service: ServiceRecord): boolean {
   if (service.requested !== 'started' || service.removing) return false;

@@ -10,8 +10,8 @@ import type {
   ResourceOperation,
   Supplies,
 } from '../../ports/resource-driver.js';
+import { needsSupplies, type SimSupplies, storageOf, suppliesOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
-import { needsSupplies, type SimSupplies, storageOf, suppliesOf } from './supplies.js';
 import type { Random, Range, Timeline } from './time.js';
 
 export interface ResourceBehaviour {

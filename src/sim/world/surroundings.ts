@@ -1,12 +1,12 @@
 import type { Invariants } from '../invariants/invariants.js';
-import type { SimCodec } from './cluster.js';
-import type { CorosyncTimes } from './corosync.js';
-import type { SimBmcs } from './fence-devices.js';
-import type { SimNetwork } from './network.js';
+import type { SimBmcs } from './fence-devices/bmcs.js';
+import type { SimSupplies } from './health.js';
+import type { SimPulseDisk } from './heartbeat-disk.js';
+import type { SimCodec } from './network/cluster.js';
+import type { CorosyncTimes } from './network/corosync.js';
+import type { SimNetwork } from './network/network.js';
 import type { BegunOperation, LogLine, Reset, TruthChange, WorldOptions } from './options.js';
-import type { SimPulseDisk } from './pulse-disk.js';
 import type { ServiceLoads, SimResources } from './resources.js';
-import type { SimSupplies } from './supplies.js';
 import type { Random, Range, Timeline } from './time.js';
 
 /** The parts of a world that its machines share. */

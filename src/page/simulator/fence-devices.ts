@@ -1,0 +1,78 @@
+/** Follows what fence devices do with the machines of a simulated cluster. */
+
+import { shotLimitMs } from '../../core/manager/fence-devices.js';
+import type { ManagerInput } from '../../core/manager/round.js';
+import type { Command } from '../../core/state/cluster-state.js';
+import type { SimNode } from '../../sim/world/node.js';
+import type { World } from '../../sim/world/world.js';
+import { shot, silent, switchedOff, switchedOn } from '../text/fence-devices.js';
+import type { Mark, Phase, Switching } from '../view.js';
+
+export class Shots {
+  marks: readonly Mark[] = [];
+  /** The nodes whose machines were off at the last look, each with whether its device is to switch it on. */
+  readonly #off = new Map<number, boolean>();
+  /** The last boot of each node that a device has ended, and the last one that was declared fenced because of that. */
+  readonly #ended = new Map<number, string>();
+  readonly #fenced = new Map<number, string>();
+  readonly #nowMs: () => number;
+
+  /** @param nowMs the page's clock */
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  onShot({ nodeId, bootId }: SimNode): void {
+    this.#ended.set(nodeId, bootId);
+    this.#mark(nodeId, switchedOff);
+  }
+
+  onCommitted(command: Command, world: World): void {
+    if (command.type === 'node-fenced' && command.proof === 'device') this.#fenced.set(command.nodeId, command.bootId);
+    const isOff = command.type === 'node-power' && command.phase === 'off';
+    if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name)) this.#mark(command.nodeId, silent);
+  }
+
+  look({ nodeId, name, up }: SimNode, world: World): void {
+    if (up && this.#off.get(nodeId)) this.#mark(nodeId, switchedOn);
+    if (up) this.#off.delete(nodeId);
+    else this.#off.set(nodeId, world.state.nodes[nodeId]?.power !== undefined && !world.bmcs.isSilent(name));
+  }
+
+  /** Returns the event that a phase begins with; null: it has nothing to do with fence devices. */
+  causeOf(phase: Phase, node: SimNode, world: World): string | null {
+    // A mark says already that it is switched off.
+    if (phase === 'lost' && this.#ended.get(node.nodeId) === node.bootId) return '';
+    return phase === 'proved' && this.hasFenced(node, world) ? shot : null;
+  }
+
+  /** Says whether the node was declared fenced because of its device, and is not back yet. */
+  hasFenced({ nodeId }: SimNode, { state }: World): boolean {
+    const bootId = this.#fenced.get(nodeId);
+    return bootId !== undefined && state.nodes[nodeId]?.bootId === bootId;
+  }
+
+  #mark(nodeId: number, text: string): void {
+    this.marks = [...this.marks, { nodeId, atMs: this.#nowMs(), text }];
+  }
+}
+
+/** Says whether others can hear the node, whichever way. */
+export function isHeard({ nodeId, up, agent, agentIsStuck }: SimNode, world: World): boolean {
+  const disk = world.pulseDisk?.behaviourOn(nodeId);
+  const hasDisk = disk !== undefined && !disk.fails && !disk.hangs;
+  return up && agent !== null && !agentIsStuck && (world.hasNetwork(nodeId) || hasDisk);
+}
+
+/** @param input what the leader knows; null: nobody leads yet */
+export function switchingOf(node: SimNode, phase: Phase, input: ManagerInput | null, world: World): Switching | null {
+  const { state, nodes, hasBmcs, bmcs } = world;
+  const record = state.nodes[node.nodeId];
+  if (!hasBmcs || record === undefined) return null;
+  const isSilent = bmcs.isSilent(node.name);
+  if (record.power !== undefined) return isSilent ? 'fails' : record.power.phase === 'off' ? 'off' : 'on';
+  if (isSilent || phase === 'idle' || phase === 'proved' || isHeard(node, world)) return null;
+  // Only a majority may switch off others.
+  const heard = nodes.filter((each) => isHeard(each, world));
+  return 2 * heard.length > nodes.length && (input === null || shotLimitMs(record, input) !== null) ? 'soon' : null;
+}

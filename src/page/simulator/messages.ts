@@ -1,0 +1,50 @@
+/** The messages between the page and the thread in which the simulator runs. */
+
+import type { Mutation } from '../../control/control.js';
+import type { Preview } from '../../core/explain/preview.js';
+import type { Fault } from '../../sim/faults.js';
+import type { View } from '../view.js';
+
+export const firstCluster = { nodes: 3, machines: 6 } as const;
+
+/** Simulated time for each unit of real time. 0: time stands still. */
+export type Speed = 0 | 1 | 10 | 60 | 'most';
+
+export type ToSimulator =
+  /** Plays a recording, given as text, and goes on from its end. */
+  | { readonly type: 'open'; readonly recording: string }
+  | { readonly type: 'new'; readonly nodes: number; readonly machines: number }
+  | { readonly type: 'speed'; readonly speed: Speed }
+  /** Goes to the next event. */
+  | { readonly type: 'step' }
+  | { readonly type: 'back'; readonly byMs: number }
+  | { readonly type: 'act'; readonly fault: Fault }
+  /** Asks what would follow from a change. A reply has the same `id`. */
+  | { readonly type: 'preview'; readonly id: number; readonly mutation: Mutation }
+  | { readonly type: 'change'; readonly id: number; readonly mutation: Mutation }
+  /** Lets a service in error start again. */
+  | { readonly type: 'retry'; readonly id: number; readonly sid: string }
+  /** Asks to explain the place of a service with each view from now on. */
+  | { readonly type: 'explain'; readonly sid: string | null }
+  /** Asks for a recording of the run. `to` comes back with it. */
+  | { readonly type: 'save'; readonly to: 'person' | 'server' };
+
+export type FromSimulator =
+  | { readonly type: 'view'; readonly view: View }
+  | { readonly type: 'recording'; readonly recording: string; readonly to: 'person' | 'server' }
+  /** A recording is being played. `share` of it is done, 0 to 1. */
+  | { readonly type: 'playing'; readonly share: number }
+  | ({ readonly type: 'reply'; readonly id: number } & Reply)
+  /** A sentence for the person who has asked for something. */
+  | { readonly type: 'answer'; readonly isRefused: boolean; readonly text: string };
+
+/** The answer to a preview, a change or a retry. */
+export interface Reply {
+  /** The reason why nothing was done; null if it was. */
+  readonly refusal: string | null;
+  readonly warnings: readonly string[];
+  /** Null in the answer to a change. */
+  readonly preview: Preview | null;
+}
+
+export const done: Reply = { refusal: null, warnings: [], preview: null };

@@ -1,0 +1,30 @@
+/** Lets a service in error start again in the simulator, whose agents carry out one command at a time. */
+
+import type { Mutation } from '../../control/control.js';
+import { HoldfastError } from '../../core/errors.js';
+
+const lookEveryMs = 300;
+/** The cluster clears an error at once, unless it has to stop what is left of the service. */
+const patienceMs = 30_000;
+
+/**
+ * Disables the service, waits until that has cleared the error, and enables it.
+ * @param stateOf returns undefined if there is no such service
+ */
+export async function retryInTwoSteps(
+  sid: string,
+  change: (mutation: Mutation) => Promise<unknown>,
+  stateOf: () => string | undefined | Promise<string | undefined>,
+): Promise<void> {
+  const request = (state: 'disabled' | 'started') => change({ type: 'set', sid, options: { state }, unset: [] });
+  await request('disabled');
+  const endMs = performance.now() + patienceMs;
+  while ((await stateOf()) === 'error') {
+    if (performance.now() > endMs) {
+      const message = `${sid} is still in error, and is now disabled: find out why it cannot be stopped, then start it`;
+      throw new HoldfastError('HF_CONFLICT', message);
+    }
+    await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+  }
+  await request('started');
+}

@@ -1,0 +1,187 @@
+/** The simulator behind the page: lets time pass at the wanted speed, and does to the cluster what people want. */
+
+import type { Mutation, ShownResource } from '../../control/control.js';
+import { type ControlledAgent, LocalControl } from '../../control/local-control.js';
+import { AssertionError, HoldfastError } from '../../core/errors.js';
+import type { Explanation } from '../../core/explain/explanation.js';
+import type { Preview } from '../../core/explain/preview.js';
+import { identifierRule, isIdentifier, sidPattern, sidRule } from '../../core/names.js';
+import type { Command } from '../../core/state/cluster-state.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { Fault } from '../../sim/faults.js';
+import { cutAt, longestMs, RecordedRun, type Recording } from '../../sim/recording.js';
+import { noReports } from '../../sim/world/no-reports.js';
+import type { LogEntry, View } from '../view.js';
+import { lookEveryMs, Watch } from './watch.js';
+
+/** The page's clock begins here. By then, the cluster is complete and its first machines run. */
+export const beginMs = 30_000;
+/** `step` looks this far ahead for something that happens. */
+const longestStepMs = 600_000;
+
+interface PlayOptions {
+  readonly onEntry?: ((entry: LogEntry) => void) | undefined;
+  /** Receives the share that is done, 0 to 1. */
+  readonly onProgress?: (share: number) => void;
+}
+const progressEveryMs = 10_000;
+
+interface Question {
+  readonly nodeId: number;
+  readonly command: Command;
+  readonly resolve: (answer: Promise<unknown>) => void;
+}
+
+export class Simulation {
+  #watch: Watch;
+  #run: RecordedRun;
+  /** Commands that were planned. They are given to the agents between two slices of time. */
+  #questions: Question[] = [];
+
+  private constructor(recording: Recording, onEntry: PlayOptions['onEntry']) {
+    this.#watch = new Watch(beginMs, onEntry);
+    const { observer } = this.#watch;
+    this.#run = new RecordedRun(recording, { observer }, (fault) => this.#watch.noteDone(fault));
+    this.#watch.attach(this.#run.world);
+  }
+
+  /** Plays a recording to its end, at full speed. */
+  static async open(recording: Recording, { onEntry, onProgress }: PlayOptions = {}): Promise<Simulation> {
+    const simulation = new Simulation(recording, onEntry);
+    const endMs = Math.max(beginMs, recording.endMs);
+    for (let ms = 0; ms < endMs; ms += progressEveryMs) {
+      onProgress?.(ms / endMs);
+      await simulation.#runTo(Math.min(endMs, ms + progressEveryMs));
+    }
+    onProgress?.(1);
+    return simulation;
+  }
+
+  /** Broken safety rules, one sentence each. */
+  get violations(): readonly string[] {
+    return this.#run.world.violations.map(({ rule, text }) => `${rule}: ${text}`);
+  }
+
+  get recording(): Recording {
+    return this.#run.recording;
+  }
+
+  /** A longer run could not be opened again. */
+  get isOver(): boolean {
+    return this.#run.nowMs >= longestMs;
+  }
+
+  advance(byMs: number): Promise<void> {
+    return this.#runTo(Math.min(longestMs, this.#run.nowMs + byMs));
+  }
+
+  /** Lets time pass until something happens that the log tells. Resolves with false if nothing does for 10 minutes. */
+  async step(): Promise<boolean> {
+    const { entries } = this.#watch;
+    const endMs = this.#run.nowMs + longestStepMs;
+    while (this.#watch.entries === entries && this.#run.nowMs < endMs) await this.advance(lookEveryMs);
+    return this.#watch.entries !== entries;
+  }
+
+  /** Returns the recording up to some time ago. */
+  before(byMs: number): Recording {
+    return cutAt(this.recording, Math.max(beginMs, this.#run.nowMs - byMs));
+  }
+
+  async #runTo(untilMs: number): Promise<void> {
+    while (this.#run.nowMs < untilMs) {
+      for (const { nodeId, command, resolve } of this.#questions.splice(0)) {
+        resolve(this.#run.act({ kind: 'ask', node: nodeId, command }));
+      }
+      await this.#run.runTo(Math.min(untilMs, this.#run.nowMs + lookEveryMs));
+      this.#watch.look();
+    }
+  }
+
+  act(fault: Fault): void {
+    void this.#run.act(fault);
+    this.#watch.look();
+  }
+
+  /** Resolves with warnings when the change is committed, for which time has to pass. Rejects as an agent does. */
+  async change(mutation: Mutation): Promise<readonly string[]> {
+    refuseNames(mutation);
+    return (await this.#control().mutate(mutation)).warnings;
+  }
+
+  /** Returns what a change would lead to. No time has to pass for it. Rejects as an agent does. */
+  async preview(mutation: Mutation): Promise<Preview> {
+    refuseNames(mutation);
+    return this.#control().preview(mutation);
+  }
+
+  /** @param sid the service whose place is to be explained */
+  view(sid: string | null = null): View {
+    const about = <Answer>(ask: (control: LocalControl, sid: string) => Answer): Answer | null => {
+      try {
+        return sid === null ? null : ask(this.#control(), sid);
+      } catch (error) {
+        if (error instanceof HoldfastError) return null;
+        throw error;
+      }
+    };
+    return this.#watch.view({
+      explanation: about<Explanation>((control, each) => control.explain(each)),
+      configuration: about<ShownResource>((control, each) => control.resource(each)),
+      types: [...drivers.keys()],
+    });
+  }
+
+  /** Returns the control of the leader, or of another agent if there is none. It changes nothing outside of the recording. */
+  #control(): LocalControl {
+    const { world } = this.#run;
+    const node = world.leader() ?? world.nodes.find((each) => each.agent !== null);
+    const agent = node?.agent ?? null;
+    if (node === undefined || agent === null) {
+      throw new HoldfastError('HF_NO_QUORUM', 'no agent runs: switch on a node, or start its agent');
+    }
+    const controlled: ControlledAgent = {
+      node: agent.node,
+      revision: agent.revision,
+      connected: agent.connected,
+      checks: agent.checks,
+      fenceDevices: agent.fenceDevices,
+      managerInput: () => {
+        const input = agent.managerInput();
+        return input && { ...input, memory: structuredClone(input.memory) };
+      },
+      request: (command) =>
+        new Promise<unknown>((resolve) => {
+          this.#questions.push({ nodeId: node.nodeId, command, resolve });
+        }).then(Number),
+      whyTooNew: (command) => agent.whyTooNew(command),
+      subscribe: notHere,
+      decisions: notHere,
+      eventsAfter: notHere,
+      prepareShutdown: notHere,
+    };
+    return new LocalControl(controlled, drivers, noReports);
+  }
+}
+
+/** A real agent checks these names when it reads the request. */
+function refuseNames(mutation: Mutation): void {
+  if ('sid' in mutation && !sidPattern.test(mutation.sid)) {
+    throw new HoldfastError('HF_ARGUMENT', `the name "${mutation.sid}" ${sidRule}`);
+  }
+  if ('name' in mutation && !isIdentifier(mutation.name)) {
+    throw new HoldfastError('HF_ARGUMENT', `the name "${mutation.name}" ${identifierRule}`);
+  }
+}
+
+function notHere(): never {
+  throw new AssertionError('the page does not ask the simulator for this');
+}
+
+/** Every machine and container can be added, wherever it is. */
+const drivers: ReadonlyMap<string, ResourceDriver> = new Map(
+  ['vm', 'ct'].map((type) => [
+    type,
+    { type, validate: async () => undefined, run: notHere, monitorIntervalMs: notHere },
+  ]),
+);

@@ -1,0 +1,368 @@
+/** Watches a simulated cluster, and describes it for the page. */
+
+import { describe } from '../../agent/sentences.js';
+import { untilTakeoverMs } from '../../core/fencing/takeover.js';
+import { compareSids, type ManagerInput, newManagerMemory } from '../../core/manager/round.js';
+import { managerInput } from '../../core/node/manager-turn.js';
+import type { Entry } from '../../core/protocol/messages.js';
+import { holdersOf, provedDead } from '../../core/state/cluster-state.js';
+import { nodeName } from '../../core/state/electorate.js';
+import type { Fault } from '../../sim/faults.js';
+import type { SimNode } from '../../sim/world/node.js';
+import type { Reset, TruthChange, WorldObserver } from '../../sim/world/options.js';
+import type { World } from '../../sim/world/world.js';
+import { cutOffOf } from '../../status/isolation.js';
+import type { CutOff } from '../../status/report.js';
+import { shot } from '../text/fence-devices.js';
+import { cutOffStates, withdrawn } from '../text/outage.js';
+import { groupText, ruleText } from '../text/policies.js';
+import { fenced, tellStory } from '../text/story.js';
+import {
+  type LogEntry,
+  lateMs,
+  mostEntries,
+  type NodeView,
+  type OpenSpan,
+  type Phase,
+  type Start,
+  type View,
+} from '../view.js';
+import { deedOf } from './actions.js';
+import { isHeard, Shots, switchingOf } from './fence-devices.js';
+
+/** `look` has to be called at least this often in simulated time, so that the time line is exact enough. */
+export const lookEveryMs = 250;
+/** The longest time line of the page. */
+const keptMs = 3_600_000;
+
+/** One node, as far as it cannot be seen at every moment. */
+interface Seen {
+  phase: Phase;
+  span: OpenSpan | null;
+  reset: Reset | null;
+  /** The last span, if a fence device has proved that the node is off. The node has run nothing since. */
+  shotSpan: OpenSpan | null;
+}
+
+export class Watch {
+  /** Time of the world at which the page's clock begins. */
+  readonly #beginMs: number;
+  readonly #seen = new Map<number, Seen>();
+  /** The node on which each service ran last. */
+  readonly #hosts = new Map<string, number>();
+  #world: World | null = null;
+  #spans: OpenSpan[] = [];
+  readonly #shots = new Shots(() => this.#nowMs - this.#beginMs);
+  #starts: Start[] = [];
+  #log: LogEntry[] = [];
+  #entries = 0;
+  readonly #onEntry: (entry: LogEntry) => void;
+
+  constructor(beginMs: number, onEntry: (entry: LogEntry) => void = () => undefined) {
+    this.#beginMs = beginMs;
+    this.#onEntry = onEntry;
+  }
+
+  /** To be given to the world. */
+  readonly observer: WorldObserver = {
+    truth: (change) => this.#onTruth(change),
+    reset: (reset) => {
+      this.#of(reset.nodeId).reset = reset;
+      const why = reset.why === 'watchdog' ? 'its watchdog got no more pets' : reset.why;
+      this.#note(reset.atMs, 'error', reset.node, null, `is reset: ${why}`);
+    },
+    shot: ({ target }) => {
+      this.#shots.onShot(this.#attached.node(target));
+      this.#note(this.#nowMs, 'error', target, null, 'is switched off by its fence device');
+    },
+    committed: (entry) => this.#onCommitted(entry),
+    violation: ({ rule, text }) =>
+      this.#note(this.#nowMs, 'error', null, null, `a safety rule is broken (${rule}): ${text}`),
+  };
+
+  attach(world: World): void {
+    this.#world = world;
+  }
+
+  /** Writes into the log what a person has done. */
+  noteDone(fault: Fault): void {
+    const text = deedOf(fault, (nodeId) => this.#nameOf(nodeId));
+    if (text !== null) this.#note(this.#nowMs, 'info', null, null, text);
+  }
+
+  get entries(): number {
+    return this.#entries;
+  }
+
+  // ---- the time line ----
+
+  look(): void {
+    const world = this.#world;
+    if (world === null) return;
+    // With many services, this takes a while.
+    const holders = world.nodes.every(({ up }) => up) ? null : holdersOf(world.state);
+    for (const node of world.nodes) {
+      this.#shots.look(node, world);
+      const phase = this.#phaseOf(node, holders?.has(node.nodeId) ?? false);
+      const seen = this.#of(node.nodeId);
+      if (phase === seen.phase) continue;
+      const fromMs = this.#beginOf(phase, node, seen) - this.#beginMs;
+      if (seen.span !== null) seen.span.toMs = fromMs;
+      const cause = this.#shots.causeOf(phase, node, world) ?? causeOf(phase, node, seen, world);
+      seen.span = phase === 'idle' ? null : { nodeId: node.nodeId, phase, fromMs, toMs: null, cause };
+      if (seen.span !== null) {
+        this.#spans.push(seen.span);
+        seen.shotSpan = cause === shot ? seen.span : null;
+      }
+      seen.phase = phase;
+    }
+  }
+
+  #phaseOf(node: SimNode, holds: boolean): Phase {
+    const { state } = this.#attached;
+    if (!node.up) {
+      const record = state.nodes[node.nodeId];
+      if (record === undefined) return 'idle';
+      if (provedDead(state, node.nodeId, record.bootId)) return 'proved';
+      return holds ? 'lost' : 'idle';
+    }
+    const cutOff = cutOffNow(node);
+    if (cutOff?.kind === 'withdrawn') return provedDead(state, node.nodeId, node.bootId) ? 'proved' : 'ending';
+    // A machine that was switched off and on again runs nothing before its node is back.
+    if (!node.isWatchdogArmed) return this.#shots.hasFenced(node, this.#attached) ? 'proved' : 'idle';
+    if (cutOff?.kind === 'no-network' || cutOff?.kind === 'kept') return 'apart';
+    const renewedMs = renewedAtMs(node, this.#nowMs);
+    return renewedMs === null || this.#nowMs - renewedMs > lateMs ? 'ending' : 'held';
+  }
+
+  /** Returns when a phase has begun, which may be a little before it is noticed. */
+  #beginOf(phase: Phase, node: SimNode, { reset }: Seen): number {
+    const { declarations } = this.#attached;
+    if (phase === 'ending') return renewedAtMs(node, this.#nowMs) ?? this.#nowMs;
+    if (phase === 'apart') return this.#nowMs - (cutOffNow(node)?.ms ?? 0);
+    if (phase === 'lost' && reset !== null && reset.bootId === node.bootId) return reset.atMs;
+    const declared = declarations.findLast(({ nodeId }) => nodeId === node.nodeId);
+    return phase === 'proved' && declared !== undefined ? declared.atMs : this.#nowMs;
+  }
+
+  #onTruth({ atMs, sid, node, nodeId, runs, why }: TruthChange): void {
+    const fromId = this.#hosts.get(sid);
+    if (runs) this.#hosts.set(sid, nodeId);
+    const lost = fromId === undefined || fromId === nodeId ? undefined : this.#of(fromId);
+    // A machine that was switched off and on again may be back before its services run elsewhere.
+    const proved = lost?.phase === 'proved' ? lost.span : lost?.shotSpan;
+    if (runs && why === 'started' && proved) {
+      const { nodeId: fromId, fromMs: provedMs } = proved;
+      this.#starts.push({ sid, atMs: atMs - this.#beginMs, nodeId, fromId, provedMs });
+    }
+    this.#note(atMs, why === 'died' ? 'warn' : 'info', node, sid, changes[runs ? 'begins' : why]);
+  }
+
+  #onCommitted({ command }: Entry): void {
+    // The log has it already that the service runs, and that people have given the machines fence devices.
+    if (command.type === 'service-running' || command.type.startsWith('fence-device-')) return;
+    this.#shots.onCommitted(command, this.#attached);
+    const text = describe(command, (nodeId) => this.#nameOf(nodeId));
+    this.#note(this.#nowMs, 'info', null, 'sid' in command ? command.sid : null, text);
+  }
+
+  #nameOf(nodeId: number | null): string {
+    return this.#attached.nodes.find((node) => node.nodeId === nodeId)?.name ?? '?';
+  }
+
+  #note(atMs: number, level: LogEntry['level'], node: string | null, sid: string | null, text: string): void {
+    const entry = { number: ++this.#entries, atMs: atMs - this.#beginMs, level, node, sid, text };
+    this.#log.push(entry);
+    this.#onEntry(entry);
+    if (this.#log.length > 2 * mostEntries) this.#log = this.#log.slice(-mostEntries);
+  }
+
+  // ---- the present ----
+
+  view(answers: Pick<View, 'explanation' | 'configuration' | 'types'>): View {
+    const world = this.#attached;
+    const nowMs = this.#nowMs - this.#beginMs;
+    const isRecent = (toMs: number | null): boolean => toMs === null || nowMs - toMs < keptMs;
+    this.#spans = this.#spans.filter(({ toMs }) => isRecent(toMs));
+    this.#shots.marks = this.#shots.marks.filter(({ atMs }) => isRecent(atMs));
+    this.#starts = this.#starts.filter(({ atMs }) => isRecent(atMs)).sort((a, b) => compareSids(a.sid, b.sid));
+    const leader = world.leader();
+    const members = leader?.agent?.node.cluster?.replica.view?.members ?? [];
+    const { electorate, services, rules, groups, options } = world.state;
+    const voters = electorate?.nodes ?? [];
+    const present = voters.filter(({ nodeId }) => members.some((member) => member.nodeId === nodeId));
+    const nameOf = (nodeId: number | null): string | null =>
+      nodeId === null || electorate === undefined ? null : nodeName(electorate, nodeId);
+    const told = {
+      isLive: false,
+      silence: null,
+      problems: 0,
+      isDisarmed: world.state.disarm !== null,
+      nowMs,
+      shared: {
+        network: world.nodes.some(({ nodeId }) => world.hasNetwork(nodeId)),
+        pulseDisk: world.pulseDisk !== null,
+        bmcs: world.hasBmcs,
+      },
+      leader: leader?.name ?? null,
+      nodes: world.nodes.map((node) => this.#viewOf(node, leader)),
+      services: Object.values(services)
+        .sort((a, b) => compareSids(a.sid, b.sid))
+        .map(({ sid, state, requested, nodeId, targetId, order, group, reason }) => ({
+          ...{ sid, state, requested, group },
+          node: nameOf(nodeId),
+          runsOn: world.where(sid)[0]?.name ?? null,
+          target: nameOf(targetId ?? order?.nodeId ?? null),
+          detail: state === 'error' ? reason : null,
+          isBroken: world.resources.isTroubled(sid),
+        })),
+      spans: this.#spans,
+      marks: this.#shots.marks,
+      starts: this.#starts,
+    };
+    return {
+      ...told,
+      votes: { present: present.reduce((sum, { votes }) => sum + votes, 0), expected: electorate?.expectedVotes ?? 0 },
+      log: this.#log.slice(-mostEntries),
+      warnings: [],
+      incidents: [],
+      rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
+      groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),
+      shutdownPolicy: options.shutdownPolicy,
+      story: tellStory(told),
+      ...answers,
+    };
+  }
+
+  #viewOf(node: SimNode, leader: SimNode | null): NodeView {
+    const world = this.#attached;
+    const { nodeId, name, up, agent, watchdog } = node;
+    const { phase } = this.#of(nodeId);
+    const record = world.state.nodes[nodeId];
+    const lease = agent?.node.cluster?.lease;
+    const endsMs = watchdog === null ? 0 : watchdog.petMs + watchdog.effectiveMs - world.nowMs;
+    const leftMs = lease === undefined ? endsMs : lease.deadlineMs - node.clock.bootMs();
+    const hasLease = phase === 'held' || phase === 'apart' || phase === 'ending';
+    const cutOff = cutOffNow(node);
+    const disk = world.pulseDisk?.behaviourOn(nodeId);
+    const isLost = phase === 'ending' || phase === 'lost';
+    // It takes a while with many services.
+    const input = isLost || (phase === 'held' && !isHeard(node, world)) ? inputOf(leader) : null;
+    const switching = switchingOf(node, phase, input, world);
+    return {
+      nodeId,
+      name,
+      state: switching === 'off' && up ? 'Being switched off' : this.#stateOf(node, leader),
+      phase,
+      lease: hasLease ? { leftMs: Math.max(0, leftMs), lengthMs: lease?.leaseMs ?? Math.max(1, leftMs) } : null,
+      takeoverInMs:
+        cutOff === null && isLost && input !== null
+          ? untilTakeoverMs(input.electorate, input.silences.get(nodeId) ?? [], record?.fenceBoundMs ?? 0)
+          : null,
+      works: {
+        power: up,
+        network: world.hasNetwork(nodeId),
+        corosync: node.corosync.state === 'running',
+        agent: agent !== null && !node.agentIsStuck,
+        watchdog: watchdog !== null && watchdog.trouble === null,
+        disk: !node.disk.full,
+      },
+      pulseDisk: disk === undefined ? null : disk.fails ? 'fails' : disk.hangs ? 'hangs' : 'works',
+      bmc: !world.hasBmcs ? null : world.bmcs.isSilent(name) ? 'silent' : 'works',
+      switching,
+      cutOff,
+      maintenance: record?.maintenance ?? false,
+      staying: [],
+      // The story tells of a broken watchdog in its own words.
+      isExposed: false,
+      isUnprotected: record?.unprotected ?? false,
+      hasLeft: agent?.node.cluster != null && agent.node.cluster.aside.state !== 'in',
+      links: world.nodes
+        .filter((other) => other !== node)
+        .map((other) => ({
+          to: other.name,
+          toId: other.nodeId,
+          sends: world.network.isLinked(nodeId, other.nodeId),
+          receives: world.network.isLinked(other.nodeId, nodeId),
+        })),
+    };
+  }
+
+  #stateOf(node: SimNode, leader: SimNode | null): string {
+    const record = this.#attached.state.nodes[node.nodeId];
+    if (!node.up) return record?.fencedBootIds.includes(record.bootId) ? 'Fenced' : 'Off';
+    const cutOff = cutOffNow(node);
+    if (cutOff !== null) return cutOffStates[cutOff.kind];
+    if (this.#of(node.nodeId).phase === 'ending') return 'Lease running out';
+    if (node.agent === null) return 'No agent';
+    const isMember = leader?.agent?.node.cluster?.replica.view?.members.some(({ nodeId }) => nodeId === node.nodeId);
+    // For some seconds after a failure, the others have no leader either.
+    if (!isMember) return leader === null ? 'Online' : 'Not in the cluster';
+    if (record?.maintenance) return 'In maintenance';
+    return ['Online', node.options.isWitness && 'witness', node === leader && 'leads'].filter(Boolean).join(', ');
+  }
+
+  // ---- the world ----
+
+  get #attached(): World {
+    if (this.#world === null) throw new Error('the watch has no world yet');
+    return this.#world;
+  }
+
+  get #nowMs(): number {
+    return this.#world?.nowMs ?? 0;
+  }
+
+  #of(nodeId: number): Seen {
+    const seen = this.#seen.get(nodeId) ?? { phase: 'idle', span: null, reset: null, shotSpan: null };
+    this.#seen.set(nodeId, seen);
+    return seen;
+  }
+}
+
+const changes = {
+  begins: 'runs',
+  started: 'runs',
+  stopped: 'has stopped',
+  migrated: 'has left',
+  died: 'died with the machine',
+  set: 'has crashed',
+} as const;
+
+/** Returns what the leader knows, without changing anything in it; null if nobody leads. */
+function inputOf(leader: SimNode | null): ManagerInput | null {
+  const agent = leader?.agent?.node;
+  if (leader === null || !agent?.cluster) return null;
+  return managerInput(agent, { ...agent.cluster, managerMemory: newManagerMemory() }, leader.clock.bootMs());
+}
+
+function cutOffNow({ agent, clock }: SimNode): CutOff | null {
+  const cluster = agent?.node.cluster ?? null;
+  return agent && cluster && cutOffOf(agent.node, cluster, clock.bootMs());
+}
+
+/** Returns when the last heartbeat was sent that enough nodes have echoed; null if no agent runs. */
+function renewedAtMs({ agent, clock }: SimNode, nowMs: number): number | null {
+  if (agent === null) return null;
+  const { cluster, options } = agent.node;
+  // An agent that was restarted has a moment to renew the lease.
+  const renewedMs = Math.max(cluster?.lease.echoedMs ?? 0, options.startedMs);
+  return nowMs - clock.trueMs(clock.exactMs() - renewedMs);
+}
+
+/** The event that a phase begins with, for the time line. */
+function causeOf(phase: Phase, node: SimNode, { reset }: Seen, world: World): string {
+  if (phase === 'ending' || phase === 'apart') {
+    if (!world.hasNetwork(node.nodeId)) return 'network cut';
+    if (node.corosync.state !== 'running') return 'corosync stopped';
+    return node.agent === null ? 'agent stopped' : 'not renewed';
+  }
+  if (phase === 'lost') {
+    if (reset === null || reset.bootId !== node.bootId) return 'power cut';
+    return reset.why === 'watchdog' ? 'reset by its watchdog' : 'lease over: reset';
+  }
+  if (phase !== 'proved') return '';
+  if (node.up) return withdrawn;
+  const record = world.state.nodes[node.nodeId];
+  return record?.fencedBootIds.includes(record.bootId) ? fenced : 'shut down';
+}

@@ -1,0 +1,20 @@
+/** Words for what fence devices do with the machine of a node. */
+
+import type { NodeView } from '../view.js';
+
+/** The cause on the time line when a fence device has proved that a lost node is off. */
+export const shot = 'fenced by its device';
+export const switchedOff = 'being switched off';
+export const switchedOn = 'being switched on';
+export const silent = 'its device is silent';
+
+/** True for a lost node that does not live to see the end of its lease, because its device switches it off before. */
+export function isBeingShot({ switching }: NodeView): boolean {
+  return switching === 'soon' || switching === 'off';
+}
+
+/** Returns what a step of a power cycle in the log begins; null: it ends the cycle. */
+export function markOf(phase: unknown): string | null {
+  if (phase === 'off') return switchedOff;
+  return phase === 'on' || phase === 'undo' ? switchedOn : null;
+}

@@ -1,0 +1,32 @@
+/** Lists the events in a node's life, with those still to come, for the time line and for the steps of a takeover. */
+
+import type { NodeView, View } from '../view.js';
+import { isBeingShot } from './fence-devices.js';
+import { endOf } from './outage.js';
+import { fenced } from './story.js';
+
+export interface LifeEvent {
+  readonly atMs: number;
+  readonly text: string;
+  /** It comes if nothing else happens before. */
+  readonly isAhead: boolean;
+}
+
+/** Returns the events in their order. */
+export function lifeOf(node: NodeView, { spans, marks, nowMs }: View): LifeEvent[] {
+  const { nodeId, phase, takeoverInMs } = node;
+  const isOwn = (each: { readonly nodeId: number }): boolean => each.nodeId === nodeId;
+  const past = [
+    ...spans.filter(isOwn).map(({ fromMs, cause }) => ({ atMs: fromMs, text: cause, isAhead: false })),
+    ...marks.filter(isOwn).map(({ atMs, text }) => ({ atMs, text, isAhead: false })),
+  ]
+    .filter(({ text }) => text !== '')
+    .sort((a, b) => a.atMs - b.atMs);
+  if (isBeingShot(node)) return past;
+  const end = endOf(node);
+  return [
+    ...past,
+    ...(phase === 'ending' ? [{ atMs: nowMs + end.inMs, text: end.text, isAhead: true }] : []),
+    ...(takeoverInMs === null ? [] : [{ atMs: nowMs + takeoverInMs, text: fenced, isAhead: true }]),
+  ];
+}

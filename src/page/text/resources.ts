@@ -1,0 +1,86 @@
+/** Says in a word or two what a service does, and finds services among thousands. */
+
+import { compareText } from '../../core/names.js';
+import { isMissing, type ServiceView } from '../view.js';
+
+/** From the gravest to the one that nobody needs to look at. */
+export const kinds = {
+  error: 'in error',
+  missing: 'not running as it should',
+  changing: 'moving or stopping',
+  ignored: 'not managed',
+  running: 'running',
+  stopped: 'stopped',
+} as const;
+export type Kind = keyof typeof kinds;
+const grades = Object.keys(kinds) as readonly Kind[];
+
+export function kindOf(service: ServiceView): Kind {
+  const { state, runsOn } = service;
+  if (state === 'error' || state === 'ignored') return state;
+  if (state === 'migrate' || state === 'relocate' || state === 'request_stop') return 'changing';
+  // A lost node may still run it, but nobody can tell.
+  if (state === 'fence' || isMissing(service)) return 'missing';
+  return runsOn === null ? 'stopped' : 'running';
+}
+
+export function stateText({ state, runsOn, target, detail }: ServiceView): string {
+  switch (state) {
+    case 'error':
+      return 'error';
+    case 'ignored':
+      return 'not managed';
+    case 'migrate':
+    case 'relocate':
+      return target === null ? 'moving' : `moving to ${target}`;
+    case 'request_stop':
+      return 'stopping';
+    case 'started':
+      if (runsOn !== null) return 'running';
+      // The simulator knows at once that it has died with its node.
+      return detail === null ? 'not running' : 'starting';
+    case 'stopped':
+      return 'stopped';
+    case 'fence':
+      return 'may still run';
+    case 'freeze':
+      return 'waits for its node';
+    default:
+      return 'waiting';
+  }
+}
+
+export interface Search {
+  /** Words that a service must all have in its name, node, group or state. */
+  readonly text: string;
+  readonly kind: Kind | null;
+  readonly node: string | null;
+  readonly by: 'name' | 'state' | 'node';
+}
+
+export const everything: Search = { text: '', kind: null, node: null, by: 'name' };
+
+/** @param services sorted by name */
+export function found(services: readonly ServiceView[], { text, kind, node, by }: Search): readonly ServiceView[] {
+  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const isFound = (service: ServiceView): boolean => {
+    if (kind !== null && kindOf(service) !== kind) return false;
+    if (node !== null && placeOf(service) !== node) return false;
+    if (words.length === 0) return true;
+    const all = `${service.sid} ${placeOf(service)} ${service.group ?? ''} ${stateText(service)}`.toLowerCase();
+    return words.every((word) => all.includes(word));
+  };
+  const matching = services.filter(isFound);
+  // The order by name stays within each state and node.
+  if (by === 'state') return matching.sort((a, b) => gradeOf(a) - gradeOf(b));
+  return by === 'node' ? matching.sort((a, b) => compareText(placeOf(a), placeOf(b))) : matching;
+}
+
+export function gradeOf(service: ServiceView): number {
+  return grades.indexOf(kindOf(service));
+}
+
+/** Returns the node that runs the service, or has to; empty if there is none. */
+export function placeOf({ runsOn, node, state }: ServiceView): string {
+  return runsOn ?? (state === 'stopped' ? '' : (node ?? ''));
+}

@@ -1,0 +1,415 @@
+/** Tells in one sentence what happens in the cluster, and what comes next. */
+
+import { list } from '../../core/names.js';
+import {
+  isMissing,
+  type NodeView,
+  type Offer,
+  type ServiceView,
+  type Silence,
+  type Span,
+  type Start,
+  type Story,
+} from '../view.js';
+import { isBeingShot, shot } from './fence-devices.js';
+import { aboutCutOff, aboutOutage, withdrawn } from './outage.js';
+import { seconds } from './times.js';
+
+/** The cause on the time line when enough nodes have waited for a lost one. */
+export const fenced = 'declared fenced';
+
+interface Told {
+  readonly isLive: boolean;
+  readonly silence: Silence | null;
+  readonly isDisarmed: boolean;
+  /** The number of warnings about services that do not run, or are not protected. */
+  readonly problems: number;
+  readonly nowMs: number;
+  readonly leader: string | null;
+  readonly nodes: readonly NodeView[];
+  readonly services: readonly ServiceView[];
+  readonly spans: readonly Span[];
+  readonly starts: readonly Start[];
+}
+
+/**
+ * The gravest thing comes first: a node that is about to die, one that is dead, and then what moves. All is well only if
+ * nothing else can be said.
+ */
+export function tellStory(view: Told): Story {
+  if (view.silence !== null) return aboutSilence(view.silence);
+  const story = storyOf(view);
+  // Nothing can be broken or mended in a live cluster from here.
+  return view.isLive ? { ...story, offer: null } : story;
+}
+
+function storyOf(view: Told): Story {
+  const { nodes, services } = view;
+  const outage = aboutOutage(nodes);
+  if (outage !== null) return outage;
+  // A single node needs no other.
+  const isCutOff = (node: NodeView): boolean => node.phase === 'held' && brokenPart(node) !== null && nodes.length > 1;
+  const isEnding = ({ phase, cutOff }: NodeView): boolean =>
+    phase === 'ending' || phase === 'apart' || (view.isLive && cutOff?.kind === 'withdrawn');
+  const ending = nodes.find(isEnding) ?? nodes.find(isCutOff);
+  if (ending !== undefined) return aboutEnding(ending, view);
+  const lost = nodes.find(({ phase }) => phase === 'lost');
+  if (lost !== undefined) return aboutLost(lost, view);
+  if (view.isDisarmed) {
+    return plainStory('The cluster is disarmed: nothing is fenced or recovered', "Run 'holdfast arm' to end that.");
+  }
+  if (view.leader === null) return aboutNoLeader(view);
+  const full = nodes.find(({ staying }) => staying.length > 0);
+  if (full !== undefined) return aboutFull(full);
+  const moving = services.filter(({ state }) => state === 'migrate' || state === 'relocate');
+  if (moving.length > 0) return plainStory(`${names(moving)} ${verb(moving, 'move')} to another node`);
+  const gone = nodes.find(({ phase }) => phase === 'proved');
+  const waiting = services.filter(isWaiting);
+  if (waiting.length > 0) return aboutWaiting(waiting, gone, view);
+  const failed = services.filter(({ state }) => state === 'error');
+  if (failed.length > 0) return aboutFailed(failed);
+  if (gone !== undefined) return aboutGone(gone, view);
+  const isSwitched = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
+  const absent = nodes.find(
+    (node) => isSwitched(node) || brokenPart(node) !== null || node.state.startsWith('Out of reach'),
+  );
+  if (absent !== undefined) return aboutAbsent(absent);
+  for (const node of nodes) {
+    const damage = aboutDamage(node, services);
+    if (damage !== null) return damage;
+  }
+  const trouble = aboutTrouble(view);
+  if (trouble !== null) return trouble;
+  const last = nodes.at(-1);
+  return {
+    headline: `All is well: ${countOf(services)}`,
+    more: aboutShot(view),
+    offer:
+      last === undefined
+        ? null
+        : {
+            lead: 'See what happens if you',
+            text: `cut ${last.name} off from the network`,
+            part: 'network',
+            nodeId: last.nodeId,
+          },
+  };
+}
+
+/** Counts the services that should run. */
+function countOf(services: readonly ServiceView[]): string {
+  const wanted = services.filter(({ requested }) => requested === 'started');
+  const running = wanted.filter((service) => !isMissing(service)).length;
+  return `${running} of ${wanted.length} services run`;
+}
+
+function aboutSilence({ ageMs, why }: Silence): Story {
+  const minutes = Math.round(ageMs / 60_000);
+  const age = minutes < 2 ? seconds(ageMs) : minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
+  return plainStory(
+    `No answer for ${age}: the state of the cluster is unknown`,
+    `Below is the last known state. ${why}`,
+  );
+}
+
+/** Tells of a node that is to become empty, and cannot. */
+function aboutFull({ name, staying }: NodeView): Story {
+  const [first] = staying;
+  const others = staying.length - 1;
+  const rest = others === 0 ? '' : `, nor can ${others} ${others === 1 ? 'other' : 'others'}`;
+  return plainStory(
+    `${name} does not get empty: ${first?.sid} cannot leave, because ${first?.reason}${rest}`,
+    others === 0 ? '' : `Choose ${name} to see all of them.`,
+  );
+}
+
+/** A reason that is longer than this does not fit into a headline. */
+const longestReason = 80;
+
+function aboutFailed(failed: readonly ServiceView[]): Story {
+  if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'Choose one of them to see the reason.');
+  const reason = failed[0]?.detail ?? 'its reason is unknown';
+  const end = reason.length > longestReason ? reason.indexOf(': ') : -1;
+  const [short, rest] = end < 0 ? [reason, ''] : [reason.slice(0, end), reason.slice(end + 2)];
+  return plainStory(`${names(failed)} is in error: ${short}`, `${rest.charAt(0).toUpperCase()}${rest.slice(1)}`);
+}
+
+/** Tells of what is wrong although nothing moves, starts or fails at the moment. */
+function aboutTrouble({ nodes, services, problems }: Told): Story | null {
+  const missing = services.filter(isMissing);
+  const [first] = missing;
+  if (first !== undefined) {
+    const reason = waitPattern.exec(first.detail ?? '')?.[1] ?? first.detail;
+    const why = missing.length === 1 && reason !== null ? `: ${reason}` : '';
+    return plainStory(`${names(missing)} should run, but ${missing.length === 1 ? 'does' : 'do'} not${why}`);
+  }
+  for (const node of nodes.filter(({ maintenance }) => maintenance)) {
+    const here = services.filter(({ runsOn, requested }) => runsOn === node.name && requested === 'started');
+    if (here.length > 0)
+      return plainStory(`${node.name} is in maintenance, but ${names(here)} still ${verb(here, 'run')} there`);
+  }
+  const exposed = nodes.filter(({ isExposed }) => isExposed);
+  if (exposed.length > 0) {
+    const who = few(
+      exposed.map(({ name }) => name),
+      'nodes',
+    );
+    const more = 'Nothing is certain to reset such a node when it is lost.';
+    return plainStory(`${countOf(services)}, but ${who} ${exposed.length === 1 ? 'is' : 'are'} not protected`, more);
+  }
+  if (problems === 0) return null;
+  return plainStory(`${countOf(services)}, but there ${problems === 1 ? 'is a problem' : `are ${problems} problems`}`);
+}
+
+function plainStory(headline: string, more = ''): Story {
+  return { headline, more, offer: null };
+}
+
+/** Tells of a node that runs and has lost nothing, but does not take part in the cluster. */
+function aboutAbsent(node: NodeView): Story {
+  const { name, nodeId, hasLeft, switching } = node;
+  const part = brokenPart(node);
+  if (switching === 'off' || switching === 'on') {
+    return plainStory(`${name} is being switched ${switching} by its fence device`);
+  }
+  if (hasLeft) return plainStory(`${name} has left the cluster, because its links are bad`, 'Choose it to mend them.');
+  return {
+    headline: part === null ? `${name} does not take part in the cluster` : reasons[part](name),
+    more: '',
+    offer: part && { lead: 'To bring it back,', text: remedies[part](name), part, nodeId },
+  };
+}
+
+/** Says what a failure of a watchdog or a disk means, which nobody would notice otherwise. */
+function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly ServiceView[]): Story | null {
+  if (works === null) return null;
+  const here = services.filter(({ runsOn }) => runsOn === name);
+  if (!works.watchdog && here.length > 0) {
+    const headline =
+      bmc === 'works'
+        ? `${name} has no watchdog. If it is lost, only its fence device can prove that it is off`
+        : `${name} has no watchdog. If it is lost, nobody can prove that it is off, and ${names(here)} ${verb(here, 'stay')} down`;
+    return {
+      headline,
+      more: '',
+      offer: { lead: 'To protect it,', text: 'repair its watchdog', part: 'watchdog', nodeId },
+    };
+  }
+  if (works.disk) return null;
+  return {
+    headline: `${name} cannot store what the cluster decides, because its disk is full`,
+    more: 'Its services go on running. The others decide without it, as long as they are enough.',
+    offer: { lead: 'To mend it,', text: 'make room on its disk', part: 'disk', nodeId },
+  };
+}
+
+function aboutEnding(node: NodeView, view: Told): Story {
+  const { name, nodeId, lease } = node;
+  const broken = node.hasLeft ? null : brokenPart(node);
+  const why = node.hasLeft
+    ? `${name} has left the cluster, because its links are bad`
+    : broken === null
+      ? `${name} does not reach enough other nodes`
+      : reasons[broken](name);
+  const offer = broken && {
+    lead: node.cutOff === null ? 'To save it,' : 'To end this,',
+    text: remedies[broken](name),
+    part: broken,
+    nodeId,
+  };
+  if (node.cutOff !== null) return { ...aboutCutOff(node, node.cutOff), offer };
+  if (broken === 'network' && node.pulseDisk === 'works') {
+    return { headline: why, more: 'It finds out over the pulse disk whether they go on without it.', offer };
+  }
+  const here = view.services.filter((service) => service.runsOn === name);
+  const more = here.length === 0 ? '' : `Only then is it safe to start ${names(here)} elsewhere.`;
+  if (node.switching === 'off') {
+    return { headline: `${name} is being switched off by its fence device`, more, offer: null };
+  }
+  if (node.switching === 'soon') {
+    const reason = here.length === 0 ? '' : `, because only then is it safe to start ${names(here)} elsewhere`;
+    return { headline: `${why}, so it is switched off soon`, more: `Its fence device does that${reason}.`, offer };
+  }
+  return {
+    headline: `${why}. It resets itself ${lease === null ? 'soon' : `in ${seconds(lease.leftMs)}`}`,
+    more: `${silentDevice(node)}${more}`,
+    offer,
+  };
+}
+
+/** Says why the others have to wait for a node that has a fence device; empty if it has none. */
+function silentDevice({ switching }: NodeView): string {
+  return switching === 'fails' ? 'Its fence device does not answer. ' : '';
+}
+
+type Reach = 'power' | 'network' | 'corosync' | 'agent';
+
+const reasons: Readonly<Record<Reach, (name: string) => string>> = {
+  power: (name) => `${name} is off`,
+  network: (name) => `${name} is cut off from the others`,
+  corosync: (name) => `corosync does not run on ${name}`,
+  agent: (name) => `the agent of ${name} does not run`,
+};
+
+const remedies: Readonly<Record<Reach, (name: string) => string>> = {
+  power: (name) => `switch on ${name}`,
+  network: (name) => `connect ${name} again`,
+  corosync: () => 'start its corosync',
+  agent: () => 'start its agent',
+};
+
+/** Returns the first broken thing without which a node cannot be in the cluster. */
+function brokenPart({ works }: NodeView): Reach | null {
+  if (works === null) return null;
+  return (['power', 'network', 'corosync', 'agent'] as const).find((part) => !works[part]) ?? null;
+}
+
+function bringBack(node: NodeView): Offer | null {
+  const { name, nodeId } = node;
+  const part = brokenPart(node);
+  return part && { lead: 'Bring it back:', text: remedies[part](name), part, nodeId };
+}
+
+function aboutLost(node: NodeView, view: Told): Story {
+  const { name, takeoverInMs, isUnprotected } = node;
+  const state = `${name} is ${view.isLive ? 'out of reach' : 'off'}`;
+  const offer = bringBack(node);
+  const had = view.services.filter((service) => service.node === name && (view.isLive || service.runsOn === null));
+  const what = had.length === 0 ? 'its services' : names(had);
+  if (isBeingShot(node)) {
+    const start = `${state}. ${what} ${verb(had, 'start')} elsewhere`;
+    if (!view.isLive) return plainStory(`${start} soon`, 'Its fence device has to confirm first that it is off.');
+    const otherwise = takeoverInMs === null ? '' : ` If it cannot, that takes ${seconds(takeoverInMs)}.`;
+    return plainStory(`${start} as soon as it is off`, `Its fence device switches it off.${otherwise}`);
+  }
+  if (isUnprotected) {
+    const remedy = ` If its machine is off, run 'holdfast confirm-off ${name}' to start them elsewhere.`;
+    const more = `It had no working watchdog, so nobody can prove that it is off.${view.isLive ? remedy : ''}`;
+    return { headline: `${state}, and ${what} ${verb(had, 'wait')} until it is back`, more, offer };
+  }
+  if (takeoverInMs === null && view.leader === null) {
+    const story = aboutNoLeader(view);
+    return { ...story, headline: `${state}. ${story.headline}` };
+  }
+  if (takeoverInMs === null) {
+    return { headline: `${state}, and too few other nodes are left to take over`, more: '', offer };
+  }
+  return {
+    headline: `${state}. ${what} ${verb(had, 'start')} elsewhere in ${seconds(takeoverInMs)}`,
+    more: `${silentDevice(node)}The others cannot see ${view.isLive ? 'whether it still runs' : 'that it is off'}. They wait until its watchdog must have reset it.`,
+    offer,
+  };
+}
+
+/** The proof that a lost node runs nothing, by the cause on its time line. */
+const proofs: Readonly<Record<string, string>> = {
+  [fenced]: 'Its watchdog must have reset it by now.',
+  [shot]: 'Its fence device has switched it off.',
+  [withdrawn]: 'It is cut off, and has said so over the pulse disk.',
+};
+
+function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefined, { spans }: Told): Story {
+  const start = `${names(waiting)} ${verb(waiting, 'start')}`;
+  const proof = proofs[spans.findLast(({ nodeId }) => nodeId === gone?.nodeId)?.cause ?? ''];
+  const [first] = waiting;
+  // Without such a reason, it is about to start.
+  const reason = waiting.length === 1 ? waitPattern.exec(first?.detail ?? '')?.[1] : undefined;
+  if (reason !== undefined) return plainStory(`${first?.sid} does not run: ${reason}`);
+  if (gone === undefined || proof === undefined) return plainStory(start);
+  return plainStory(`${gone.name} runs nothing any more, so ${start} on other nodes`, proof);
+}
+
+/** The form in which an agent says what a service waits for. */
+const waitPattern = /^waiting: (.*)/s;
+
+function aboutGone(gone: NodeView, { spans, starts }: Told): Story {
+  const { name, nodeId } = gone;
+  const offer = bringBack(gone);
+  const proved = spans.findLast((span) => span.nodeId === nodeId && span.phase === 'proved');
+  const headline = proved === undefined ? null : takeover(proved, name, spans, starts);
+  if (headline === null) {
+    const isCutOff = proved?.cause === withdrawn;
+    return {
+      headline: isCutOff
+        ? `${name} is cut off from the others, and runs nothing`
+        : reasons[brokenPart(gone) ?? 'power'](name),
+      more: '',
+      offer,
+    };
+  }
+  const more = proved?.cause === shot ? 'Its fence device had switched it off.' : '';
+  return { headline, more, offer };
+}
+
+/** Says that the services of a node run again after it was proved to run nothing; null if none had to be taken over. */
+function takeover(proved: Span, name: string, spans: readonly Span[], starts: readonly Start[]): string | null {
+  const { nodeId, fromMs, cause } = proved;
+  const taken = starts.filter(({ fromId, provedMs }) => fromId === nodeId && provedMs === fromMs);
+  if (taken.length === 0 || proofs[cause] === undefined) return null;
+  const sids = [...new Set(taken.map(({ sid }) => sid))];
+  const before = spans.filter((span) => span.fromMs <= fromMs);
+  const tookMs = Math.max(...taken.map(({ atMs }) => atMs)) - (spansOfLoss(nodeId, before)[0]?.fromMs ?? 0);
+  const state = cause === withdrawn ? 'was cut off' : 'failed';
+  return `${few(sids, 'services')} ${verb(sids, 'run')} again, ${seconds(tookMs)} after ${name} ${state}`;
+}
+
+/** People are still told of a shot for this long, because the node may be back at once. */
+const shotToldMs = 60_000;
+
+/** Tells of a node that was switched off and is back; empty if there is none. */
+function aboutShot({ nodes, spans, starts, nowMs }: Told): string {
+  const last = spans.findLast(({ cause, fromMs }) => cause === shot && nowMs - fromMs < shotToldMs);
+  const name = nodes.find(({ nodeId }) => nodeId === last?.nodeId)?.name;
+  if (last === undefined || name === undefined) return '';
+  const text = takeover(last, name, spans, starts);
+  return text === null ? '' : `${text}. Its fence device had switched it off, and on again.`;
+}
+
+function aboutNoLeader({ nodes, isLive }: Told): Story {
+  if (isLive) {
+    const more = 'It cannot see what the others do. They may go on without it, so ask another node.';
+    return plainStory('This node belongs to no group of nodes that may decide anything', more);
+  }
+  const broken = nodes.flatMap((node) => {
+    const part = brokenPart(node);
+    return part === null ? [] : [{ node, part }];
+  });
+  const [first] = broken;
+  if (first === undefined || 2 * broken.length < nodes.length) {
+    const able = nodes.filter((node) => brokenPart(node) === null).map(({ name }) => name);
+    return plainStory(`${few(able, 'nodes')} ${verb(able, 'choose')} a new leader`);
+  }
+  const { node, part } = first;
+  return {
+    headline: 'No group of nodes has more than half of the votes, so nobody decides',
+    more: 'Nothing can be started twice now, but nothing can be recovered either.',
+    offer: { lead: 'To go on,', text: remedies[part](node.name), part, nodeId: node.nodeId },
+  };
+}
+
+function isWaiting({ state, requested, runsOn }: ServiceView): boolean {
+  if (requested !== 'started' || runsOn !== null) return false;
+  return ['request_start', 'request_start_balance', 'started', 'recovery', 'fence'].includes(state);
+}
+
+function verb(subjects: readonly unknown[], plural: string): string {
+  return subjects.length === 1 ? `${plural}s` : plural;
+}
+
+/** Returns the parts of a node's life since it stopped renewing its lease, or was switched off. */
+export function spansOfLoss(nodeId: number, spans: readonly Span[]): readonly Span[] {
+  const own = spans.filter((span) => span.nodeId === nodeId);
+  return own.slice(own.findLastIndex(({ phase }) => phase === 'held' || phase === 'apart') + 1);
+}
+
+function names(services: readonly ServiceView[]): string {
+  return few(
+    services.map(({ sid }) => sid),
+    'services',
+  );
+}
+
+/** Returns the names, or only their number if a sentence with all of them would be too long. */
+function few(names: readonly string[], plural: string): string {
+  return names.length > 4 ? `${names.length} ${plural}` : list(names);
+}

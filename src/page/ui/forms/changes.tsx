@@ -1,0 +1,196 @@
+/** Makes changes of the cluster, after a person has seen what follows from them. */
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Mutation } from '../../../control/control.js';
+import type { Preview } from '../../../core/explain/preview.js';
+import type { FromSimulator, Reply, ToSimulator } from '../../simulator/messages.js';
+import { isHarmless, moveText, questionOf, quietChanges } from '../../text/consequences.js';
+import type { Send } from '../simulator.js';
+
+/** Asks for a change. `onDone` runs when it is made. */
+export type Propose = (mutation: Mutation, onDone?: () => void) => void;
+
+export interface Changes {
+  readonly propose: Propose;
+  /** Lets a service in error start again. @param mayRun something of it may still run, and is stopped first */
+  readonly retry: (sid: string, mayRun: boolean) => void;
+}
+
+interface Question {
+  readonly mutation: Mutation;
+  /** Null while it is being made. */
+  readonly preview: Preview | null;
+  readonly onDone: (() => void) | undefined;
+  /** The service is disabled only to start again. */
+  readonly isRetry?: boolean;
+}
+
+type Asked = Extract<ToSimulator, { readonly id: number }>;
+type Unnumbered<Message> = Message extends unknown ? Omit<Message, 'id'> : never;
+
+const refusedPreview = { before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
+
+/** @param say shows a sentence to the person */
+export function useChanges(tell: Send, say: (text: string, isRefused: boolean) => void) {
+  const [question, setQuestion] = useState<Question | null>(null);
+  const [isAsking, setAsking] = useState(false);
+  const waiting = useRef(new Map<number, (reply: Reply) => void>());
+  const last = useRef(0);
+  const proposals = useRef(0);
+
+  const ask = (message: Unnumbered<Asked>): Promise<Reply> =>
+    new Promise((resolve) => {
+      const id = ++last.current;
+      waiting.current.set(id, resolve);
+      tell({ ...message, id } as Asked);
+    });
+  const tellEnd = ({ refusal, warnings }: Reply, known: readonly string[] = []): void => {
+    const news = warnings.filter((warning) => !known.includes(warning));
+    if (refusal !== null) say(refusal, true);
+    else if (news.length > 0) say(news.join('. '), false);
+  };
+  const make = async ({ mutation, preview, onDone, isRetry }: Question): Promise<void> => {
+    const isAgain = isRetry && 'sid' in mutation;
+    const reply = await ask(isAgain ? { type: 'retry', sid: mutation.sid } : { type: 'change', mutation });
+    if (reply.refusal === null) onDone?.();
+    tellEnd(reply, preview?.warnings);
+  };
+  const consider = async (mutation: Mutation, onDone?: () => void, isRetry = false): Promise<void> => {
+    const number = ++proposals.current;
+    // The person may change the question in its dialog. Until the new preview is there, nothing can be done.
+    setQuestion((open) => open && { mutation, preview: null, onDone, isRetry });
+    setAsking(true);
+    const { refusal, preview } = await ask({ type: 'preview', mutation });
+    // Meanwhile, it was cancelled, or replaced by another one.
+    if (number !== proposals.current) return;
+    setAsking(false);
+    const seen = preview ?? { ...refusedPreview, refused: refusal };
+    const considered = { mutation, preview: seen, onDone, isRetry };
+    const isDecided = isHarmless(mutation, seen);
+    setQuestion(isDecided ? null : considered);
+    if (isDecided) await make(considered);
+  };
+  const propose: Propose = (mutation, onDone) => void consider(mutation, onDone);
+  const retry = (sid: string, mayRun: boolean): void => {
+    const mutation: Mutation = { type: 'set', sid, options: { state: 'disabled' }, unset: [] };
+    if (mayRun) void consider(mutation, undefined, true);
+    else void make({ mutation, preview: null, onDone: undefined, isRetry: true });
+  };
+  return {
+    question,
+    isAsking,
+    changes: { propose, retry },
+    onReply: (reply: Extract<FromSimulator, { type: 'reply' }>): void => {
+      waiting.current.get(reply.id)?.(reply);
+      waiting.current.delete(reply.id);
+    },
+    answer: (isWanted: boolean): void => {
+      if (isWanted && question !== null) void make(question);
+      proposals.current++;
+      setAsking(false);
+      setQuestion(null);
+    },
+  };
+}
+
+/** Shows what would follow from a change, and waits for a decision. */
+export function ChangeDialog({
+  question: { mutation, preview, onDone, isRetry },
+  propose,
+  answer,
+}: {
+  question: Question;
+  propose: Propose;
+  answer: (isWanted: boolean) => void;
+}) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const cancel = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    dialog.current?.showModal();
+    // A key that was pressed too often must not interrupt anything.
+    cancel.current?.focus();
+  }, []);
+  const isRefused = preview !== null && preview.refused !== null;
+  return (
+    <dialog ref={dialog} class="change" aria-labelledby="question" onClose={() => answer(false)}>
+      <h3 id="question">{isRefused ? 'This cannot be done' : questionOf(mutation)}</h3>
+      <div class="consequences">
+        {preview === null ? (
+          <p class="muted">Finding out what would follow …</p>
+        ) : preview.refused !== null ? (
+          <p>{preview.refused}</p>
+        ) : (
+          <Consequences mutation={mutation} preview={preview} />
+        )}
+      </div>
+      {isRetry && !isRefused && <p>Then it is started again.</p>}
+      {mutation.type === 'remove' && (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={mutation.purge}
+            onChange={({ currentTarget }) => propose({ ...mutation, purge: currentTarget.checked }, onDone)}
+          />
+          Also take it out of rules, and out of the dependencies of other services
+        </label>
+      )}
+      <p class="buttons">
+        {!isRefused && (
+          <button type="button" disabled={preview === null} onClick={() => answer(true)}>
+            Do it
+          </button>
+        )}
+        <button type="button" ref={cancel} onClick={() => answer(false)}>
+          {isRefused ? 'Close' : 'Cancel'}
+        </button>
+      </p>
+    </dialog>
+  );
+}
+
+function Consequences({ mutation, preview }: { mutation: Mutation; preview: Preview }) {
+  const { moves, unplaced, staying, warnings } = preview;
+  const quiet = quietChanges(preview);
+  return (
+    <>
+      {mutation.type === 'remove' && <p>Its settings are deleted.</p>}
+      {moves.length === 0 && quiet.length === 0 && <p>No service stops, starts or moves.</p>}
+      {moves.length > 0 && (
+        <>
+          <h4>What happens, in this order</h4>
+          <ol>
+            {moves.map((move, i) => (
+              <li key={`${i} ${move.sid}`}>
+                <b>{move.sid}</b> {moveText(move)} <span class="muted">{move.reason}</span>
+              </li>
+            ))}
+          </ol>
+        </>
+      )}
+      <Facts title="What else changes" items={quiet} />
+      <Facts
+        title="Services without a node"
+        items={unplaced.map((service) => `${service.sid} does not run: ${service.reason}`)}
+      />
+      <Facts
+        title="Services that cannot leave"
+        items={staying.map(({ sid, node, reason }) => `${sid} stays on ${node}, because ${reason}`)}
+      />
+      <Facts title="Warnings" items={warnings} />
+    </>
+  );
+}
+
+function Facts({ title, items }: { title: string; items: readonly string[] }) {
+  if (items.length === 0) return null;
+  return (
+    <>
+      <h4>{title}</h4>
+      <ul class="grave">
+        {items.map((item) => (
+          <li key={item}>{item}</li>
+        ))}
+      </ul>
+    </>
+  );
+}

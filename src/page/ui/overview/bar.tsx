@@ -1,0 +1,89 @@
+/** The bar at the top: who leads, what time it is, and in the simulator how fast it passes. */
+
+import { firstCluster, type Speed } from '../../simulator/messages.js';
+import { timeText } from '../../text/times.js';
+import type { View } from '../../view.js';
+import { beginAnew } from '../panels/simulated-run.js';
+import type { Send } from '../simulator.js';
+
+export const speeds: readonly (readonly [Speed, string])[] = [
+  [1, '1×'],
+  [10, '10×'],
+  [60, '60×'],
+  ['most', 'Max'],
+];
+/** At a higher speed, more has happened since. */
+export const backMs = { 0: 10_000, 1: 10_000, 10: 30_000, 60: 60_000, most: 300_000 } as const;
+
+export interface Pace {
+  readonly speed: Speed;
+  readonly setSpeed: (speed: Speed) => void;
+  readonly isRunning: boolean;
+  readonly toggle: () => void;
+  readonly back: () => void;
+  readonly step: () => void;
+}
+
+interface BarProps {
+  readonly view: View;
+  readonly mayChange: boolean;
+  /** Null in a live cluster. */
+  readonly pace: Pace | null;
+  readonly tell: Send;
+  readonly help: () => void;
+}
+
+export function Bar({ view, mayChange, pace, tell, help }: BarProps) {
+  const { leader, votes, silence, isLive } = view;
+  return (
+    <header>
+      <h1>
+        Holdfast <span>{isLive ? (mayChange ? 'Cluster' : 'Cluster, read-only') : 'Simulator'}</span>
+      </h1>
+      <p class="state">
+        {silence !== null
+          ? 'No answer'
+          : leader === null
+            ? 'Nobody leads'
+            : `${votes.present} of ${votes.expected} votes, ${leader} leads`}
+      </p>
+      {pace !== null && <PaceButtons pace={pace} tell={tell} />}
+      <button type="button" aria-label="Keys" title="Keys (?)" onClick={help}>
+        ?
+      </button>
+      <time>
+        {silence !== null && <small>last seen </small>}
+        {timeText(view, view.nowMs)}
+      </time>
+    </header>
+  );
+}
+
+function PaceButtons({ pace, tell }: { pace: Pace; tell: Send }) {
+  const { speed, isRunning } = pace;
+  return (
+    <>
+      <div class="group">
+        <button type="button" title={`Go back ${backMs[speed] / 1_000} s (,)`} onClick={pace.back}>
+          Back
+        </button>
+        <button type="button" class="strong" title="Let time pass, or stop it (space)" onClick={pace.toggle}>
+          {isRunning ? 'Pause' : 'Run'}
+        </button>
+        <button type="button" title="Go to the next event (.)" onClick={pace.step}>
+          Step
+        </button>
+      </div>
+      <fieldset class="group" aria-label="Speed">
+        {speeds.map(([each, text]) => (
+          <button type="button" key={text} aria-pressed={speed === each} onClick={() => pace.setSpeed(each)}>
+            {text}
+          </button>
+        ))}
+      </fieldset>
+      <button type="button" onClick={() => beginAnew(firstCluster, tell)}>
+        New
+      </button>
+    </>
+  );
+}

@@ -1,0 +1,59 @@
+/** The sentence at the top of the page, with everything that must always be shown. */
+
+import { useRef } from 'preact/hooks';
+import type { View } from '../../view.js';
+import type { Send } from '../simulator.js';
+import { breakPart } from './node-card.js';
+
+export function Headline({ view: { story, nodes, warnings }, tell }: { view: View; tell: Send }) {
+  const { headline, more, offer } = story;
+  const accept = (): void => {
+    if (offer?.part === 'switch') tell({ type: 'act', fault: { kind: 'switch', works: true } });
+    else if (offer !== null) {
+      const node = nodes.find(({ nodeId }) => nodeId === offer.nodeId);
+      if (node !== undefined) breakPart(node, offer.part, tell);
+    }
+  };
+  return (
+    <>
+      <section class="story">
+        <h2>{headline}</h2>
+        <p>
+          {more}{' '}
+          {offer && (
+            <>
+              {offer.lead}{' '}
+              <button type="button" class="link" onClick={accept}>
+                {offer.text}
+              </button>
+              .
+            </>
+          )}
+        </p>
+        <Announcement text={headline} />
+      </section>
+      {warnings.length > 0 && (
+        <ul class="warnings" aria-label="Warnings">
+          {warnings.map(({ level, text }) => (
+            <li key={text} class={level}>
+              {text}
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+const ages = /\d+ (s|min|h)\b/g;
+
+/** Reads a sentence out when it changes, but not when only its numbers do. */
+function Announcement({ text }: { text: string }) {
+  const said = useRef(text);
+  if (said.current.replace(ages, '') !== text.replace(ages, '')) said.current = text;
+  return (
+    <p class="unseen" aria-live="polite">
+      {said.current}
+    </p>
+  );
+}

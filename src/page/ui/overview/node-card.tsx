@@ -1,0 +1,156 @@
+/** A node with its lease, its services, and switches that break it. */
+
+import type { Fault } from '../../../sim/faults.js';
+import { isBeingShot } from '../../text/fence-devices.js';
+import { kindOf } from '../../text/resources.js';
+import { seconds } from '../../text/times.js';
+import type { NodeView, Part, ServiceView } from '../../view.js';
+import type { Choice } from '../choice.js';
+import type { Send } from '../simulator.js';
+import { ServiceChip } from './service-chip.js';
+
+const labels: Readonly<Record<Part, string>> = {
+  power: 'Power',
+  network: 'Network',
+  corosync: 'Corosync',
+  agent: 'Agent',
+  watchdog: 'Watchdog',
+  disk: 'Disk',
+};
+const onCard = ['power', 'network', 'corosync', 'agent'] as const;
+const inPanel = ['watchdog', 'disk'] as const;
+
+/** Returns the switches for the side of the page. The cards of a large cluster have none. */
+export function partsInPanel(nodeCount: number): readonly Part[] {
+  return nodeCount > mostLargeCards ? [...onCard, ...inPanel] : inPanel;
+}
+
+/** The largest number of nodes for which there is room for large cards and lanes. */
+export const mostLargeCards = 6;
+
+/** Breaks a part of the node, or mends it if it is broken. */
+export function breakPart({ nodeId, works }: NodeView, part: Part, tell: Send): void {
+  const mend = works?.[part] === false;
+  const faults: Readonly<Record<Part, Fault>> = {
+    power: mend ? { kind: 'power-on', nodes: [nodeId] } : { kind: 'power-off', nodes: [nodeId] },
+    network: { kind: 'cable', node: nodeId, plugged: mend },
+    corosync: { kind: 'corosync', node: nodeId, runs: mend },
+    agent: mend ? { kind: 'start-agent', node: nodeId } : { kind: 'kill-agent', node: nodeId, restartMs: null },
+    watchdog: { kind: 'watchdog-fails', node: nodeId, how: mend ? null : 'gone' },
+    disk: { kind: 'disk-full', node: nodeId, full: !mend },
+  };
+  tell({ type: 'act', fault: faults[part] });
+}
+
+export function Switch({ node, part, tell }: { node: NodeView; part: Part; tell: Send }) {
+  if (node.works === null) return null;
+  const isDead = part !== 'power' && part !== 'network' && !node.works.power;
+  return (
+    <Toggle
+      text={labels[part]}
+      label={`${labels[part]} of ${node.name}`}
+      isOn={node.works[part]}
+      isDead={isDead}
+      act={() => breakPart(node, part, tell)}
+    />
+  );
+}
+
+interface ToggleProps {
+  readonly text: string;
+  /** For screen readers. */
+  readonly label?: string;
+  readonly isOn: boolean;
+  readonly isDead?: boolean;
+  readonly act: () => void;
+}
+
+export function Toggle({ text, label = text, isOn, isDead = false, act }: ToggleProps) {
+  return (
+    <label class="switch">
+      {text}
+      <button type="button" role="switch" aria-checked={isOn} aria-label={label} disabled={isDead} onClick={act} />
+    </label>
+  );
+}
+
+interface CardProps {
+  readonly node: NodeView;
+  /** Those that run here. */
+  readonly services: readonly ServiceView[];
+  readonly isDense: boolean;
+  readonly isOld: boolean;
+  readonly choice: Choice;
+  readonly choose: (choice: Choice) => void;
+  /** Shows all services of the node in the list. */
+  readonly list: (node: string) => void;
+  readonly tell: Send;
+}
+
+/** The largest numbers of services on a card. If there are more, it names only those with trouble, and the list has all. */
+const mostChips = { large: 24, dense: 6 } as const;
+
+export function NodeCard({ node, services, isDense, isOld, choice, choose, list, tell }: CardProps) {
+  const isChosen = choice !== null && 'nodeId' in choice && choice.nodeId === node.nodeId;
+  const most = isDense ? mostChips.dense : mostChips.large;
+  const isFull = services.length > most;
+  const named = isFull ? services.filter((service) => kindOf(service) !== 'running').slice(0, most) : services;
+  return (
+    <article class={`node ${node.phase}${isChosen ? ' chosen' : ''}`} aria-label={node.name}>
+      <button type="button" class="title" aria-pressed={isChosen} onClick={() => choose({ nodeId: node.nodeId })}>
+        <strong>{node.name}</strong> {node.state}
+      </button>
+      {!isOld && !(isDense && node.phase === 'held') && <Lease node={node} services={services.length} />}
+      <ul class="chips" aria-label={`Services on ${node.name}`}>
+        {named.map((service) => (
+          <li key={service.sid}>
+            <ServiceChip service={service} choice={choice} choose={choose} />
+          </li>
+        ))}
+        {isFull && (
+          <li>
+            <button type="button" class="link" onClick={() => list(node.name)}>
+              {services.length} services
+            </button>
+          </li>
+        )}
+      </ul>
+      {node.works !== null && (
+        <div class="switches">
+          {onCard.map((part) => (
+            <Switch key={part} node={node} part={part} tell={tell} />
+          ))}
+        </div>
+      )}
+    </article>
+  );
+}
+
+function Lease({ node, services }: { node: NodeView; services: number }) {
+  const { phase, lease } = node;
+  const takeoverInMs = phase === 'lost' && !isBeingShot(node) ? node.takeoverInMs : null;
+  if (lease !== null) {
+    return (
+      <div class="lease">
+        <span>Lease</span> <b>{seconds(lease.leftMs)}</b>
+        <i style={{ '--share': Math.min(1, lease.leftMs / lease.lengthMs) }} />
+      </div>
+    );
+  }
+  // In a live cluster, only its own agent knows the lease of a node.
+  const text = {
+    idle: services === 0 ? 'Runs nothing' : 'Nothing resets it if it is lost',
+    proved: 'Proved to run nothing',
+    lost: isBeingShot(node) ? 'Being switched off' : 'May still run',
+    held: 'Holds a lease',
+    apart: 'Holds a lease',
+    ending: 'Its lease runs out',
+  }[phase];
+  return (
+    <div class="lease">
+      <span>{takeoverInMs === null ? text : 'Others take over in'}</span>{' '}
+      <b>{takeoverInMs === null ? '' : seconds(takeoverInMs)}</b>
+      <i style={{ '--share': phase === 'held' || phase === 'apart' ? 1 : 0 }} />
+    </div>
+  );
+}

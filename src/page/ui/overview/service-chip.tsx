@@ -1,0 +1,29 @@
+/** A service on the card of its node, or among those that do not run. */
+
+import { kindOf, stateText } from '../../text/resources.js';
+import type { ServiceView } from '../../view.js';
+import type { Choice } from '../choice.js';
+
+interface ChipProps {
+  readonly service: ServiceView;
+  readonly choice: Choice;
+  readonly choose: (choice: Choice) => void;
+  /** Says the state, too, of a service that runs as it should. */
+  readonly hasState?: boolean;
+}
+
+export function ServiceChip({ service, choice, choose, hasState = false }: ChipProps) {
+  const { sid } = service;
+  const kind = kindOf(service);
+  return (
+    <button
+      type="button"
+      class={`chip ${kind}`}
+      aria-pressed={choice !== null && 'sid' in choice && choice.sid === sid}
+      onClick={() => choose({ sid })}
+    >
+      {sid}
+      {(hasState || kind !== 'running') && <span class="state"> {stateText(service)}</span>}
+    </button>
+  );
+}

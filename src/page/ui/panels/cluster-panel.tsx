@@ -1,0 +1,80 @@
+/** The side of the page while nothing is chosen: the takeover under way, and what belongs to the whole cluster. */
+
+import { lifeOf } from '../../text/node-events.js';
+import { spansOfLoss } from '../../text/story.js';
+import type { NodeView, View } from '../../view.js';
+import { AddForm, type Catalogue } from '../forms/add-form.js';
+import type { Changes } from '../forms/changes.js';
+import { Groups, Rules, ShutdownPolicy } from '../forms/policy-forms.js';
+import { BmcPanel } from './bmc-panel.js';
+import { OutagePanel } from './outage-panel.js';
+import { NewCluster, Recording, type RunProps } from './simulated-run.js';
+
+interface ClusterPanelProps extends RunProps {
+  readonly view: View;
+  /** Null if the page may change nothing. */
+  readonly changes: Changes | null;
+  readonly catalogue: Catalogue | null;
+}
+
+export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelProps) {
+  const lost = view.nodes.find(({ phase }) => phase === 'ending' || phase === 'lost' || phase === 'proved');
+  const propose = changes?.propose ?? null;
+  return (
+    <section class="panel">
+      {lost !== undefined && <Steps node={lost} view={view} />}
+      {propose !== null && (
+        <details>
+          <summary>Add a {view.isLive ? 'resource' : 'machine'}</summary>
+          <AddForm view={view} propose={propose} catalogue={catalogue} />
+        </details>
+      )}
+      <Rules view={view} propose={propose} />
+      <Groups view={view} propose={propose} />
+      <details>
+        <summary>When a node shuts down</summary>
+        <ShutdownPolicy view={view} propose={propose} />
+      </details>
+      {view.shared !== null && (
+        <>
+          <BmcPanel hasBmcs={view.shared.bmcs} tell={run.tell} />
+          <OutagePanel shared={view.shared} tell={run.tell} />
+          <details>
+            <summary>Keep this run</summary>
+            <Recording {...run} />
+          </details>
+          <details>
+            <summary>Begin a new cluster</summary>
+            <NewCluster tell={run.tell} />
+          </details>
+        </>
+      )}
+    </section>
+  );
+}
+
+// ---- a takeover ----
+
+/** The takeover of a node, step by step, with what is still to come. */
+function Steps({ node, view }: { node: NodeView; view: View }) {
+  const beginMs = spansOfLoss(node.nodeId, view.spans)[0]?.fromMs ?? view.nowMs;
+  const taken = view.starts.filter((start) => start.fromId === node.nodeId && start.atMs >= beginMs);
+  const steps = [
+    ...lifeOf(node, view).filter(({ atMs }) => atMs >= beginMs),
+    ...taken.map(({ atMs, sid }) => ({ atMs, text: `${sid} runs again`, isAhead: false })),
+  ];
+  return (
+    <>
+      <h3>{node.phase === 'proved' ? `The takeover from ${node.name}` : `${node.name} is being lost`}</h3>
+      <ol class="steps">
+        {steps
+          .sort((a, b) => a.atMs - b.atMs)
+          .map(({ atMs, text, isAhead }) => (
+            <li key={text} class={isAhead ? 'muted' : ''}>
+              <time>{((atMs - beginMs) / 1_000).toFixed(1)} s</time> {text}
+            </li>
+          ))}
+      </ol>
+    </>
+  );
+}

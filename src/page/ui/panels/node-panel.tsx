@@ -1,0 +1,110 @@
+/** The chosen node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
+
+import type { Mutation } from '../../../control/control.js';
+import type { NodeView } from '../../view.js';
+import type { Changes } from '../forms/changes.js';
+import { partsInPanel, Switch } from '../overview/node-card.js';
+import type { Send } from '../simulator.js';
+import { BmcOfNode } from './bmc-panel.js';
+import { DiskOfNode } from './outage-panel.js';
+import { Title } from './panel-title.js';
+
+interface NodePanelProps {
+  readonly node: NodeView;
+  readonly nodeCount: number;
+  /** Null if the page may change nothing. */
+  readonly changes: Changes | null;
+  readonly close: () => void;
+  readonly tell: Send;
+}
+
+export function NodePanel({ node, nodeCount, changes, close, tell }: NodePanelProps) {
+  const { name, state, staying } = node;
+  return (
+    <section class="panel">
+      <Title text={name} close={close} />
+      <p>{state}</p>
+      {staying.length > 0 && (
+        <>
+          <h4>Cannot leave {name}</h4>
+          <ul class="grave">
+            {staying.map(({ sid, reason }) => (
+              <li key={sid}>
+                <b>{sid}</b>, because {reason}
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+      {changes !== null && (
+        <p class="buttons">
+          <button type="button" aria-pressed={node.maintenance} onClick={() => changes.propose(otherMaintenance(node))}>
+            Maintenance
+          </button>
+          {node.works !== null && <PowerButtons node={node} tell={tell} />}
+        </p>
+      )}
+      {node.works !== null && (
+        <>
+          <div class="switches">
+            {partsInPanel(nodeCount).map((part) => (
+              <Switch key={part} node={node} part={part} tell={tell} />
+            ))}
+          </div>
+          <Links node={node} tell={tell} />
+          <BmcOfNode node={node} tell={tell} />
+          <DiskOfNode node={node} tell={tell} />
+        </>
+      )}
+    </section>
+  );
+}
+
+function PowerButtons({ node: { nodeId, works }, tell }: { node: NodeView; tell: Send }) {
+  const shutDown = (how: 'reboot' | 'poweroff', offMs: number): void =>
+    tell({ type: 'act', fault: { kind: 'shutdown', nodes: [nodeId], how, offMs } });
+  return (
+    <>
+      <button type="button" disabled={!works?.power} onClick={() => shutDown('reboot', 20_000)}>
+        Reboot
+      </button>
+      <button type="button" disabled={!works?.power} onClick={() => shutDown('poweroff', longMs)}>
+        Shut down
+      </button>
+    </>
+  );
+}
+
+/** Each direction of a link can be cut by itself. */
+function Links({ node: { name, nodeId, links }, tell }: { node: NodeView; tell: Send }) {
+  const directions = links.flatMap(({ to, toId, sends, receives }) => [
+    { text: `to ${to}`, from: nodeId, end: toId, works: sends },
+    { text: `from ${to}`, from: toId, end: nodeId, works: receives },
+  ]);
+  return (
+    <>
+      <h4>Messages that get through</h4>
+      <p class="buttons">
+        {directions.map(({ text, from, end, works }) => (
+          <button
+            type="button"
+            key={text}
+            aria-pressed={works}
+            aria-label={`Messages of ${name} ${text} get through`}
+            onClick={() => tell({ type: 'act', fault: { kind: 'link', from, to: end, works: !works } })}
+          >
+            {text}
+          </button>
+        ))}
+      </p>
+    </>
+  );
+}
+
+/** Begins the maintenance of a node, or ends it. */
+export function otherMaintenance({ name, maintenance }: NodeView): Mutation {
+  return { type: 'maintenance', node: name, enabled: !maintenance };
+}
+
+/** A machine that is shut down stays off until somebody switches it on. */
+const longMs = 30 * 24 * 3_600_000;

@@ -1,0 +1,292 @@
+/** The chosen service: why it runs where it does, and everything that a person can do with it. */
+
+import { useMemo, useState } from 'preact/hooks';
+import type { ShownResource } from '../../../control/control.js';
+import { changeFrom, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
+import type { ServiceView, View } from '../../view.js';
+import { type Catalogue, Described, useDescription } from '../forms/add-form.js';
+import type { Changes, Propose } from '../forms/changes.js';
+import { ChoiceField, fieldOf, submitting } from '../forms/forms.js';
+import { SettingFields, Touched } from '../forms/resource-fields.js';
+import type { Send } from '../simulator.js';
+import { Title } from './panel-title.js';
+
+interface ServicePanelProps {
+  readonly view: View;
+  readonly sid: string;
+  /** Null if the page may change nothing. */
+  readonly changes: Changes | null;
+  readonly catalogue: Catalogue | null;
+  readonly close: () => void;
+  readonly tell: Send;
+}
+
+export function ServicePanel({ view, sid, changes, catalogue, close, tell }: ServicePanelProps) {
+  const service = view.services.find((each) => each.sid === sid);
+  const { explanation } = view;
+  const configuration = view.configuration?.sid === sid ? view.configuration : null;
+  if (service === undefined) return <Title text={`${sid} is gone`} close={close} />;
+  return (
+    <section class="panel">
+      <Title text={sid} close={close} />
+      {service.detail !== null && (
+        <p class={service.state === 'error' ? 'notable grave' : 'notable'}>
+          {service.state === 'error' && <b>In error: </b>}
+          {service.detail}
+        </p>
+      )}
+      {changes !== null && <StateButtons service={service} changes={changes} />}
+      {explanation?.sid === sid && (
+        <>
+          {explanation.sentences.map((sentence, i) => (
+            <p key={sentence} class={i === 0 ? '' : 'muted'}>
+              {sentence}
+            </p>
+          ))}
+          <h4>Node by node</h4>
+          <dl>
+            {explanation.nodes.map(({ name, sentences }) => (
+              <div key={name}>
+                <dt>{name}</dt>
+                <dd>{sentences.join(' ')}</dd>
+              </div>
+            ))}
+          </dl>
+        </>
+      )}
+      {changes !== null && <MoveForm view={view} service={service} propose={changes.propose} />}
+      {changes !== null && service.requested !== 'ignored' && (
+        <RareChanges service={service} propose={changes.propose} />
+      )}
+      {configuration !== null &&
+        (changes === null ? (
+          <Settings configuration={configuration} />
+        ) : (
+          <details>
+            <summary>Settings{configuration.agent === '' ? '' : ' and parameters'}</summary>
+            <SettingsForm
+              key={sid}
+              view={view}
+              configuration={configuration}
+              propose={changes.propose}
+              catalogue={catalogue}
+            />
+          </details>
+        ))}
+      {!view.isLive && <Breaks service={service} tell={tell} />}
+    </section>
+  );
+}
+
+function StateButtons({ service: { sid, state, requested, runsOn }, changes: { propose, retry } }: StateProps) {
+  const request = (wanted: 'started' | 'disabled') => (): void =>
+    propose({ type: 'set', sid, options: { state: wanted }, unset: [] });
+  const isOff = requested === 'stopped' || requested === 'disabled';
+  return (
+    <p class="buttons">
+      {state === 'error' && (
+        <>
+          <button type="button" class="strong" onClick={() => retry(sid, runsOn !== null)}>
+            Try again
+          </button>
+          <button type="button" onClick={request('disabled')}>
+            Disable
+          </button>
+        </>
+      )}
+      {state !== 'error' && requested === 'started' && (
+        <button type="button" onClick={() => propose({ type: 'stop', sid, timeoutS: null })}>
+          Stop
+        </button>
+      )}
+      {state !== 'error' && isOff && (
+        <button type="button" onClick={request('started')}>
+          Start
+        </button>
+      )}
+      {requested === 'ignored' && (
+        <button type="button" onClick={request('started')}>
+          Manage it again
+        </button>
+      )}
+      <button type="button" onClick={() => propose({ type: 'remove', sid, purge: false })}>
+        Remove
+      </button>
+    </p>
+  );
+}
+
+interface StateProps {
+  readonly service: ServiceView;
+  readonly changes: Changes;
+}
+
+function RareChanges({ service: { sid, state, requested }, propose }: { service: ServiceView; propose: Propose }) {
+  return (
+    <details>
+      <summary>Other changes</summary>
+      {state !== 'error' && requested === 'started' && (
+        <form
+          onSubmit={submitting((form) => propose({ type: 'stop', sid, timeoutS: Number(fieldOf(form, 'seconds')) }))}
+        >
+          <label>
+            Seconds <input type="number" name="seconds" min="0" max="86400" required placeholder="0: at once" />
+          </label>
+          <button type="submit">Stop within this time</button>
+        </form>
+      )}
+      <p class="muted">Nobody starts, stops or moves an unmanaged service, not even when its node is lost.</p>
+      <p class="buttons">
+        <button type="button" onClick={() => propose({ type: 'set', sid, options: { state: 'ignored' }, unset: [] })}>
+          Leave unmanaged
+        </button>
+      </p>
+    </details>
+  );
+}
+
+// ---- moves ----
+
+function MoveForm({ view, service, propose }: { view: View; service: ServiceView; propose: Propose }) {
+  const { sid, node, state, target } = service;
+  if (state === 'migrate') {
+    return (
+      <>
+        <h4>Moving to {target}</h4>
+        <p class="buttons">
+          <button type="button" onClick={() => propose({ type: 'cancel', sid })}>
+            Cancel the move
+          </button>
+        </p>
+      </>
+    );
+  }
+  const isHere = ({ name, phase }: View['nodes'][number]): boolean =>
+    name !== node && phase !== 'lost' && phase !== 'proved';
+  return (
+    <details>
+      <summary>Move it</summary>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          const kind = (event.submitter as HTMLButtonElement | null)?.value === 'relocate' ? 'relocate' : 'migrate';
+          propose({ type: 'move', sid, kind, node: fieldOf(event.currentTarget, 'node') });
+        }}
+      >
+        <ChoiceField label="To" name="node" none="choose a node">
+          {view.nodes.filter(isHere).map(({ name }) => (
+            <option key={name}>{name}</option>
+          ))}
+        </ChoiceField>
+        <p class="buttons">
+          <button type="submit" value="migrate" title="It goes on running if its type allows that">
+            Migrate
+          </button>
+          <button type="submit" value="relocate" title="It is stopped here and started there">
+            Stop and start there
+          </button>
+        </p>
+      </form>
+    </details>
+  );
+}
+
+// ---- settings ----
+
+interface SettingsFormProps {
+  readonly view: View;
+  readonly configuration: ShownResource;
+  readonly propose: Propose;
+  readonly catalogue: Catalogue | null;
+}
+
+function SettingsForm({ view, configuration: current, propose, catalogue }: SettingsFormProps) {
+  // The fields keep what they showed first, so that a change by somebody else does not look like one of this person.
+  const [configuration, setConfiguration] = useState(current);
+  const [problem, setProblem] = useState('');
+  const [saves, setSaves] = useState(0);
+  const touched = useMemo(() => new Touched(), []);
+  const description = useDescription(configuration.agent, catalogue);
+  const save = (): void => {
+    try {
+      const { options, unset } = changeFrom(touched, configuration);
+      const isSame = Object.keys(options).length === 0 && unset.length === 0;
+      setProblem(isSame ? 'Nothing was changed.' : '');
+      if (isSame) return;
+      propose({ type: 'set', sid: configuration.sid, options, unset }, () => {
+        const parameters = { ...configuration.parameters, ...options.parameters };
+        for (const name of unset) delete parameters[name];
+        const group = unset.includes('group') ? { group: null } : {};
+        setConfiguration({ ...configuration, ...options, ...group, parameters });
+        touched.clear();
+        setSaves((count) => count + 1);
+      });
+    } catch (error) {
+      setProblem((error as Error).message);
+    }
+  };
+  return (
+    <form key={saves} onInput={touched.note} onSubmit={submitting(save)}>
+      {configuration.agent !== '' && (
+        <>
+          <p>{configuration.agent}</p>
+          <Described description={description} values={configuration.parameters} />
+        </>
+      )}
+      <SettingFields groups={view.groups} configuration={configuration} />
+      {problem !== '' && <p class="notable">{problem}</p>}
+      <button type="submit">Save</button>
+    </form>
+  );
+}
+
+/** The settings that are not the default, for those who only look. */
+function Settings({ configuration }: { configuration: ShownResource }) {
+  const rows = settingRows
+    .map(([name, row]) => [labelOf(row), shownSetting(name, configuration)] as const)
+    .filter(([, text]) => text !== '');
+  const agent = configuration.agent === '' ? [] : ([['Agent', configuration.agent]] as const);
+  if (rows.length + agent.length === 0) return null;
+  return (
+    <>
+      <h4>Settings</h4>
+      <dl>
+        {[...agent, ...rows].map(([label, text]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>{text}</dd>
+          </div>
+        ))}
+      </dl>
+    </>
+  );
+}
+
+// ---- the simulator ----
+
+function Breaks({ service: { sid, runsOn, isBroken }, tell }: { service: ServiceView; tell: Send }) {
+  return (
+    <>
+      <h4>Break</h4>
+      <p class="buttons">
+        <button
+          type="button"
+          disabled={runsOn === null}
+          onClick={() => tell({ type: 'act', fault: { kind: 'resource-dies', sid } })}
+        >
+          Let it crash
+        </button>
+        <button
+          type="button"
+          aria-pressed={isBroken}
+          onClick={() => {
+            const how = isBroken ? 'well' : 'cannot-start';
+            tell({ type: 'act', fault: { kind: 'resource-behaves', sid, how, rate: 1, seed: 1 } });
+          }}
+        >
+          Let starts fail
+        </button>
+      </p>
+    </>
+  );
+}

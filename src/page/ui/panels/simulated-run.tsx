@@ -1,0 +1,80 @@
+/** Keeps the run of the simulator, or begins another one. */
+
+import type { ToSimulator } from '../../simulator/messages.js';
+import { fieldOf, submitting } from '../forms/forms.js';
+
+type Send = (message: ToSimulator) => void;
+
+export interface RunProps {
+  /** A link to a run can be opened only where the page is not served to one browser alone. */
+  readonly hasLinks: boolean;
+  readonly tell: Send;
+  readonly save: (then: (text: string) => void) => void;
+}
+
+export function Recording({ hasLinks, tell, save }: RunProps) {
+  return (
+    <>
+      <p class="muted">A recording has the seed and everything that you did, so it always takes the same course.</p>
+      <p class="buttons">
+        <button type="button" onClick={() => save(download)}>
+          Save
+        </button>
+        <label class="button">
+          Open
+          <input type="file" class="unseen" accept=".json" onChange={(event) => open(event.currentTarget, tell)} />
+        </label>
+        {hasLinks && (
+          <button
+            type="button"
+            onClick={() =>
+              save((recording) => {
+                location.hash = `run=${encodeURIComponent(recording)}`;
+                void navigator.clipboard?.writeText(location.href);
+              })
+            }
+          >
+            Copy a link
+          </button>
+        )}
+      </p>
+    </>
+  );
+}
+
+function download(recording: string): void {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(new Blob([recording], { type: 'application/json' }));
+  link.download = 'holdfast-run.json';
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
+function open(input: HTMLInputElement, tell: Send): void {
+  const [file] = input.files ?? [];
+  file?.text().then((recording) => tell({ type: 'open', recording }));
+  input.value = '';
+}
+
+/** Begins a new cluster, unless the person wants to keep the present one. */
+export function beginAnew(size: { readonly nodes: number; readonly machines: number }, tell: Send): void {
+  if (confirm('Begin a new cluster? The present run is lost unless you have saved it.')) tell({ type: 'new', ...size });
+}
+
+export function NewCluster({ tell }: { tell: Send }) {
+  return (
+    <form
+      onSubmit={submitting((form) =>
+        beginAnew({ nodes: Number(fieldOf(form, 'nodes')), machines: Number(fieldOf(form, 'machines')) }, tell),
+      )}
+    >
+      <label>
+        Nodes <input type="number" name="nodes" min="1" max="32" placeholder="5" required />
+      </label>
+      <label>
+        Machines <input type="number" name="machines" min="0" max="1000" placeholder="20" required />
+      </label>
+      <button type="submit">Begin</button>
+    </form>
+  );
+}

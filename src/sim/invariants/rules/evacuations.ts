@@ -1,0 +1,206 @@
+/**
+ * Judges how Holdfast treats nodes that live but have lost the storage or the network of their guests. It must never make things
+ * worse. What the nodes can use is taken from the world, and not from their reports.
+ */
+
+import type { Entry } from '../../../core/protocol/messages.js';
+import type { ClusterState, ServiceRecord } from '../../../core/state/cluster-state.js';
+import { needsSupplies, storageOf, storages } from '../../world/health.js';
+import { areQuorate } from '../../world/network/corosync.js';
+import type { Reset } from '../../world/options.js';
+import type { World } from '../../world/world.js';
+import { matesOf } from '../eligibility.js';
+import type { Pleas } from '../excuses.js';
+import type { Verdict } from '../verdict.js';
+import { breachAt, rulesInForce } from './placement.js';
+
+/** Holdfast waits for 30 s, and the nodes report every ten seconds. */
+const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
+/** Storage counts as silent after 20 s, and the next report may come 10 s later. A shorter outage may never be reported. */
+const reportedMs = 30_000;
+
+interface Move {
+  readonly sid: string;
+  readonly nodeId: number;
+  readonly targetId: number;
+  readonly mates: readonly string[];
+  readonly isLive: boolean;
+  /** The move as a clause. */
+  readonly what: string;
+  readonly pleas: Pleas;
+}
+
+export class RescueChecker {
+  readonly #world: World;
+  readonly #verdict: Verdict;
+  /** By node and supply, the last time at which a trouble had lasted for `soonestMs`. */
+  readonly #lastedMs = new Map<string, number>();
+  /** The same, if the other nodes could know of the trouble. */
+  readonly #knownMs = new Map<string, number>();
+
+  constructor(world: World, verdict: Verdict) {
+    this.#world = world;
+    this.#verdict = verdict;
+  }
+
+  #violate(text: string, pleas: Pleas = {}): void {
+    this.#verdict.alarm('harmful-rescue', text, pleas);
+  }
+
+  /** Call this every two seconds. */
+  sample(): void {
+    for (const { nodeId } of this.#world.nodes) {
+      for (const [name, forMs] of this.#outages(nodeId)) {
+        if (forMs < soonestMs) continue;
+        this.#lastedMs.set(`${nodeId} ${name}`, this.#world.nowMs);
+        const isKnown = name === 'uplink' ? !this.#seemsWell(nodeId, name) : forMs > reportedMs;
+        if (isKnown) this.#knownMs.set(`${nodeId} ${name}`, this.#world.nowMs);
+      }
+    }
+  }
+
+  /**
+   * @param before the service before the entry
+   * @param isStale a later view commits the entry, perhaps after minutes without a quorum
+   */
+  committed({ command }: Entry, before: ServiceRecord | undefined, isStale: boolean): void {
+    const { state } = this.#world;
+    if (command.type !== 'service-state' || before === undefined) return;
+    const { sid, targetId, nodeId, state: next } = command;
+    if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
+    const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
+    const mates = matesOf(sid, rulesInForce(state));
+    const pleas = { 'stale-move': isStale };
+    const move = { sid, nodeId, targetId, mates, what, pleas, isLive: command.memo.rescue !== 'kill' };
+    if (command.memo.rescue === undefined) {
+      const bundle = [before, ...mates.flatMap((mate) => state.services[mate] ?? [])];
+      // The log says `running` all through the restarts on its node.
+      const hasFailedToStart = (command.memo.failedStarts ?? 0) > before.failedStarts;
+      this.#judgeTarget(move, hasFailedToStart || !bundle.every((each) => this.#couldStay(each, state)));
+      return;
+    }
+    this.#verdict.exercised.add('harmful-rescue');
+    this.#judgeSupplies(move);
+    if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
+    const moving = Object.values(state.services).filter(
+      (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
+    );
+    const others = moving.filter((each) => each.sid !== sid && !mates.includes(each.sid));
+    if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
+  }
+
+  /** True if the service runs, and neither a user, nor a strict rule, nor the end of its node makes it leave. */
+  #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
+    if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
+    const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
+    const goesOn = this.#world.node(nodeId).agent?.toldToEnd === null && !mayBeReset;
+    return goesOn && breachAt(state, rulesInForce(state), sid, nodeId) === null;
+  }
+
+  /** A failback or a balancing move can wait, so it must not lead to a node that has long been without a supply. */
+  #judgeTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
+    const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
+    for (const name of this.#longLost(sid, targetId)) {
+      this.#violate(`${what}, which has no ${name}, although it could stay`, {
+        ...pleas,
+        'must-leave': mustLeave,
+        'storage-not-mounted': this.#isProvided(sid, targetId, name),
+        'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
+        'mute-switch': this.#seemsWell(targetId, name),
+      });
+    }
+  }
+
+  /** True if it is storage, and the VM depends on a resource that might mount it and does not run on that node yet. */
+  #isProvided(sid: string, nodeId: number, name: string): boolean {
+    const { requires = [], after = [] } = this.#world.state.services[sid] ?? {};
+    const mayProvide = (other: string): boolean =>
+      !needsSupplies(other) && !this.#world.node(nodeId).running.has(other);
+    return name !== 'uplink' && [...requires, ...after].some(mayProvide);
+  }
+
+  /** Returns what the service needs and the node has lacked for so long that the others must know. */
+  #longLost(sid: string, nodeId: number): string[] {
+    const outages = this.#outages(nodeId);
+    return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
+  }
+
+  /** Compares the move with what its two nodes can use. */
+  #judgeSupplies({ sid, nodeId, targetId, mates, what, pleas, isLive }: Move): void {
+    const needs = needsOf(sid);
+    const here = this.#outages(nodeId);
+    const there = this.#longLost(sid, targetId);
+    const lost = needs.filter((name) => here.has(name));
+    const isUnseen = (names: readonly string[]): Pleas => ({
+      ...pleas,
+      'mute-switch': names.some((name) => this.#seemsWell(targetId, name)),
+      'storage-not-mounted': names.every((name) => this.#isProvided(sid, targetId, name)),
+    });
+    if (lost.length > 0 && lost.every((name) => there.includes(name)))
+      this.#violate(`${what}, which has lost the same`, isUnseen(lost));
+    for (const name of there)
+      if (!lost.includes(name)) this.#violate(`${what}, which has no ${name}`, isUnseen([name]));
+    // The nodes that report the end of an outage last only seem to be useless.
+    const over = needs.filter((name) => !here.has(name) && this.#age(this.#lastedMs, nodeId, name) < noticedMs);
+    const isBack = (name: string): boolean =>
+      !this.#outages(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
+    const isOldNews = over.length > 0 && over.every(isBack);
+    // A mate may be the reason to move.
+    if (isOldNews && lost.length === 0 && mates.length === 0)
+      this.#violate(`${what}, where ${over[0]} has only just come back, too`, pleas);
+    const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);
+    const isTroubled = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
+    if (!isTroubled) this.#violate(`${what}, where nothing was wrong`, pleas);
+    if (isLive && this.#hangsMs(nodeId, sid) >= noticedMs) {
+      this.#violate(`${what} live, although its storage hangs`, pleas);
+    }
+  }
+
+  /** A node may be reset for a service that it cannot stop, but not if the others lose their quorum by that. */
+  noteReset({ nodeId, node, why, forSid }: Reset): void {
+    if (forSid === null) return;
+    const others = this.#world.nodes.filter((each) => each.nodeId !== nodeId && each.up);
+    const [first] = others;
+    const ids = others.map((each) => each.nodeId);
+    const hasVote = this.#world.quorumDevice.mayVoteFor(others.map(({ corosync }) => corosync));
+    if (first !== undefined && areQuorate(first.corosync.conf, ids, hasVote)) return;
+    this.#violate(`${node} is reset (${why}), and the others have no quorum without it`);
+  }
+
+  /** Returns for how long the node has had to do without each supply that it lacks, milliseconds. */
+  #outages(nodeId: number): ReadonlyMap<string, number> {
+    const { supplies, nowMs } = this.#world;
+    const all = [
+      ...storages.map((name) => [name, supplies.storage(nodeId, name).badSinceMs] as const),
+      ['uplink', supplies.uplink(nodeId).badSinceMs] as const,
+    ];
+    return new Map(all.flatMap(([name, sinceMs]) => (sinceMs === null ? [] : [[name, nowMs - sinceMs] as const])));
+  }
+
+  /** Only two nodes that hear each other can tell that the switch forwards nothing for a third one. */
+  #seemsWell(targetId: number, name: string): boolean {
+    const { supplies, nowMs } = this.#world;
+    const { state, sinceMs, badSinceMs } = supplies.uplink(targetId);
+    // A cable that is pulled from a mute port needs the usual time to be noticed.
+    const wasMute = state === 'unplugged' && badSinceMs !== sinceMs && nowMs - sinceMs < noticedMs;
+    if (name !== 'uplink' || !(state === 'mute' || wasMute)) return false;
+    const members = this.#world.node(targetId).corosync.ring?.members ?? [];
+    const isHeard = ({ nodeId }: { readonly nodeId: number }): boolean =>
+      supplies.uplink(nodeId).state === 'works' && this.#world.node(nodeId).agent !== null;
+    return members.filter(isHeard).length < 2;
+  }
+
+  #age(timesMs: ReadonlyMap<string, number>, nodeId: number, name: string): number {
+    return this.#world.nowMs - (timesMs.get(`${nodeId} ${name}`) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  #hangsMs(nodeId: number, sid: string): number {
+    if (!needsSupplies(sid)) return 0;
+    const { state, sinceMs } = this.#world.supplies.storage(nodeId, storageOf(sid));
+    return state === 'hangs' || state === 'sticks' ? this.#world.nowMs - sinceMs : 0;
+  }
+}
+
+function needsOf(sid: string): string[] {
+  return needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
+}

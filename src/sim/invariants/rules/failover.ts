@@ -1,0 +1,247 @@
+/**
+ * Liveness while a fault lasts: once a healthy quorum has stood for the promised time, every resource that it could run is
+ * running, and no VM stays on a degraded node.
+ */
+
+import { typeOf } from '../../../core/names.js';
+import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import type { Fault } from '../../faults.js';
+import { needsSupplies, storageOf } from '../../world/health.js';
+import type { SimNode } from '../../world/node.js';
+import type { World } from '../../world/world.js';
+import { type Conditions, type Group, nodesHitBy } from '../conditions.js';
+import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from '../eligibility.js';
+import type { Excuse, Pleas } from '../excuses.js';
+import { deviceMs, newViewMs, takeoverMs } from '../promises.js';
+import { Spans } from '../spans.js';
+import type { Verdict } from '../verdict.js';
+import { type RulesInForce, rulesInForce } from './placement.js';
+
+/** After the proof: a probe, a start, and two samples of the checker. */
+const startMs = 10_000;
+/** A monitor finds a crash within its interval. That is no part of a failover, but may take longer than the shortest one. */
+const restartMs = 25_000;
+/** The longest pause before a resource in error is tried again, and the start after it. */
+const backOffMs = 300_000;
+/** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
+const evacuationMs = 100_000;
+/** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
+const lateOffMs = 150_000;
+
+export class FailoverChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+  readonly #failedMs: ReadonlyMap<string, number>;
+  /** A quorum could run the resource, and it runs on no node that this quorum can hear. */
+  readonly #down: Spans<string>;
+  /** A quorum has a node with all that the VM needs, and its own node lacks something. */
+  readonly #degraded: Spans<string>;
+  /** The node is in a quorum, and its power cycle is still open. */
+  readonly #cycling: Spans<number>;
+  readonly #obstacles: Spans<Excuse>;
+  /** The log says that a start or a stop of the resource has failed. */
+  readonly #failed: Spans<string>;
+  /** For how long each resource that is down has waited for one of the workers that `max_workers` allows. */
+  readonly #queuedMs = new Map<string, number>();
+  #checkedMs = 0;
+
+  /** @param failedMs when an operation on each resource last went wrong */
+  constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+    this.#failedMs = failedMs;
+    this.#down = new Spans(world);
+    this.#degraded = new Spans(world);
+    this.#cycling = new Spans(world);
+    this.#obstacles = new Spans(world);
+    this.#failed = new Spans(world);
+  }
+
+  /** A new fault on the node of a resource begins a new failover. */
+  noteFault(fault: Fault): void {
+    const hit = nodesHitBy(fault);
+    for (const { sid, nodeId, targetId } of Object.values(this.#world.state.services)) {
+      if (hit.some((id) => id === nodeId || id === targetId)) this.#down.restart(sid);
+    }
+    this.check();
+  }
+
+  check(): void {
+    const { state } = this.#world;
+    const [group] = this.#inOneRing(0);
+    for (const { nodeId, power } of Object.values(state.nodes))
+      this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
+    let known: RulesInForce | undefined;
+    const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world.witnessIds));
+    for (const service of Object.values(state.services)) {
+      const { sid } = service;
+      this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
+      const isWanted =
+        group !== undefined && state.disarm === null && shouldRun(state, service) && !waitsForOperator(state, service);
+      // The shutdown policy has said that it waits for its node.
+      const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
+      this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
+      if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
+      if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
+      else this.#queuedMs.delete(sid);
+      const isDegraded = isWanted && this.#isDegraded(service, group);
+      this.#degraded.note(sid, isDegraded && this.#refuges(service, rules(), group).length > 0);
+      if (this.#degraded.hasHeld(sid)) this.#checkDegraded(service);
+    }
+    this.#checkedMs = this.#world.nowMs;
+  }
+
+  /** Returns the healthy quorums that have shared a ring for this long. That they get one is for `DecisionChecker` to see. */
+  #inOneRing(forMs: number): Group[] {
+    const world = this.#world;
+    return this.#conditions.healthyQuorums(forMs).filter((group) => {
+      const [ring, ...others] = new Set(group.map((nodeId) => world.node(nodeId).corosync.ring));
+      return others.length === 0 && ring?.whole === true && (forMs === 0 || world.nowMs - ring.freeMs >= forMs);
+    });
+  }
+
+  #isServed(sid: string, group: Group): boolean {
+    const isHeard = (node: SimNode): boolean =>
+      node.agent === null || group.some((id) => this.#conditions.mayBeHeard(node, id));
+    return this.#world.where(sid).some(isHeard);
+  }
+
+  #targets(service: ServiceRecord, rules: RulesInForce, group: Group): string[] {
+    const { state, supplies } = this.#world;
+    return freeNodes(state, rules, service)
+      .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance && !this.#mayGoOff(nodeId))
+      .filter(({ nodeId }) => supplies.suppliedMs(service.sid, nodeId) > 0)
+      .map(({ name }) => name);
+  }
+
+  /** The promised time begins only when these have ended. */
+  #noteObstacles(group: Group): void {
+    this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
+    this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
+    // A single node with a working uplink hears nobody either, so it may be the one that has lost the network.
+    const { nodes, supplies } = this.#world;
+    const working = nodes.filter(
+      ({ nodeId, agent, options }) => agent !== null && !options.isWitness && supplies.uplink(nodeId).state === 'works',
+    );
+    const isMute = group.some((nodeId) => supplies.uplink(nodeId).state === 'mute');
+    this.#obstacles.note('mute-switch', isMute && working.length < 2);
+  }
+
+  /** A power-off that was sent to the node may still land. Holdfast has a bounded time to rule that out. */
+  #mayGoOff(nodeId: number): boolean {
+    return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
+  }
+
+  #checkDown(service: ServiceRecord, rules: RulesInForce): void {
+    const world = this.#world;
+    const conditions = this.#conditions;
+    const { sid, nodeId, state, reason } = service;
+    const promisedMs = Math.max(restartMs, takeoverMs(world) + startMs);
+    if (nodeId !== null && !conditions.healthy.hasHeld(nodeId)) this.#verdict.exercised.add('no-failover');
+    const queuedMs = (this.#queuedMs.get(sid) ?? 0) + (this.#isQueued(service) ? world.nowMs - this.#checkedMs : 0);
+    this.#queuedMs.set(sid, queuedMs);
+    if (!this.#down.hasHeld(sid, promisedMs + queuedMs)) return;
+    const [group] = this.#inOneRing(promisedMs);
+    const [target] = group === undefined ? [] : this.#targets(service, rules, group);
+    if (group === undefined || target === undefined) return;
+    const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
+    const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
+    const isSick = ({ nodeId: id }: SimNode): boolean =>
+      conditions.present.heldWithin(id, promisedMs) &&
+      !conditions.healthy.hasHeld(id, promisedMs) &&
+      world.state.nodes[id]?.state === 'online';
+    const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
+    this.#verdict.alarm('no-failover', text, {
+      ...this.#pleasOf(service, rules, group, promisedMs),
+      'unprotected-owner': wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
+      'sick-owner': owners.some((node) => isSick(node) || this.#hasNoWorker(node, sid)),
+    });
+  }
+
+  /** True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a start. */
+  #isQueued({ sid, nodeId, state }: ServiceRecord): boolean {
+    const world = this.#world;
+    const ahead = [...world.resources.pending].filter(
+      (each) => each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
+    );
+    const isFull = (id: number | null): boolean =>
+      ahead.filter((each) => each.nodeId === id).length >= world.state.options.maxWorkers;
+    if (state === 'request_start') return world.nodes.some((node) => isFull(node.nodeId));
+    return state !== 'fence' && state !== 'recovery' && isFull(nodeId);
+  }
+
+  /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */
+  #hasNoWorker({ nodeId }: SimNode, sid: string): boolean {
+    const { state, supplies } = this.#world;
+    const hangs = (other: ServiceRecord): boolean =>
+      other.sid !== sid &&
+      other.nodeId === nodeId &&
+      needsSupplies(other.sid) &&
+      ['hangs', 'sticks'].includes(supplies.storage(nodeId, storageOf(other.sid)).state);
+    return needsSupplies(sid) && Object.values(state.services).filter(hangs).length >= state.options.maxWorkers;
+  }
+
+  #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
+    this.#noteObstacles(group);
+    const { nodes, supplies, nowMs } = this.#world;
+    const hasFailed = (each: string): boolean =>
+      each.startsWith('fa:') || nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
+    const lackedStorage = nodes.some(({ nodeId }) => {
+      const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
+      return needsSupplies(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
+    });
+    const hasTried = this.#failed.heldWithin(sid, promisedMs);
+    return {
+      'conf-differs': this.#obstacles.heldWithin('conf-differs', promisedMs),
+      'log-may-be-stale': this.#obstacles.heldWithin('log-may-be-stale', promisedMs),
+      'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || (lackedStorage && hasTried),
+    };
+  }
+
+  /** Only the faults that the default policy always acts on: a pulled cable, and a storage error that pauses the VM. */
+  #isDegraded({ sid, nodeId, state, rescue, failedMoves }: ServiceRecord, group: Group): boolean {
+    const { supplies } = this.#world;
+    if (!needsSupplies(sid) || nodeId === null || !group.includes(nodeId)) return false;
+    // A VM is evacuated at most once an hour.
+    if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
+    const { running, writesUntilMs } = this.#world.node(nodeId);
+    // A VM that was killed counts as running until its last writes have arrived, but there is nothing to evacuate.
+    if (this.#world.state.options.uselessNodes === 'tell' || !running.has(sid) || writesUntilMs.has(sid)) return false;
+    const storage = supplies.storage(nodeId, storageOf(sid)).state;
+    return storage === 'fails' || (storage === 'works' && supplies.uplink(nodeId).state === 'unplugged');
+  }
+
+  #refuges({ sid, nodeId: hostId }: ServiceRecord, rules: RulesInForce, group: Group): number[] {
+    const { state, supplies } = this.#world;
+    const isFit = (nodeId: number): boolean =>
+      nodeId !== hostId &&
+      state.nodes[nodeId]?.maintenance === false &&
+      !this.#mayGoOff(nodeId) &&
+      supplies.suppliedMs(sid, nodeId) > 0;
+    if (matesOf(sid, rules).length > 0) return [];
+    return group.filter((nodeId) => isFit(nodeId) && couldTake(without(state, sid), rules, sid, nodeId));
+  }
+
+  #checkDegraded(service: ServiceRecord): void {
+    const { state, supplies, nodes } = this.#world;
+    const { sid, nodeId } = service;
+    this.#verdict.exercised.add('no-evacuation');
+    // VMs move a few at a time, and each migration takes up to 6 s.
+    const viewMs = deviceMs(this.#world) > 0 ? newViewMs(this.#world) + deviceMs(this.#world) : 0;
+    const promisedMs = viewMs + evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
+    if (!this.#degraded.hasHeld(sid, promisedMs)) return;
+    const rules = rulesInForce(state, this.#world.witnessIds);
+    const [group] = this.#inOneRing(promisedMs);
+    if (group === undefined || nodeId === null || !group.includes(nodeId)) return;
+    const refuge = this.#refuges(service, rules, group).find((id) => supplies.suppliedMs(sid, id) >= promisedMs);
+    // An agent of the first version cannot read an evacuation in the log.
+    if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
+    const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
+    this.#verdict.alarm('no-evacuation', text, {
+      ...this.#pleasOf(service, rules, group, promisedMs),
+      'mute-switch': this.#obstacles.heldWithin('mute-switch', promisedMs),
+    });
+  }
+}

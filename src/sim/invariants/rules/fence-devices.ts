@@ -1,0 +1,329 @@
+/**
+ * Checks the use of fence devices. A lost node is powered off in the promised time, and one that could be heard is not. What a
+ * device has powered off is powered on again, and nothing else is.
+ */
+
+import type { Entry } from '../../../core/protocol/messages.js';
+import { provedDead } from '../../../core/state/cluster-state.js';
+import { provingLevels } from '../../../core/state/fence-devices.js';
+import type { Fault } from '../../faults.js';
+import type { SimShot } from '../../world/fence-devices/bmcs.js';
+import type { SimNode } from '../../world/node.js';
+import type { World } from '../../world/world.js';
+import { type Conditions, linkOf } from '../conditions.js';
+import { deviceMs, leaseMs, newViewMs, takeoverMs } from '../promises.js';
+import { Spans } from '../spans.js';
+import type { Verdict } from '../verdict.js';
+
+/** Pulses come every second, members report them as often, and a fence agent has to log in. */
+const newsMs = 3_000;
+/** A node that has lost its quorum knows that by then, because it gets no reports any more. */
+const unawareMs = 6_000;
+/** A break of the network that is shorter may cost only one pulse, and passes for none. */
+const outageMs = 4_000;
+/** A cluster that has had no fault for this long is in one view, and all leases are full. */
+const calmMs = 15_000;
+/** From the power-off until the proof is committed: two readings, the first perhaps after a pause. */
+const confirmMs = 6_000;
+/** Nodes stop waiting for a leader after 30 s, a BMC may need as long, and calls that failed earlier are repeated after a pause. */
+const powerOnMs = 180_000;
+/** A run of power-on commands ends when the devices have reported `on` for a minute. */
+const runEndsMs = 120_000;
+/** Time for a command that is under way when maintenance begins. */
+const underWayMs = 5_000;
+
+/** A node was lost in a calm cluster, and nothing else has happened since. */
+interface Loss {
+  readonly node: SimNode;
+  readonly bootId: string;
+  readonly byMs: number;
+  /** The survivors, if they need the vote of the quorum device. */
+  readonly votedIds: readonly number[];
+}
+
+export class PowerChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+  readonly #bmcWorks: Spans<number>;
+  readonly #leftOff: Spans<number>;
+  /** Its links let it hear a quorum. */
+  readonly #connected: Spans<number>;
+  /** By `linkOf`: the corosync.conf of one end lacks the other, so no pulses count. */
+  readonly #unlisted: Spans<string>;
+  /** When each node could last hear a quorum again after an outage. */
+  readonly #reconnectedMs = new Map<number, number>();
+  /** By node: the entry that began its last power cycle, and the one that last began or ended its maintenance. */
+  readonly #cycles = new Map<number, Entry>();
+  readonly #maintenance = new Map<
+    number,
+    { readonly index: number; readonly atMs: number; readonly enabled: boolean }
+  >();
+  /** By node, the end of the last boot that lasted for `runEndsMs` with a working BMC, since its last power cycle began. */
+  readonly #provenOnMs = new Map<number, number>();
+  readonly #on: Spans<number>;
+  #faultMs = 0;
+  #wasCalm: readonly number[] = [];
+  #loss: Loss | null = null;
+  /** The node whose working BMC is being validated in a calm cluster. */
+  #validation: number | null = null;
+
+  constructor(world: World, conditions: Conditions, verdict: Verdict) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+    this.#bmcWorks = new Spans(world);
+    this.#leftOff = new Spans(world);
+    this.#connected = new Spans(world);
+    this.#unlisted = new Spans(world);
+    this.#on = new Spans(world);
+  }
+
+  noteCommit(entry: Entry): void {
+    const { command, index } = entry;
+    if (command.type === 'node-power' && command.phase === 'off') {
+      this.#cycles.set(command.nodeId, entry);
+      this.#on.restart(command.nodeId);
+      this.#provenOnMs.delete(command.nodeId);
+      this.#validation = command.testedLevel !== null && this.#isValidatable(command.nodeId) ? command.nodeId : null;
+    } else if (command.type === 'fence-device-judged' && this.#validation !== null) {
+      this.#verdict.exercised.add('not-validated');
+      this.#validation = null;
+      if (command.machine === null)
+        this.#verdict.alarm(
+          'not-validated',
+          `${command.ids.join(' ')} works, and is not validated: ${command.problem}`,
+        );
+    } else if (command.type === 'node-maintenance') {
+      const { nodeId, enabled } = command;
+      if (enabled !== (this.#maintenance.get(nodeId)?.enabled ?? false))
+        this.#maintenance.set(nodeId, { index, atMs: this.#world.nowMs, enabled });
+    }
+  }
+
+  noteFault(fault: Fault): void {
+    const { nowMs } = this.#world;
+    if (this.#world.state.fenceDevices === undefined) return;
+    this.#loss = nowMs - this.#faultMs >= calmMs && fault.kind !== 'ask' ? this.#newLoss() : null;
+    this.#validation = null;
+    this.#faultMs = nowMs;
+    this.check();
+  }
+
+  check(): void {
+    const world = this.#world;
+    if (world.state.fenceDevices === undefined) return;
+    for (const node of world.nodes) {
+      const { nodeId, name, up } = node;
+      this.#noteConnection(nodeId);
+      this.#noteListing(node);
+      this.#bmcWorks.note(nodeId, world.bmcs.works(name));
+      this.#on.note(nodeId, up && world.bmcs.works(name));
+      if (this.#on.hasHeld(nodeId, runEndsMs) && !this.#provenOnMs.has(nodeId))
+        this.#provenOnMs.set(nodeId, world.nowMs);
+      this.#leftOff.note(nodeId, node.isHeldOff);
+      if (node.isHeldOff) this.#checkLeftOff(node);
+    }
+    const [calm = []] = this.#conditions.healthyQuorums(calmMs);
+    const areInRing = calm.every((nodeId) => !this.#conditions.aside.heldWithin(nodeId, calmMs));
+    this.#wasCalm = areInRing && calm.length === world.nodes.filter(({ up }) => up).length ? calm : [];
+    this.#checkLoss();
+  }
+
+  #isValidatable(nodeId: number): boolean {
+    const { nodes, state } = this.#world;
+    const isCalm = this.#wasCalm.length === nodes.length && nodes.length > 2;
+    return isCalm && state.disarm === null && this.#bmcWorks.hasHeld(nodeId);
+  }
+
+  // ---- powering off ----
+
+  #noteConnection(nodeId: number): void {
+    const conditions = this.#conditions;
+    const isHeard = (id: number): boolean => this.#world.network.isLinked(id, nodeId);
+    const always = (): boolean => true;
+    const isConnected = conditions.quorums(isHeard, always, always).some((group) => group.includes(nodeId));
+    if (isConnected && !this.#connected.heldWithin(nodeId, outageMs + 2_000))
+      this.#reconnectedMs.set(nodeId, this.#world.nowMs);
+    this.#connected.note(nodeId, isConnected);
+  }
+
+  #noteListing({ nodeId, corosync }: SimNode): void {
+    for (const other of this.#world.nodes.filter((each) => each.nodeId > nodeId)) {
+      const isListed = corosync.lists(other.nodeId) && other.corosync.lists(nodeId);
+      this.#unlisted.note(linkOf(nodeId, other.nodeId), !isListed);
+    }
+  }
+
+  /** True if corosync.conf has only just come to list the two for each other. The next pulse has yet to be reported. */
+  #isJustListed(a: number, b: number): boolean {
+    const lists = (id: number, otherId: number): boolean => this.#world.node(id).corosync.lists(otherId);
+    return lists(a, b) && lists(b, a) && this.#unlisted.heldWithin(linkOf(a, b), newsMs);
+  }
+
+  #newLoss(): Loss | null {
+    const world = this.#world;
+    const conditions = this.#conditions;
+    const { state, nowMs } = world;
+    const [rest = []] = conditions.healthyQuorums(calmMs);
+    const [nodeId, ...more] = this.#wasCalm.filter((id) => !rest.includes(id));
+    if (nodeId === undefined || more.length > 0 || rest.length === 0 || state.disarm !== null) return null;
+    // A cluster is not calm while a validation may power off one of the survivors.
+    if (rest.some((id) => state.nodes[id]?.power?.testedLevel != null)) return null;
+    const node = world.node(nodeId);
+    const { bootId, name } = node;
+    const record = state.nodes[nodeId];
+    const isSilent = !node.up || (node.agent !== null && !rest.some((id) => conditions.mayBeHeard(node, id)));
+    const isHolder = Object.values(state.services).some((each) => each.bootId === bootId && each.state === 'started');
+    const hasDevice = provingLevels(state, nodeId, bootId).length > 0 && this.#bmcWorks.hasHeld(nodeId);
+    const { lagMs, linkOutageMs } = world.bmcs.behaviourOf(name);
+    if (!isSilent || !isHolder || !hasDevice || linkOutageMs > 0) return null;
+    if (record?.state !== 'online' || record.power !== undefined || world.network.options.blocksPulses) return null;
+    const silenceMs = state.options.fenceSilenceS * 1_000;
+    // Silence counts from the vote of a quorum device on, and a view that needs this vote waits for the lost node to notice.
+    const votedMs = deviceMs(world) > 0 ? world.times.tokenMs + world.times.consensusMs : 0;
+    const needsDevice = conditions.needsDevice(rest);
+    const viewMs = needsDevice
+      ? votedMs + newViewMs(world) + deviceMs(world) + newsMs
+      : votedMs > 0
+        ? 0
+        : newViewMs(world);
+    const sentMs = Math.max(viewMs, votedMs + silenceMs + newsMs);
+    const provedMs = sentMs + (node.up ? lagMs : 0) + confirmMs;
+    // Near the end of the lease, the node is left to its watchdog, unless no view could begin before that.
+    const isTooLate = !needsDevice && sentMs + newsMs > leaseMs(record.fenceBoundMs);
+    if (isTooLate || provedMs >= takeoverMs(world)) return null;
+    return { node, bootId, byMs: nowMs + provedMs, votedIds: needsDevice ? rest : [] };
+  }
+
+  #checkLoss(): void {
+    const { state, nowMs } = this.#world;
+    if (this.#loss === null || nowMs < this.#loss.byMs) return;
+    const { node, bootId, votedIds } = this.#loss;
+    this.#loss = null;
+    // The device may give its vote to a node that boots in another partition. The survivors are no quorum then.
+    if (!votedIds.every((nodeId) => this.#conditions.voted.hasHeld(nodeId))) return;
+    this.#verdict.exercised.add('no-power-off');
+    const isHolder = Object.values(state.services).some((each) => each.bootId === bootId && each.state !== 'ignored');
+    if (provedDead(state, node.nodeId, bootId) || !isHolder) return;
+    const lostS = Math.round((nowMs - this.#faultMs) / 1_000);
+    this.#verdict.alarm('no-power-off', `${node.name} was lost ${lostS} s ago, its BMC works, and it is not fenced`);
+  }
+
+  noteShot(shot: SimShot): void {
+    const world = this.#world;
+    const { nowMs, state } = world;
+    const [by, target] = [world.node(shot.by), world.node(shot.target)];
+    const cycle = this.#cycles.get(target.nodeId)?.command;
+    if (cycle?.type === 'node-power' && cycle.testedLevel !== null) return;
+    this.#verdict.exercised.add('shot-alive');
+    const text = `${by.name} powers off ${target.name}`;
+    if (by.cutSinceMs !== null) {
+      this.#verdict.alarm('shot-alive', `${text} without a quorum`, {
+        'quorum-just-lost': nowMs - by.cutSinceMs <= unawareMs,
+      });
+    }
+    const listenedMs = nowMs - (this.#reconnectedMs.get(by.nodeId) ?? 0);
+    if (listenedMs < state.options.fenceSilenceS * 1_000 - 2_000) {
+      this.#verdict.alarm('shot-alive', `${text} ${Math.round(listenedMs)} ms after its own network outage`);
+    }
+    const listener = by.corosync.ring?.members.find(
+      ({ nodeId }) =>
+        (shot.sender?.ringIds.includes(nodeId) ?? true) &&
+        !this.#isJustListed(nodeId, target.nodeId) &&
+        (this.#couldHear(nodeId, target) || this.#hasHeard(nodeId, target)),
+    );
+    if (listener !== undefined)
+      this.#verdict.alarm('shot-alive', `${text}, although node ${listener.nodeId} can hear it`);
+    if (cycle?.type !== 'node-power' || cycle.bootId !== target.bootId) {
+      this.#verdict.alarm('shot-alive', `${text} in a boot that the log has not condemned`, {
+        'unheard-boot': cycle !== undefined,
+      });
+    }
+  }
+
+  /** True if a single pulse has reached the listener within `fence-silence`, early enough for its report to reach the leader. */
+  #hasHeard(listenerId: number, { nodeId }: SimNode): boolean {
+    const { nowMs, state } = this.#world;
+    const { pulses, corosync } = this.#world.node(listenerId);
+    if (!corosync.lists(nodeId) || !this.#conditions.healthy.hasHeld(listenerId, newsMs + 2_000)) return false;
+    const counts = (atMs: number): boolean =>
+      nowMs - atMs >= newsMs && nowMs - atMs < state.options.fenceSilenceS * 1_000;
+    return pulses?.arrivalsMs.get(nodeId)?.some(counts) ?? false;
+  }
+
+  /** True if the pulses of a healthy target have had a good path to a healthy listener for long enough. */
+  #couldHear(listenerId: number, { nodeId, corosync }: SimNode): boolean {
+    const { healthy, linked, onDisk } = this.#conditions;
+    const { network } = this.#world;
+    // An agent learns the addresses and the key from corosync.
+    const isReady = (id: number): boolean => healthy.hasHeld(id, newsMs + 2_000);
+    if (listenerId === nodeId || !isReady(listenerId) || !isReady(nodeId) || !corosync.lists(listenerId)) return false;
+    const isLossless = network.lossOf(nodeId) + network.lossOf(listenerId) === 0 && !network.options.blocksPulses;
+    const hasDisk = [listenerId, nodeId].every((id) => onDisk.hasHeld(id, newsMs + 2_000));
+    const isListed = this.#world.node(listenerId).corosync.lists(nodeId);
+    return (isLossless && linked.hasHeld(linkOf(listenerId, nodeId), newsMs)) || (hasDisk && isListed);
+  }
+
+  // ---- powering on ----
+
+  #checkLeftOff({ nodeId, name }: SimNode): void {
+    this.#verdict.exercised.add('left-off');
+    if (!this.#leftOff.hasHeld(nodeId, powerOnMs) || this.#isLeftToOperator(nodeId)) return;
+    const index = this.#cycles.get(nodeId)?.index ?? 0;
+    const knows = (node: SimNode): boolean =>
+      this.#conditions.healthy.hasHeld(node.nodeId, powerOnMs) && node.commitIndex >= index;
+    this.#verdict.alarm('left-off', `${name} has been off for ${powerOnMs / 1_000} s since its BMC powered it off`, {
+      'no-power-path': !this.#world.nodes.some(knows) || !this.#bmcWorks.hasHeld(nodeId, powerOnMs),
+    });
+  }
+
+  /** True if a fence device has powered the node off, and only an operator can power it on. */
+  needsOperator({ nodeId, isHeldOff }: SimNode): boolean {
+    const isForgotten = !this.#world.nodes.some(
+      ({ up, disk, hasLostStore }) => up && disk.record?.valid && !hasLostStore,
+    );
+    return (
+      isHeldOff && this.#verdict.isExcused({ 'operator-powers-on': isForgotten || this.#isLeftToOperator(nodeId) })
+    );
+  }
+
+  /** True if the manual says that Holdfast does not power this node on. */
+  #isLeftToOperator(nodeId: number): boolean {
+    const { state } = this.#world;
+    const cycle = this.#cycles.get(nodeId);
+    const isValidation = cycle?.command.type === 'node-power' && cycle.command.testedLevel !== null;
+    const record = state.nodes[nodeId];
+    const wasInMaintenance =
+      record?.maintenance === true || (this.#maintenance.get(nodeId)?.index ?? 0) > (cycle?.index ?? 0);
+    const hasDevice = record !== undefined && provingLevels(state, nodeId, record.bootId).length > 0;
+    const isVoter = state.electorate?.nodes.some((node) => node.nodeId === nodeId) === true;
+    return !isVoter || (!isValidation && (wasInMaintenance || !hasDevice));
+  }
+
+  notePowerOn(command: SimShot): void {
+    const world = this.#world;
+    const [by, target] = [world.node(command.by), world.node(command.target)];
+    const { nodeId } = target;
+    const text = `${by.name} powers on ${target.name}`;
+    this.#verdict.exercised.add('powered-on-wrongly');
+    const cycle = this.#cycles.get(nodeId)?.command;
+    const isValidation = cycle?.type === 'node-power' && cycle.testedLevel !== null;
+    const { index = 0, atMs = 0 } = this.#maintenance.get(nodeId) ?? {};
+    const isKnown = (command.sender ?? by).commitIndex >= index && world.nowMs - atMs > underWayMs;
+    if (!isValidation && world.state.nodes[nodeId]?.maintenance === true && isKnown) {
+      this.#verdict.alarm('powered-on-wrongly', `${text}, which is in maintenance`);
+    }
+    // A node with a stale log makes one run each time its agent starts, and each time it stops seeing a quorum.
+    const provenMs = this.#provenOnMs.get(nodeId);
+    const isLongCutOff = by.cutSinceMs !== null && this.#isLongBefore(Math.max(by.cutSinceMs, by.agentSinceMs), target);
+    if (provenMs !== undefined && isLongCutOff) {
+      this.#verdict.alarm('powered-on-wrongly', `${text}, which was on for minutes since its power cycle`);
+    }
+  }
+
+  /** True if the node has been on for a whole run of power-on commands since that time. */
+  #isLongBefore(sinceMs: number, { nodeId }: SimNode): boolean {
+    return this.#on.heldWithin(nodeId, this.#world.nowMs - sinceMs - runEndsMs - 40_000);
+  }
+}

@@ -1,0 +1,152 @@
+/** Checks that no healthy node is reset while it reaches a quorum of healthy nodes, over the network or the heartbeat disk. */
+
+import type { SimNode } from '../../world/node.js';
+import type { Reset } from '../../world/options.js';
+import type { World } from '../../world/world.js';
+import { type Conditions, type Group, harmlessLoss, linkOf } from '../conditions.js';
+import type { Pleas } from '../excuses.js';
+import { leaseMs, newViewMs } from '../promises.js';
+import type { Verdict } from '../verdict.js';
+
+/** The longest time between two samples of the conditions. */
+const sampleMs = 2_000;
+/** A node that has left the ring needs this long to see that it is needed, to start its corosync, and to get a lease. */
+const returnMs = 25_000;
+/** The agents at both ends of a lossy link notice it after five missing pulses, which takes up to this time. */
+const seenLossMs = 20_000;
+
+export class ResetChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+
+  constructor(world: World, conditions: Conditions, verdict: Verdict) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+  }
+
+  /** The conditions must still be those from before the reset. */
+  noteReset(reset: Reset): void {
+    const { nodeId, bootId } = reset;
+    // It was taken out of the network, and another machine has its node id now.
+    if (this.#world.node(nodeId).bootId !== bootId) return;
+    this.#verdict.exercised.add('reset-healthy');
+    // A leader that commits its own fencing is reset before it tells anybody, so the entry may be only in a store.
+    const hasDeclaration = ({ disk }: SimNode): boolean =>
+      disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) === true;
+    const { state, nodes } = this.#world;
+    const isFenced = state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true || nodes.some(hasDeclaration);
+    const pleas: Pleas = {
+      unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
+      'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),
+    };
+    this.#checkNetwork(reset, pleas);
+    this.#checkDisk(reset, pleas);
+    this.#conditions.healthy.note(nodeId, false);
+  }
+
+  #checkNetwork({ nodeId, node, why }: Reset, pleas: Pleas): void {
+    const conditions = this.#conditions;
+    // The lease is shorter than the bound, so it could have been renewed all the time.
+    const groups = conditions.healthyQuorums(this.#world.node(nodeId).longestBoundMs);
+    const own = groups.filter((group) => group.includes(nodeId));
+    const [largest] = own;
+    if (largest === undefined) return;
+    const configured = own.filter((group) => conditions.isConfigured(group));
+    const best = configured.find((group) =>
+      group.every((id) => id === nodeId || !conditions.aside.heldWithin(id, returnMs)),
+    );
+    const text = `${node} is reset (${why}), although these nodes are healthy and reach each other: ${conditions.names(largest)}`;
+    this.#verdict.alarm('reset-healthy', text, {
+      ...pleas,
+      'conf-differs': configured.length === 0,
+      'partner-left-ring': best === undefined,
+      ...this.#rivals(nodeId, best ?? largest),
+      'blocked-pulses': this.#world.network.options.blocksPulses,
+    });
+  }
+
+  /** If a link is broken, there are several groups of nodes that all reach each other, and one of two healthy nodes has to go. */
+  #rivals(nodeId: number, own: Group): Pleas {
+    const world = this.#world;
+    const conditions = this.#conditions;
+    const { present, linked, unsuspected, aside, voted } = conditions;
+    const { longestBoundMs } = world.node(nodeId);
+    const graceMs = (aside.heldWithin(nodeId, returnMs) ? returnMs : sampleMs) + newViewMs(world);
+    const exists = (counts: (id: number) => boolean, isGood: (link: string) => boolean): boolean =>
+      conditions
+        .quorums(counts, isGood, (id) => voted.heldWithin(id, graceMs))
+        .some((group) => !group.includes(nodeId) && group.length >= own.length);
+    const wasPresent = (id: number): boolean => present.heldWithin(id, graceMs);
+    const wasLinked = (link: string): boolean => linked.heldWithin(link, graceMs);
+    const wasUnsuspected = (link: string): boolean => {
+      const [a = 0, b = 0] = link.split('/').map(Number);
+      return wasLinked(link) || (conditions.carries(a, b) && unsuspected.heldWithin(link, graceMs + seenLossMs));
+    };
+    const isAgentless = (id: number): boolean => {
+      const { agent, corosync } = world.node(id);
+      // A node on its own needs corosync for its lease, and cannot tell lost large packets from the wait for the device.
+      const isBad =
+        !linked.hasHeld(linkOf(id, nodeId), longestBoundMs) || (own.length === 1 && world.network.isNarrow(id, nodeId));
+      return agent === null && corosync.state === 'running' && isBad;
+    };
+    const isLossy = world.network.lossOf(nodeId) > harmlessLoss;
+    return {
+      'equal-rival': exists(
+        (id) => present.hasHeld(id),
+        (link) => linked.hasHeld(link),
+      ),
+      'recent-rival': exists(wasPresent, wasLinked),
+      'loss-unseen': !isLossy && leaseMs(longestBoundMs) < 2 * seenLossMs && exists(wasPresent, wasUnsuspected),
+      'agentless-rival': exists((id) => wasPresent(id) || isAgentless(id), wasLinked),
+    };
+  }
+
+  /**
+   * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
+   * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
+   */
+  #checkDisk({ nodeId, node, why, unstopped, obstructed }: Reset, pleas: Pleas): void {
+    const conditions = this.#conditions;
+    const { healthy, onDisk, present } = conditions;
+    const { longestBoundMs, corosync } = this.#world.node(nodeId);
+    const hasDisk = (id: number): boolean =>
+      onDisk.hasHeld(id, longestBoundMs) &&
+      healthy.hasHeld(id, longestBoundMs) &&
+      conditions.knows(id, this.#world.node(nodeId));
+    const quorumOf = (counts: (id: number) => boolean): Group | undefined =>
+      conditions.quorums(
+        counts,
+        () => true,
+        () => false,
+      )[0];
+    const group = quorumOf(hasDisk);
+    if (group === undefined || !group.includes(nodeId)) return;
+    const lowestId = Math.min(...group.filter((id) => id !== nodeId));
+    const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#reachesAll(lowestId, nodeId);
+    const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
+      present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
+    if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
+    // As on the network, a node that corosync.conf no longer lists is no part of the cluster.
+    const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
+    const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
+    this.#verdict.alarm('reset-healthy', text, {
+      ...pleas,
+      unstoppable: unstopped.length + obstructed.length > 0,
+      'conf-differs': !conditions.isConfigured(group) || listed === undefined,
+    });
+  }
+
+  /** True if `lowestId` has reached all present nodes but the one that is reset, so none above it has led. */
+  #reachesAll(lowestId: number, nodeId: number): boolean {
+    const { present, linked } = this.#conditions;
+    const { longestBoundMs } = this.#world.node(nodeId);
+    return this.#world.nodes.every(
+      ({ nodeId: id }) =>
+        [nodeId, lowestId].includes(id) ||
+        !present.heldWithin(id, longestBoundMs) ||
+        linked.hasHeld(linkOf(id, lowestId), longestBoundMs),
+    );
+  }
+}

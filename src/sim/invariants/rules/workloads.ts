@@ -1,0 +1,165 @@
+/** Order, time and room: resources start and stop in order, no operation starves, and no node is overfilled. */
+
+import { typeOf } from '../../../core/names.js';
+import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import type { SimNode } from '../../world/node.js';
+import type { BegunOperation, TruthChange } from '../../world/options.js';
+import { migratesLive } from '../../world/resources.js';
+import type { World } from '../../world/world.js';
+import type { Conditions } from '../conditions.js';
+import { fitsInMemory } from '../eligibility.js';
+import type { Pleas } from '../excuses.js';
+import { Spans } from '../spans.js';
+import type { Verdict } from '../verdict.js';
+
+/** No running resource is left without a monitor for this long. The longest interval in a random run is 10 s. */
+const starvedMs = 90_000;
+/** A node that has been in a working cluster for this long knows what runs on the others. */
+const settledMs = 15_000;
+
+export class WorkloadChecker {
+  readonly #world: World;
+  readonly #conditions: Conditions;
+  readonly #verdict: Verdict;
+  readonly #pleasOf: (sid: string) => Pleas;
+  /** The node on which Holdfast has started each resource, or to which it has migrated it. What an operator starts is absent. */
+  readonly #placed = new Map<string, number>();
+  /** The `addedIndex` that each had then. */
+  readonly #addedIndexes = new Map<string, number>();
+  /** Its node has to monitor it, and is busy with operations. */
+  readonly #competing: Spans<string>;
+  /** By `sid/nodeId`: the last operation that began there. */
+  readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
+  /** The resources that Holdfast has stopped, and that have not run since. */
+  readonly #stopped = new Set<string>();
+
+  constructor(world: World, conditions: Conditions, verdict: Verdict, pleasOf: (sid: string) => Pleas) {
+    this.#world = world;
+    this.#conditions = conditions;
+    this.#verdict = verdict;
+    this.#pleasOf = pleasOf;
+    this.#competing = new Spans(world);
+  }
+
+  noteOperation({ nodeId, sid, operation }: BegunOperation): void {
+    this.#last.set(`${sid}/${nodeId}`, { operation, atMs: this.#world.nowMs });
+    if (operation !== 'start' && operation !== 'stop') return;
+    const node = this.#world.node(nodeId);
+    // A node cannot keep an order of which it has not heard yet.
+    const known = node.agent?.node.log.committed.services ?? {};
+    const service = known[sid];
+    if (service?.nodeId !== nodeId) return;
+    if (operation === 'start') this.#checkStart(node, service);
+    else if (node.running.has(sid) && service.rescue !== 'kill')
+      for (const other of Object.values(known)) if (other.requires.includes(sid)) this.#checkStop(node, sid, other);
+  }
+
+  noteTruth({ sid, nodeId, runs }: TruthChange): void {
+    const { operation } = this.#last.get(`${sid}/${nodeId}`) ?? {};
+    const service = this.#world.state.services[sid];
+    if (!runs) {
+      if (this.#placed.get(sid) === nodeId) this.#placed.delete(sid);
+      if (operation === 'stop') this.#stopped.add(sid);
+      return;
+    }
+    this.#stopped.delete(sid);
+    const isMigrated = service?.state === 'migrate' && service.targetId === nodeId;
+    if (service === undefined || (operation !== 'start' && !isMigrated)) return;
+    this.#placed.set(sid, nodeId);
+    this.#addedIndexes.set(sid, service.addedIndex);
+    this.#checkMemory(service, this.#world.node(nodeId));
+  }
+
+  /** Call this every two seconds. */
+  check(): void {
+    const { state, nowMs, resources } = this.#world;
+    for (const [sid, nodeId] of this.#placed) {
+      const service = state.services[sid];
+      const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
+      // An idle agent starves nothing. If it has no view, that is for `DecisionChecker` to see.
+      const isDue = service?.state === 'started' && service.nodeId === nodeId && state.disarm === null;
+      this.#competing.note(sid, isDue && ahead.length > 0);
+      if (!this.#competing.hasHeld(sid, starvedMs)) continue;
+      this.#verdict.exercised.add('operation-starved');
+      const waitedMs = nowMs - (this.#last.get(`${sid}/${nodeId}`)?.atMs ?? nowMs);
+      if (waitedMs < starvedMs || !this.#isSettled([nodeId], starvedMs)) continue;
+      const isHung = ahead.some((each) => nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs);
+      this.#verdict.alarm(
+        'operation-starved',
+        `${sid} has not been monitored on node ${nodeId} for ${starvedMs / 1_000} s`,
+        {
+          'sick-owner': isHung,
+        },
+      );
+    }
+  }
+
+  #isSettled(nodeIds: readonly number[], forMs: number): boolean {
+    const [ring, ...others] = new Set(
+      nodeIds.map((id) => this.#world.nodes.find(({ nodeId }) => nodeId === id)?.corosync.ring),
+    );
+    return (
+      ring != null &&
+      others.length === 0 &&
+      this.#conditions.healthyQuorums(forMs).some((group) => nodeIds.every((id) => group.includes(id)))
+    );
+  }
+
+  #checkStart(node: SimNode, { sid, requires, stack }: ServiceRecord): void {
+    const { state } = this.#world;
+    for (const required of requires) {
+      this.#verdict.exercised.add('order-broken');
+      const other = state.services[required];
+      const pleas = this.#pleasOf(required);
+      const hosts = this.#world.where(required);
+      const isKnown = other?.nodeId === node.nodeId || this.#isSettled([node.nodeId, other?.nodeId ?? 0], settledMs);
+      if (this.#stopped.has(required) && hosts.length === 0 && isKnown)
+        this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, although ${required} was stopped`, pleas);
+      const isTogether = stack !== '' && other?.stack === stack && other.state === 'started';
+      // A restart is no placement, and parts that migrate live do so one by one.
+      const isPlacement =
+        this.#stopped.has(sid) && state.services[sid]?.running === false && !migratesLive(typeOf(required));
+      if (isTogether && isPlacement && other.nodeId !== node.nodeId && !node.running.has(required))
+        this.#verdict.alarm(
+          'order-broken',
+          `${node.name} starts ${sid}, although ${required} is on another node`,
+          pleas,
+        );
+    }
+  }
+
+  #checkStop(node: SimNode, sid: string, dependant: ServiceRecord): void {
+    this.#verdict.exercised.add('order-broken');
+    const hostId = this.#placed.get(dependant.sid);
+    if (hostId === undefined || dependant.nodeId !== hostId || dependant.state === 'ignored') return;
+    const host = this.#world.node(hostId);
+    if (
+      host !== node &&
+      (this.#world.state.clusterVersion === undefined || !this.#isSettled([node.nodeId, hostId], settledMs))
+    )
+      return;
+    this.#verdict.alarm('order-broken', `${node.name} stops ${sid} while ${dependant.sid} runs on ${host.name}`, {
+      ...this.#pleasOf(dependant.sid),
+      unstoppable: host.hasFailedToStop(dependant.sid) || dependant.state === 'error',
+    });
+  }
+
+  #checkMemory({ sid, memoryMiB }: ServiceRecord, node: SimNode): void {
+    const { state } = this.#world;
+    if (memoryMiB === 0) return;
+    this.#verdict.exercised.add('node-overfilled');
+    const here = [...this.#placed].flatMap(([each, nodeId]) =>
+      nodeId === node.nodeId ? (state.services[each] ?? []) : [],
+    );
+    // What was ignored since its start shows only in the measured load, which random runs do not have.
+    const managed = here.filter(
+      (each) => each.state !== 'ignored' && each.addedIndex === this.#addedIndexes.get(each.sid),
+    );
+    if (!fitsInMemory(state, managed))
+      this.#verdict.alarm(
+        'node-overfilled',
+        `${node.name} has too little memory for ${managed.map((each) => each.sid).join(', ')}`,
+        this.#pleasOf(sid),
+      );
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * The fence devices of a simulated cluster (§2.7): each machine has a BMC, whose address (`ip`) is the name of the machine. A BMC
+ * has a network and a power supply of its own. One with the address `liar` says that the machine is off, whatever is true.
+ */
+
+import type { PowerAction, PowerAnswer } from '../../../core/state/fence-devices.js';
+import type { FenceDevices, PoweredBy } from '../../../ports/fence-devices.js';
+import type { Random, Timeline } from '../time.js';
+
+/** The behaviour of the BMC of one machine. */
+export interface BmcBehaviour {
+  /** It answers nothing. */
+  readonly silent: boolean;
+  /** It answers, and does nothing. */
+  readonly refuses: boolean;
+  /** It does nothing, and says that the machine is off. */
+  readonly lies: boolean;
+  /** It needs this long to carry out a command, milliseconds. It does so even if nobody waits any more. */
+  readonly lagMs: number;
+  /** It shares the host's NIC, and is unreachable for this long after each change of the power state, milliseconds. */
+  readonly linkOutageMs: number;
+  /** It is connected to this machine instead. */
+  readonly switches: string | null;
+}
+
+const healthy: BmcBehaviour = {
+  silent: false,
+  refuses: false,
+  lies: false,
+  lagMs: 300,
+  linkOutageMs: 0,
+  switches: null,
+};
+/** The time until a fence agent has logged in and read the state, milliseconds. */
+const loginMs = [60, 250] as const;
+/** After this time, a fence agent gives up on a BMC that does not answer or does not obey. */
+const giveUpMs = 20_000;
+
+/** The names of the machine whose power state a fence device is about to change, and of the node that has asked for it. */
+export interface SimShot {
+  readonly by: string;
+  readonly target: string;
+  /** What the sender had when it called the BMC. A call cannot be taken back. Absent: the same as now. */
+  readonly sender?: { readonly commitIndex: number; readonly ringIds: readonly number[] };
+}
+
+interface Machine {
+  readonly up: boolean;
+  readonly commitIndex: number;
+  readonly corosync: { readonly ring: { readonly members: readonly { readonly nodeId: number }[] } | null };
+  powerOn(): void;
+  holdOff(): void;
+}
+
+export interface BmcSurroundings {
+  readonly timeline: Timeline;
+  readonly random: Random;
+  readonly machineOf: (name: string) => Machine | undefined;
+  readonly onCommand: (action: 'on' | 'off', command: SimShot) => void;
+}
+
+export class SimBmcs {
+  readonly #world: BmcSurroundings;
+  readonly #behaviour = new Map<string, BmcBehaviour>();
+  readonly #strangers = new Set<string>();
+  /** By address, when the link of a BMC is back. */
+  readonly #linkUpMs = new Map<string, number>();
+
+  constructor(world: BmcSurroundings) {
+    this.#world = world;
+  }
+
+  /** Changes the BMC of a machine; null: it is healthy again. */
+  behave(name: string, change: Partial<BmcBehaviour> | null): void {
+    if (change === null) this.#behaviour.delete(name);
+    else this.#behaviour.set(name, { ...this.behaviourOf(name), ...change });
+  }
+
+  /** Another machine has the place of that one, with a BMC that nobody has set up. */
+  replaced(name: string): void {
+    this.#strangers.add(name);
+  }
+
+  isSilent(name: string): boolean {
+    return this.behaviourOf(name).silent;
+  }
+
+  /** True if the BMC answers now, and carries out commands on its own machine. It may be slow. */
+  works(name: string): boolean {
+    const { silent, refuses, lies, switches } = this.behaviourOf(name);
+    const hasLink = this.#world.timeline.nowMs >= (this.#linkUpMs.get(name) ?? 0);
+    return !silent && !refuses && !lies && switches === null && hasLink && !this.#strangers.has(name);
+  }
+
+  behaviourOf(name: string): BmcBehaviour {
+    return this.#behaviour.get(name) ?? (name === 'liar' ? { ...healthy, lies: true } : healthy);
+  }
+
+  /** The fence agents on one machine. `deliver` reaches the agent that has asked, as long as it lives. */
+  portFor(by: string, deliver: (run: () => void) => void): FenceDevices {
+    return {
+      examine: async ({ parameters }) => ({ parameters, warnings: [] }),
+      run: (device, action, limitMs) =>
+        new Promise((resolve) => {
+          this.#run(by, device, action, limitMs, (answer) => deliver(() => resolve(answer)));
+        }),
+    };
+  }
+
+  #run(
+    by: string,
+    { parameters }: PoweredBy,
+    action: PowerAction,
+    limitMs: number,
+    answer: (answer: PowerAnswer) => void,
+  ): void {
+    const { timeline, random, machineOf, onCommand } = this.#world;
+    const { ip = '' } = parameters;
+    const behaviour = this.behaviourOf(ip);
+    const target = machineOf(behaviour.switches ?? ip);
+    const beganMs = timeline.nowMs;
+    const caller = machineOf(by);
+    const sender = {
+      commitIndex: caller?.commitIndex ?? 0,
+      ringIds: caller?.corosync.ring?.members.map(({ nodeId }) => nodeId) ?? [],
+    };
+    const isInTime = (): boolean => timeline.nowMs - beganMs < limitMs;
+    const tooLate = (): void => answer({ problem: 'has not answered: check the way to it' });
+    const giveUp = (): void => void timeline.after(Math.min(giveUpMs, beganMs + limitMs - timeline.nowMs), tooLate);
+    if (behaviour.lies) {
+      timeline.after(random.within(loginMs), () => answer({ power: 'off' }));
+      return;
+    }
+    if (
+      behaviour.silent ||
+      target === undefined ||
+      this.#strangers.has(ip) ||
+      beganMs < (this.#linkUpMs.get(ip) ?? 0)
+    ) {
+      giveUp();
+      return;
+    }
+    const read = (): PowerAnswer => ({ power: target.up ? 'on' : 'off' });
+    timeline.after(random.within(loginMs), () => {
+      if (!isInTime()) return tooLate();
+      if (action === 'status' || target.up === (action === 'on')) return answer(read());
+      if (behaviour.refuses) return giveUp();
+      onCommand(action, { by, target: behaviour.switches ?? ip, sender });
+      timeline.after(behaviour.lagMs, () => {
+        if (action === 'on') target.powerOn();
+        else target.holdOff();
+        this.#linkUpMs.set(ip, timeline.nowMs + behaviour.linkOutageMs);
+        if (!isInTime()) return;
+        if (behaviour.linkOutageMs > 0) giveUp();
+        else answer(read());
+      });
+      const leftMs = beganMs + limitMs - timeline.nowMs;
+      if (behaviour.lagMs >= leftMs) timeline.after(leftMs, tooLate);
+    });
+  }
+}

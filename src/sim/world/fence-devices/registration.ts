@@ -1,0 +1,71 @@
+/**
+ * Puts the BMCs of a simulated cluster into its log while it runs, and takes them out again. In a real cluster, an operator has
+ * each of them validated, for which its node is emptied and switched off and on. Here, they are valid at once.
+ */
+
+import type { ClusterState, Command } from '../../../core/state/cluster-state.js';
+import { machineOf } from '../../../core/state/fence-devices.js';
+import type { SimNode } from '../node.js';
+import type { SimEvent } from '../time.js';
+
+interface Cluster {
+  readonly nodes: readonly SimNode[];
+  readonly state: ClusterState;
+  leader(): SimNode | null;
+  after(delayMs: number, run: () => void): SimEvent;
+  cancel(event: SimEvent): void;
+}
+
+/** Nobody may lead at the moment, and a node may have no record yet. */
+const againMs = 500;
+
+export class GivenBmcs {
+  readonly #cluster: Cluster;
+  #areGiven = false;
+  #next: SimEvent | null = null;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  get areGiven(): boolean {
+    return this.#areGiven;
+  }
+
+  give(areGiven: boolean): void {
+    this.#areGiven = areGiven;
+    if (this.#next !== null) this.#cluster.cancel(this.#next);
+    this.#next = this.#cluster.after(0, () => this.#goOn());
+  }
+
+  #goOn(): void {
+    const { nodes, state } = this.#cluster;
+    const { fenceDevices = {} } = state;
+    const isDone = nodes.every(({ name }) => Object.hasOwn(fenceDevices, deviceOf(name)) === this.#areGiven);
+    this.#next = isDone ? null : this.#cluster.after(againMs, () => this.#goOn());
+    const commands = this.#areGiven ? additions(state) : removals(state);
+    if (commands.length > 0) this.#cluster.leader()?.agent?.decide(commands);
+  }
+}
+
+function deviceOf(name: string): string {
+  return `${name}/1`;
+}
+
+function additions({ nodes, fenceDevices = {} }: ClusterState): Command[] {
+  const without = Object.values(nodes).filter(({ name }) => !Object.hasOwn(fenceDevices, deviceOf(name)));
+  return without.flatMap(({ nodeId, name, bootId }): Command[] => {
+    const id = deviceOf(name);
+    const device = { id, nodeId, level: 1, agent: 'fence_ipmilan', parameters: { ip: name } };
+    return [
+      { type: 'fence-device-set', device, mode: 'add' },
+      { type: 'fence-device-judged', ids: [id], machine: machineOf(bootId), problem: '' },
+    ];
+  });
+}
+
+/** A device stays while it may still have to switch its machine on. */
+function removals({ nodes, fenceDevices = {} }: ClusterState): Command[] {
+  const free = Object.values(fenceDevices).filter(({ nodeId }) => nodes[nodeId]?.power === undefined);
+  return free.map(({ id }) => ({ type: 'fence-device-remove', id }));
+}
