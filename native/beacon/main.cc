@@ -7,7 +7,7 @@
 #include <cstring>
 #include <string>
 
-#include "../unix_listener.h"
+#include "../common/unix_listener.h"
 #include "session.h"
 
 namespace holdfast::beacon {

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "../descriptor.h"
+#include "../common/descriptor.h"
 #include "beacon.h"
 
 namespace holdfast::beacon {

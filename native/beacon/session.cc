@@ -10,7 +10,7 @@
 #include <cstring>
 #include <sstream>
 
-#include "../clock.h"
+#include "../common/clock.h"
 
 namespace holdfast::beacon {
 namespace {

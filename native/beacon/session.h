@@ -9,7 +9,7 @@
 #include <tuple>
 #include <vector>
 
-#include "../descriptor.h"
+#include "../common/descriptor.h"
 #include "beacon.h"
 #include "port.h"
 #include "siphash.h"

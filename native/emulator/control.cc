@@ -3,8 +3,8 @@
 #include <cstdio>
 #include <cstring>
 
-#include "../clock.h"
-#include "../emulator_client.h"
+#include "../common/clock.h"
+#include "../common/emulator_client.h"
 #include "event_log.h"
 
 namespace holdfast::emulator {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "../clock.h"
+#include "../common/clock.h"
 
 namespace holdfast::emulator {
 

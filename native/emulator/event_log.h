@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "../clock.h"
+#include "../common/clock.h"
 
 namespace holdfast::emulator {
 

@@ -10,8 +10,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "../clock.h"
-#include "../socket_address.h"
+#include "../common/clock.h"
+#include "../common/socket_address.h"
 
 namespace holdfast::emulator {
 

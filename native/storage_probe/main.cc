@@ -11,7 +11,7 @@
 #include <iostream>
 #include <string>
 
-#include "../unix_listener.h"
+#include "../common/unix_listener.h"
 #include "storage.h"
 
 namespace holdfast::storage_probe {

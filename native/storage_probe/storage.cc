@@ -11,8 +11,8 @@
 #include <climits>
 #include <cstring>
 
-#include "../clock.h"
-#include "../descriptor.h"
+#include "../common/clock.h"
+#include "../common/descriptor.h"
 
 namespace holdfast::storage_probe {
 namespace {

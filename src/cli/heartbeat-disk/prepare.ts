@@ -56,7 +56,7 @@ export async function prepareDisk(
   return exitCodes.done;
 }
 
-/** Returns `prepared`, `ready`, or a problem (native/pulse_disk/problems.h). */
+/** Returns `prepared`, `ready`, or a problem (native/heartbeat_disk/problems.h). */
 async function prepare(path: string, clusterName: string): Promise<string> {
   // blkid also finds what is at the end of a disk.
   const found = await run(path, 'blkid', ['-p', '-o', 'export', path]);

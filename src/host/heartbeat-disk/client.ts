@@ -1,5 +1,5 @@
 /**
- * The connection with holdfast-disk (native/pulse_disk), the program that reads and writes the pulse disk. It may hang for
+ * The connection with holdfast-disk (native/heartbeat_disk), the program that reads and writes the pulse disk. It may hang for
  * ever, so nothing here waits for it.
  */
 
@@ -12,7 +12,7 @@ const retryMs = 1_000;
  */
 const silenceMs = 10_000;
 
-/** The kinds of frames, see native/pulse_disk/connection.h. */
+/** The kinds of frames, see native/heartbeat_disk/connection.h. */
 const kinds = { disk: 1, pulse: 2, slot: 3, round: 4, problem: 5 } as const;
 const lengthBytes = 4;
 
@@ -33,7 +33,7 @@ export interface DiskAnswers {
   readonly onOverwritten: () => void;
   /** All slots were read. `tookMs` also covers the write; null if there was none. */
   readonly onRound: (id: string, tookMs: number | null) => void;
-  /** See native/pulse_disk/problems.h; and `connect ERROR` if the program cannot be reached. */
+  /** See native/heartbeat_disk/problems.h; and `connect ERROR` if the program cannot be reached. */
   readonly onProblem: (problem: string) => void;
 }
 

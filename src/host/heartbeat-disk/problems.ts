@@ -1,4 +1,4 @@
-/** The problems that holdfast-disk reports (native/pulse_disk/problems.h), for people. */
+/** The problems that holdfast-disk reports (native/heartbeat_disk/problems.h), for people. */
 
 import { resolve } from 'node:path';
 

@@ -55,7 +55,7 @@ export interface WatchdogNative {
   notify(socket: string, message: string): number;
   /** Reads the state of an emulated watchdog without opening it. */
   queryEmulator(socket: string): Promise<NativeEmulatorState | number>;
-  /** `bell` is called with the kNotice bits of native/keeper.h, and with the result of a command when it is done. */
+  /** `bell` is called with the kNotice bits of native/addon/watchdog/keeper.h, and with the result of a command when it is done. */
   readonly Keeper: new (
     emulated: boolean,
     path: string,
@@ -84,7 +84,7 @@ export interface NativeEmulatorState {
 /** The keeper's thread. No call waits for it. */
 export interface NativeKeeper {
   /**
-   * Posts a command (`CommandType` of native/keeper.h); its result arrives at the bell. Returns false if another
+   * Posts a command (`CommandType` of native/addon/watchdog/keeper.h); its result arrives at the bell. Returns false if another
    * command is still being executed.
    */
   post(
@@ -95,7 +95,7 @@ export interface NativeKeeper {
     leaseMs: number,
     effectiveMs: number,
   ): boolean;
-  /** Moves the end of the lease forward. Returns an `Extension` of native/keeper.h. */
+  /** Moves the end of the lease forward. Returns an `Extension` of native/addon/watchdog/keeper.h. */
   extend(deadlineMs: number, leaseMs: number): number;
   /** Stops petting for good and resets the machine. */
   reset(reason: string): void;
@@ -104,7 +104,7 @@ export interface NativeKeeper {
   lateness(): { readonly begun: NativeLateness; readonly done: NativeLateness };
 }
 
-/** The outcome of a command: 0 or an errno, and the `Step` of native/keeper.h that failed. */
+/** The outcome of a command: 0 or an errno, and the `Step` of native/addon/watchdog/keeper.h that failed. */
 export interface NativeResult {
   readonly error: number;
   readonly step: number;
@@ -124,7 +124,7 @@ export interface NativeDeviceInfo {
 }
 
 export interface NativeKeeperStats {
-  /** A `KeeperState` of native/keeper.h. */
+  /** A `KeeperState` of native/addon/watchdog/keeper.h. */
   readonly state: number;
   readonly leaseDeadlineMs: number;
   readonly lastPetMs: number;
@@ -142,7 +142,7 @@ export interface NativeKeeperStats {
 }
 
 export interface NativeLateness {
-  /** Number of pets in each bucket of native/lateness.h. */
+  /** Number of pets in each bucket of native/addon/watchdog/lateness.h. */
   readonly counts: Float64Array;
   readonly worstMs: number;
 }
@@ -164,7 +164,7 @@ export interface NativePet {
   readonly endMs: number;
 }
 
-/** The part of the addon for corosync, implemented in native/corosync.cc. */
+/** The part of the addon for corosync, implemented in native/addon/corosync/corosync.cc. */
 export interface CorosyncNative {
   /**
    * Starts a thread that connects to corosync, and connects again whenever the connection is lost. `bell` is called

@@ -25,7 +25,7 @@ export type WatchdogOptions = (Common & { readonly device: string }) | (Common &
 const maxTimeoutS = 65_535;
 const minPetIntervalMs = 50;
 const maxLeaseMs = 3_600_000;
-/** Sizes of kPathBytes in native/watchdog_device.h and of sun_path, both without the terminating zero. */
+/** Sizes of kPathBytes in native/addon/watchdog/watchdog_device.h and of sun_path, both without the terminating zero. */
 const maxDeviceBytes = 255;
 const maxSocketBytes = 107;
 /** 285 years of uptime. As nanoseconds, the instant has to fit in 63 bits. */

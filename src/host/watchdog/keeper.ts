@@ -86,7 +86,7 @@ export function createWatchdog(
   return new NativeWatchdog(checkWatchdogOptions(options), native, refusal);
 }
 
-/** The names of `KeeperState`, `Extension` and the kNotice bits of native/keeper.h, in the same order. */
+/** The names of `KeeperState`, `Extension` and the kNotice bits of native/addon/watchdog/keeper.h, in the same order. */
 const states = ['idle', 'open', 'armed', 'failed', 'expired', 'parked', 'gone'] as const;
 const extensions = ['extended', 'ignored', 'too-far', 'not-armed', 'expired'] as const;
 const notices = { result: 1, expired: 2, petFailed: 4, petWorks: 8, resetFailed: 16 } as const;
@@ -313,7 +313,7 @@ class NativeWatchdog implements KeeperWatchdog {
   }
 }
 
-/** `CommandType` of native/keeper.h. */
+/** `CommandType` of native/addon/watchdog/keeper.h. */
 const commandTypes = { adopt: 1, arm: 2, release: 3, describe: 4, park: 6, 'hand over': 7 } as const;
 
 type CommandName = keyof typeof commandTypes;
@@ -380,7 +380,7 @@ export class KeeperCommands {
   }
 }
 
-/** `Step` of native/keeper.h, in the same order. */
+/** `Step` of native/addon/watchdog/keeper.h, in the same order. */
 const steps = ['none', 'state', 'lease', 'open', 'timeout', 'rounded', 'start', 'disarm'] as const;
 
 interface Failure {
@@ -427,10 +427,10 @@ async function cause(failure: Failure): Promise<string> {
   }
 }
 
-/** Number of buckets per doubling in native/lateness.h. */
+/** Number of buckets per doubling in native/addon/watchdog/lateness.h. */
 const stepsPerOctave = 8;
 
-/** Reads the histogram of native/lateness.h, which counts how late pets were. */
+/** Reads the histogram of native/addon/watchdog/lateness.h, which counts how late pets were. */
 export class Lateness {
   readonly #counts: Float64Array;
   /** The exact maximum, milliseconds. */

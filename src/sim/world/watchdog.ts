@@ -23,7 +23,7 @@ export type WatchdogTrouble = 'open' | 'timeout' | 'pets' | 'release' | 'gone';
 
 /** Timeout of a device that was opened and given no timeout. */
 const defaultTimeoutS = 30;
-/** As in native/keeper.cc. */
+/** As in native/addon/watchdog/keeper.cc. */
 const resetTimeMs = 2_000;
 /** As in host/watchdog/keeper.ts. */
 const parkedTimeoutS = 600;
@@ -151,7 +151,7 @@ const commandMs = [0.2, 20] as const;
  */
 const shortestSleepMs = 0.01;
 
-/** The keeper thread of one agent. Behaves as native/keeper.cc does, in virtual time. */
+/** The keeper thread of one agent. Behaves as native/addon/watchdog/keeper.cc does, in virtual time. */
 export class SimKeeper implements Watchdog {
   readonly #world: KeeperSurroundings;
   #state: KeeperStats['state'] = 'idle';

@@ -1,10 +1,10 @@
 // Exports everything that JavaScript can call.
 #include <napi.h>
 
-#include "corosync.h"
-#include "device_binding.h"
-#include "emulator_query.h"
-#include "keeper_binding.h"
+#include "corosync/corosync.h"
+#include "watchdog/device_binding.h"
+#include "watchdog/emulator_query.h"
+#include "watchdog/keeper_binding.h"
 #include "system.h"
 
 static Napi::Object Init(Napi::Env env, Napi::Object exports) {

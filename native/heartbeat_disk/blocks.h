@@ -5,7 +5,7 @@
 #include <cstring>
 #include <memory>
 
-#include "../descriptor.h"
+#include "../common/descriptor.h"
 #include "layout.h"
 
 namespace holdfast::pulse_disk {

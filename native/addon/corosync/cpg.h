@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "corosync_errors.h"
-#include "corosync_events.h"
+#include "errors.h"
+#include "events.h"
 
 namespace holdfast {
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "corosync_errors.h"
-#include "corosync_events.h"
+#include "errors.h"
+#include "events.h"
 
 namespace holdfast {
 

@@ -1,7 +1,7 @@
 // The watchdog of a lab, reached through a socket. It resets only the lab's simulated machine.
 #pragma once
 
-#include "emulator_client.h"
+#include "../../common/emulator_client.h"
 #include "watchdog_device.h"
 
 namespace holdfast {

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "../unix_listener.h"
+#include "../common/unix_listener.h"
 #include "prepare.h"
 #include "server.h"
 

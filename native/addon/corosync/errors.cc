@@ -1,4 +1,4 @@
-#include "corosync_errors.h"
+#include "errors.h"
 
 namespace holdfast {
 

@@ -1,4 +1,4 @@
-#include "corosync_thread.h"
+#include "thread.h"
 
 #include <poll.h>
 #include <pthread.h>

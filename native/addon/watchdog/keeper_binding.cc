@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "clock.h"
+#include "../../common/clock.h"
 #include "device_info.h"
 #include "keeper.h"
 

@@ -1,4 +1,4 @@
-#include "corosync_session.h"
+#include "session.h"
 
 #include <algorithm>
 #include <cerrno>

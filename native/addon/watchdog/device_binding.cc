@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "clock.h"
+#include "../../common/clock.h"
 #include "device_info.h"
 #include "emulated_device.h"
 #include "kernel_device.h"

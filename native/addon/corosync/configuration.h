@@ -4,8 +4,8 @@
 #include <corosync/cmap.h>
 #include <corosync/votequorum.h>
 
-#include "corosync_errors.h"
-#include "corosync_events.h"
+#include "errors.h"
+#include "events.h"
 
 namespace holdfast {
 

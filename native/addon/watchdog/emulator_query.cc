@@ -3,7 +3,7 @@
 #include <cstring>
 #include <string>
 
-#include "emulator_client.h"
+#include "../../common/emulator_client.h"
 
 namespace holdfast {
 namespace {

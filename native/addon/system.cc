@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "clock.h"
-#include "socket_address.h"
+#include "../common/clock.h"
+#include "../common/socket_address.h"
 
 namespace holdfast {
 namespace {

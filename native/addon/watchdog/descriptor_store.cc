@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "socket_address.h"
+#include "../../common/socket_address.h"
 
 namespace holdfast {
 namespace {

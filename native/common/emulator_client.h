@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "emulator/protocol.h"
+#include "../emulator/protocol.h"
 
 namespace holdfast {
 

@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "corosync_channel.h"
-#include "corosync_session.h"
+#include "channel.h"
+#include "session.h"
 
 namespace holdfast {
 

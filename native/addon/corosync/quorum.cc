@@ -1,4 +1,4 @@
-#include "corosync_quorum.h"
+#include "quorum.h"
 
 namespace holdfast {
 

@@ -1,4 +1,4 @@
-#include "corosync_channel.h"
+#include "channel.h"
 
 #include <sys/eventfd.h>
 #include <unistd.h>

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "../descriptor.h"
+#include "../common/descriptor.h"
 
 namespace holdfast::pulse_disk {
 

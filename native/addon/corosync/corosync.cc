@@ -7,8 +7,8 @@
 #include <utility>
 #include <variant>
 
-#include "corosync_channel.h"
-#include "corosync_thread.h"
+#include "channel.h"
+#include "thread.h"
 
 namespace holdfast {
 

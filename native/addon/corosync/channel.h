@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "bounded_queue.h"
-#include "corosync_events.h"
+#include "../bounded_queue.h"
+#include "events.h"
 
 namespace holdfast {
 

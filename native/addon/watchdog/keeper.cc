@@ -13,7 +13,7 @@
 #include <cstdio>
 #include <new>
 
-#include "clock.h"
+#include "../../common/clock.h"
 
 namespace holdfast {
 namespace {

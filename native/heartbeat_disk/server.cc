@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "../clock.h"
+#include "../common/clock.h"
 
 namespace holdfast::pulse_disk {
 namespace {

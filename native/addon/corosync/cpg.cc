@@ -1,4 +1,4 @@
-#include "corosync_cpg.h"
+#include "cpg.h"
 
 #include <sys/uio.h>
 #include <unistd.h>

@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
-#include "corosync_channel.h"
-#include "corosync_configuration.h"
-#include "corosync_cpg.h"
-#include "corosync_quorum.h"
+#include "channel.h"
+#include "configuration.h"
+#include "cpg.h"
+#include "quorum.h"
 
 namespace holdfast {
 

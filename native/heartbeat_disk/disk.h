@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "../descriptor.h"
+#include "../common/descriptor.h"
 #include "blocks.h"
 #include "layout.h"
 

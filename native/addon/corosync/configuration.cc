@@ -1,4 +1,4 @@
-#include "corosync_configuration.h"
+#include "configuration.h"
 
 #include <algorithm>
 #include <cstdlib>
