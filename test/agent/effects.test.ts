@@ -3,8 +3,8 @@ import { operate } from '../../src/agent/effects.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
-import { add } from '../fixtures/add-resource.js';
-import { nodeUp, serviceState } from '../fixtures/service-commands.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { nodeUp, serviceState } from '../fixtures/core/service-commands.js';
 
 t.test('only the node that the log names may change the definition of a resource', async (t) => {
   const state = emptyState();

@@ -8,8 +8,8 @@ import type { Command } from '../../src/core/state/cluster-state.js';
 import type { Finding } from '../../src/ports/resource-driver.js';
 import type { AgentEvent, StatusReport } from '../../src/status/report.js';
 import { statusReport } from '../../src/status/status.js';
-import { add as addWith } from '../fixtures/add-resource.js';
-import { codeOf, configuration, type World, world } from '../fixtures/fake-ports.js';
+import { codeOf, configuration, type World, world } from '../fixtures/agent/fake-ports.js';
+import { add as addWith } from '../fixtures/core/add-resource.js';
 
 function add(sid: string, comment = ''): Command {
   return addWith(sid, { comment });

@@ -3,8 +3,8 @@
 import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
 import { withProbes } from '../../src/host/drivers/health-probes.js';
-import { add } from '../fixtures/add-resource.js';
-import { type World, world } from '../fixtures/fake-ports.js';
+import { type World, world } from '../fixtures/agent/fake-ports.js';
+import { add } from '../fixtures/core/add-resource.js';
 
 function times({ logged }: World, text: string): number {
   return logged.filter((line) => line.text.endsWith(text)).length;

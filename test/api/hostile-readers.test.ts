@@ -11,8 +11,8 @@ import { LocalControl } from '../../src/control/local-control.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { loadNative } from '../../src/host/os/native.js';
 import { statusReport, timingReport } from '../../src/status/status.js';
-import { add } from '../fixtures/add-resource.js';
-import { type World, world } from '../fixtures/fake-ports.js';
+import { type World, world } from '../fixtures/agent/fake-ports.js';
+import { add } from '../fixtures/core/add-resource.js';
 
 /** Gives the cluster 1,000 groups and 1,000 resources that are stopped. */
 async function fill({ agent, settle }: World): Promise<void> {
@@ -97,7 +97,7 @@ t.test('1,000 hostile readers change neither the view nor the lease of a node, a
 
   const attacker = spawn(
     process.execPath,
-    [fileURLToPath(new URL('../fixtures/hostile-readers.js', import.meta.url)), socketPath],
+    [fileURLToPath(new URL('../fixtures/agent/hostile-readers.js', import.meta.url)), socketPath],
     { stdio: 'inherit' },
   );
   attackerPid = attacker.pid ?? 0;

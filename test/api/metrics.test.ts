@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { metricsText } from '../../src/api/metrics.js';
-import { healthyReport } from '../fixtures/fake-agent-control.js';
-import { parseMetrics } from '../fixtures/prometheus-text.js';
+import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
+import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
 
 const disk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 4, problem: null } as const;
 const device = {

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { revealed, revealedIncident } from '../../src/api/revealed.js';
-import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
+import { FakeAgentControl } from '../fixtures/agent/fake-agent-control.js';
 
 t.test('a message has the values of parameters again', async (t) => {
   const parameters = { device: '192.0.2.1:/data', options: 'user=web,password=$&secret', script: 'x '.repeat(200) };

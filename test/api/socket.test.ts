@@ -7,7 +7,7 @@ import t from 'tap';
 import { loginOf, SlicedConnection } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { loadNative } from '../../src/host/os/native.js';
-import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
+import { FakeAgentControl } from '../fixtures/agent/fake-agent-control.js';
 
 interface Pair {
   readonly client: Socket;

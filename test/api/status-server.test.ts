@@ -19,8 +19,8 @@ import {
   healthyReport,
   someExplanation,
   somePreview,
-} from '../fixtures/fake-agent-control.js';
-import { sendHostileRequests } from '../fixtures/hostile-requests.js';
+} from '../fixtures/agent/fake-agent-control.js';
+import { sendHostileRequests } from '../fixtures/agent/hostile-requests.js';
 
 const root: ClientCredentials = { pid: process.pid, uid: 0, gid: 0 };
 

@@ -10,8 +10,8 @@ import type { ClientCredentials } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import type { Mutation } from '../../src/control/control.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/fake-agent-control.js';
-import { runHoldfast as run } from '../fixtures/run-holdfast.js';
+import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/agent/fake-agent-control.js';
+import { runHoldfast as run } from '../fixtures/agent/run-holdfast.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-cli-'));
 const socketPath = join(directory, 'holdfast.sock');

@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
 import type { AgentEvent } from '../../src/status/report.js';
-import { FakeAgentControl } from '../fixtures/fake-agent-control.js';
-import { type Ended, type Running, startProgram } from '../fixtures/node-program.js';
+import { FakeAgentControl } from '../fixtures/agent/fake-agent-control.js';
+import { type Ended, type Running, startProgram } from '../fixtures/host/node-program.js';
 
 const binary = fileURLToPath(new URL('../../bundle/bin/holdfast.js', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-process-'));

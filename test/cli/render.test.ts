@@ -21,7 +21,7 @@ import {
   plainResource,
   someExplanation,
   somePreview,
-} from '../fixtures/fake-agent-control.js';
+} from '../fixtures/agent/fake-agent-control.js';
 
 const service: ServiceStatus = {
   sid: 'ocf:web',

@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import { parseMetrics } from '../fixtures/prometheus-text.js';
+import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
 
 const daemon = fileURLToPath(new URL('../../src/daemon/holdfastd.js', import.meta.url));
 

@@ -7,7 +7,7 @@ import { findWatchdog, type LocalWatchdog } from '../../src/daemon/watchdog.js';
 import { parseConfig } from '../../src/host/config.js';
 import { createHostClock } from '../../src/host/os/machine.js';
 import { loadNative } from '../../src/host/os/native.js';
-import { EmulatedMachine } from '../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../fixtures/watchdog/emulated-machine.js';
 
 const native = loadNative();
 

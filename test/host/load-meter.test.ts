@@ -10,8 +10,8 @@ import { Systemd } from '../../src/host/drivers/systemd/systemd.js';
 import { UnitDriver } from '../../src/host/drivers/systemd/unit-driver.js';
 import { HostLoadMeter } from '../../src/host/load-meter.js';
 import type { ResourceDefinition, ResourceDriver } from '../../src/ports/resource-driver.js';
-import { FakeSystemd } from '../fixtures/fake-systemd.js';
-import { PrivateBus } from '../fixtures/private-bus.js';
+import { FakeSystemd } from '../fixtures/drivers/fake-systemd.js';
+import { PrivateBus } from '../fixtures/drivers/private-bus.js';
 
 const mebibyte = 1024 ** 2;
 

@@ -3,8 +3,8 @@
 import t from 'tap';
 import type { SimNodeOptions } from '../../src/sim/world/options.js';
 import { World } from '../../src/sim/world/world.js';
-import { add } from '../fixtures/add-resource.js';
-import { KeptIncidents } from '../fixtures/kept-incidents.js';
+import { KeptIncidents } from '../fixtures/agent/kept-incidents.js';
+import { add } from '../fixtures/core/add-resource.js';
 
 async function cluster(resources: number, kept = [1, 2, 3].map(() => new KeptIncidents()), hasPulseDisk = false) {
   const nodes = kept.map(({ open }, i): SimNodeOptions => ({ nodeId: i + 1, name: `node${i + 1}`, incidents: open }));

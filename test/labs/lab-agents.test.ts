@@ -6,10 +6,10 @@ import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
 import { until } from '../../scripts/labs/command.js';
-import { labFor, machinePid } from '../fixtures/lab-cluster.js';
+import { labFor, machinePid } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
-const agent = fileURLToPath(new URL('../fixtures/lab-agent.js', import.meta.url));
+const agent = fileURLToPath(new URL('../fixtures/labs/lab-agent.js', import.meta.url));
 
 const isRunning = async (lab: Lab) => (await lab.try('agent-pid', 1)).code === 0;
 const starts = async (lab: Lab) => (await lab.run('log', 1)).split('\n').length;

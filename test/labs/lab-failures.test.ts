@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
 import { root } from '../../scripts/labs/command.js';
-import { answers, labFor } from '../fixtures/lab-cluster.js';
+import { answers, labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 const script = join(root, 'scripts', 'lab');

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { type Lab, machines } from '../../scripts/labs/cluster/lab.js';
 import { until } from '../../scripts/labs/command.js';
-import { answers, isSilent, labFor, machinePid, namespaces } from '../fixtures/lab-cluster.js';
+import { answers, isSilent, labFor, machinePid, namespaces } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 const bootId = ['cat', '/proc/sys/kernel/random/boot_id'];

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import t from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
 import { until } from '../../scripts/labs/command.js';
-import { labFor } from '../fixtures/lab-cluster.js';
+import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 const bootId = (lab: Lab, node: number) => readFileSync(lab.path(node, 'boot_id'), 'utf8');

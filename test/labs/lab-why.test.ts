@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { type Lab, machines } from '../../scripts/labs/cluster/lab.js';
 import { until } from '../../scripts/labs/command.js';
 import type { ResetReport, ResetsReport } from '../../src/resets/report.js';
-import { labFor } from '../fixtures/lab-cluster.js';
+import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 async function resets(lab: Lab, node: number): Promise<readonly ResetReport[]> {

@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline';
 import t, { type Test } from 'tap';
 import { root, until } from '../../scripts/labs/command.js';
 import { WebServer } from '../../scripts/labs/stages.js';
-import { browserFor, headline } from '../fixtures/browser.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { browserFor, headline } from '../fixtures/page/browser.js';
 
 /** For everything that a busy computer may need longer for than the protocol does. */
 const patienceMs = 120_000;

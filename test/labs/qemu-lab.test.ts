@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { root, until } from '../../scripts/labs/command.js';
-import { isAlive } from '../fixtures/live-process.js';
+import { isAlive } from '../fixtures/host/live-process.js';
 
 const packages = 'qemu-system-x86 mmdebstrap squashfs-tools kmod e2fsprogs xz-utils zstd g++ busybox-static';
 /** The directory is the last argument but one. */

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { root, until } from '../../scripts/labs/command.js';
-import { isAlive } from '../fixtures/live-process.js';
+import { isAlive } from '../fixtures/host/live-process.js';
 
 const guests = 'dist/scripts/labs/qemu/main.js';
 const total = '# { total: 3, pass: 3 }';

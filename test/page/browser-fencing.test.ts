@@ -2,8 +2,8 @@
 
 import type { Locator } from 'playwright-core';
 import t from 'tap';
-import { headline } from '../fixtures/browser.js';
-import { button, listener, node, opened } from '../fixtures/simulator-page.js';
+import { headline } from '../fixtures/page/browser.js';
+import { button, listener, node, opened } from '../fixtures/page/simulator-page.js';
 
 t.test('the whole network fails without a pulse disk, and with one', async (t) => {
   const page = await opened(t);

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
-import { headline } from '../fixtures/browser.js';
-import { button, listener, node, opened } from '../fixtures/simulator-page.js';
+import { headline } from '../fixtures/page/browser.js';
+import { button, listener, node, opened } from '../fixtures/page/simulator-page.js';
 
 const holdfast = join(root, 'dist/bundle/bin/holdfast.js');
 

@@ -8,7 +8,7 @@ import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
 import { isHarmless, moveText, quietChanges } from '../../src/page/text/consequences.js';
 import { everything, found } from '../../src/page/text/resources.js';
-import { plainResource } from '../fixtures/fake-agent-control.js';
+import { plainResource } from '../fixtures/agent/fake-agent-control.js';
 
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
 const maintenance: Mutation = { type: 'maintenance', node: 'node1', enabled: true };

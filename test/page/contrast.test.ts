@@ -2,8 +2,8 @@
 
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { headline } from '../fixtures/browser.js';
-import { clusterOf, openLivePage, someNode, someService } from '../fixtures/live-page.js';
+import { headline } from '../fixtures/page/browser.js';
+import { clusterOf, openLivePage, someNode, someService } from '../fixtures/page/live-page.js';
 
 /** Returns the texts with too little contrast (WCAG 2.2, 1.4.3), and the number of those that were checked. */
 const measure = `(() => {

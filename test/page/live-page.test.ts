@@ -4,8 +4,8 @@ import type { Page } from 'playwright-core';
 import t from 'tap';
 import type { Preview } from '../../src/core/explain/preview.js';
 import type { Incident } from '../../src/incidents/story.js';
-import { headline } from '../fixtures/browser.js';
-import { clusterOf, openLivePage, someNode, someService } from '../fixtures/live-page.js';
+import { headline } from '../fixtures/page/browser.js';
+import { clusterOf, openLivePage, someNode, someService } from '../fixtures/page/live-page.js';
 
 const nodes = [someNode(1), someNode(2), someNode(3)];
 const services = [someService('ocf:db', 'node2'), someService('ocf:web', 'node1')];

@@ -6,8 +6,8 @@ import { lifeOf } from '../../src/page/text/node-events.js';
 import { timeText } from '../../src/page/text/times.js';
 import type { Silence } from '../../src/page/view.js';
 import type { AgentEvent, CutOff, FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/status/report.js';
-import { healthyReport } from '../fixtures/fake-agent-control.js';
-import { someNode as node, someService } from '../fixtures/live-page.js';
+import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
+import { someNode as node, someService } from '../fixtures/page/live-page.js';
 
 const web = someService('ocf:web', 'node3');
 

@@ -5,7 +5,7 @@ import { causeOf, sentencesOf } from '../../src/resets/cause.js';
 import type { ResetEvidence } from '../../src/resets/evidence.js';
 import type { BootNotes } from '../../src/resets/notes.js';
 import type { ResetCause } from '../../src/resets/report.js';
-import { aliveMs, noQuorum, plainEvidence, shortLog, wellNotes } from '../fixtures/reset-samples.js';
+import { aliveMs, noQuorum, plainEvidence, shortLog, wellNotes } from '../fixtures/watchdog/reset-samples.js';
 
 const panic = { place: '/sys/fs/pstore/dmesg-1', message: 'Kernel panic - not syncing: VFS' };
 const fired = [{ device: '/dev/watchdog0', bootStatus: 0x20 }];

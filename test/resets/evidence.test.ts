@@ -9,7 +9,7 @@ import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ProcessRequest } from '../../src/host/os/process.js';
 import { findPanic, type Machine, peersEvidence, readLog } from '../../src/resets/evidence.js';
 import { resetLimits } from '../../src/resets/report.js';
-import { world } from '../fixtures/fake-ports.js';
+import { world } from '../fixtures/agent/fake-ports.js';
 
 const base = await mkdtemp(join(tmpdir(), 'holdfast-evidence-'));
 t.teardown(() => rm(base, { recursive: true, force: true }));

@@ -8,8 +8,8 @@ import { type Validation, ValidationFiles } from '../../src/host/watchdog/valida
 import type { Machine } from '../../src/resets/evidence.js';
 import { ResetFiles, ResetHistory } from '../../src/resets/history.js';
 import { resetLimits, resetWarnings } from '../../src/resets/report.js';
-import { world } from '../fixtures/fake-ports.js';
-import { aliveMs, bootedMs, noQuorum, selfFenced, wellNotes } from '../fixtures/reset-samples.js';
+import { world } from '../fixtures/agent/fake-ports.js';
+import { aliveMs, bootedMs, noQuorum, selfFenced, wellNotes } from '../fixtures/watchdog/reset-samples.js';
 
 const base = await mkdtemp(join(tmpdir(), 'holdfast-resets-'));
 t.teardown(() => rm(base, { recursive: true, force: true }));

@@ -8,8 +8,8 @@ import { resetLimits } from '../../src/resets/report.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
 import type { World } from '../../src/sim/world/world.js';
-import { noQuorum, wellNotes } from '../fixtures/reset-samples.js';
-import { clusterWithService } from '../fixtures/simulated-cluster.js';
+import { clusterWithService } from '../fixtures/sim/simulated-cluster.js';
+import { noQuorum, wellNotes } from '../fixtures/watchdog/reset-samples.js';
 
 interface Noted {
   readonly world: World;

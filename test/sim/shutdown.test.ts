@@ -1,6 +1,6 @@
 import t from 'tap';
-import { add } from '../fixtures/add-resource.js';
-import { newWorld } from '../fixtures/simulated-cluster.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 
 /** Nine services on three nodes, which may not relocate after a failure. Returns a node with three of them. */
 async function nineServices() {

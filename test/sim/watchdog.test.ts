@@ -2,7 +2,7 @@ import t from 'tap';
 import { Random, Timeline, VirtualClock } from '../../src/sim/world/time.js';
 import { SimKeeper, SimWatchdogDevice } from '../../src/sim/world/watchdog.js';
 import { World } from '../../src/sim/world/world.js';
-import { add } from '../fixtures/add-resource.js';
+import { add } from '../fixtures/core/add-resource.js';
 
 t.test('the keeper carries out a release and a later arming in order, even after a stall', async (t) => {
   for (let seed = 1; seed <= 20; seed++) {

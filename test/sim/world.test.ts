@@ -4,8 +4,8 @@ import { SimNetwork } from '../../src/sim/world/network/network.js';
 import type { SimNodeOptions, WorldOptions } from '../../src/sim/world/options.js';
 import { Random, Timeline } from '../../src/sim/world/time.js';
 import { World } from '../../src/sim/world/world.js';
-import { add } from '../fixtures/add-resource.js';
-import { newWorld } from '../fixtures/simulated-cluster.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 
 function threeNodes(options: Partial<WorldOptions> = {}, nodeOptions: Partial<SimNodeOptions> = {}): World {
   return newWorld({ seed: 7, nodes: 3, options: { fenceBoundMs: 60_000, ...options }, nodeOptions });

@@ -7,8 +7,8 @@ import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import { needOf, versionNeededBy, versionOfState } from '../../src/core/state/needed-version.js';
 import { encode, wireCodec } from '../../src/wire/codec.js';
-import { add } from '../fixtures/add-resource.js';
-import { heartbeat } from '../fixtures/heartbeat.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { heartbeat } from '../fixtures/core/heartbeat.js';
 
 function textOf(message: Message): string {
   return encode(message, 1, 1_000_000)

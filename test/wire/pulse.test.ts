@@ -1,6 +1,6 @@
 import t from 'tap';
 import { decodeProbe, decodePulse, encodeProbe, encodePulse, pulseKey } from '../../src/wire/pulse.js';
-import { pulseOf, reportOf } from '../fixtures/link-reports.js';
+import { pulseOf, reportOf } from '../fixtures/core/link-reports.js';
 
 const key = pulseKey('cluster', Buffer.from('secret'));
 const message = { fromId: 2, toId: 1, pulse: pulseOf(2, { echo: { incarnation: '1.1', seq: 7 } }) };

@@ -5,9 +5,9 @@ import { type Command, emptyState, limits, type Rule } from '../../src/core/stat
 import { defaultOptions } from '../../src/core/state/settings.js';
 import { Decoder, encode } from '../../src/wire/codec.js';
 import { entriesSchema, snapshotSchema } from '../../src/wire/schema.js';
-import { add } from '../fixtures/add-resource.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { nodeUp } from '../fixtures/core/service-commands.js';
 import fc from '../fixtures/seeded-fast-check.js';
-import { nodeUp } from '../fixtures/service-commands.js';
 
 const heartbeat: Heartbeat = {
   type: 'heartbeat',

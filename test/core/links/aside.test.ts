@@ -1,7 +1,7 @@
 import t from 'tap';
 import { type Aside, type AsideCommand, considerRing, newAside } from '../../../src/core/links/aside.js';
 import type { LinkReport } from '../../../src/core/links/links.js';
-import { reportsOf, voters } from '../../fixtures/link-reports.js';
+import { reportsOf, voters } from '../../fixtures/core/link-reports.js';
 
 /** How long corosync may need for a new ring, and how often the agent looks. */
 const settleMs = 6_000;

@@ -3,7 +3,7 @@ import { considerRing, newAside } from '../../../src/core/links/aside.js';
 import { largePacketProblems, nodeToRestart } from '../../../src/core/links/large-packets.js';
 import type { LinkReport } from '../../../src/core/links/links.js';
 import type { LargePackets } from '../../../src/core/links/paths.js';
-import { reportOf, voters } from '../../fixtures/link-reports.js';
+import { reportOf, voters } from '../../fixtures/core/link-reports.js';
 
 /** The reports of nodes 1 to `count`, of which these pairs lose packets of 9000 bytes. Corosync is stuck everywhere. */
 function reports(

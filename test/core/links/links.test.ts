@@ -8,7 +8,7 @@ import {
   presentReports,
   reportsToSend,
 } from '../../../src/core/links/links.js';
-import { pulseOf, reportOf } from '../../fixtures/link-reports.js';
+import { pulseOf, reportOf } from '../../fixtures/core/link-reports.js';
 
 const selfId = 1;
 const isOther = (nodeId: number) => nodeId >= 2 && nodeId <= 4;

@@ -2,7 +2,7 @@ import t from 'tap';
 import { oddNodes } from '../../../src/core/links/exclusion.js';
 import { badLinks, type LinkReport } from '../../../src/core/links/links.js';
 import { type Electorate, isQuorum } from '../../../src/core/state/electorate.js';
-import { reportOf, reportsOf, voters } from '../../fixtures/link-reports.js';
+import { reportOf, reportsOf, voters } from '../../fixtures/core/link-reports.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 /** Reports of up to `most` nodes, of which some are not in the ring or hold no lease. */

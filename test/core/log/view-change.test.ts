@@ -16,8 +16,8 @@ import type { Effect } from '../../../src/core/protocol/effects.js';
 import type { DoViewChange, Entry, Heartbeat, Message, StartView } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
-import { add } from '../../fixtures/add-resource.js';
-import { heartbeat } from '../../fixtures/heartbeat.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { heartbeat } from '../../fixtures/core/heartbeat.js';
 
 const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, votes: 1 }));
 const upToDate: DurableRecord = { ...blankRecord(false), valid: true, enteredEpoch: 3 };

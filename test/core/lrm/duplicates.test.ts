@@ -4,9 +4,9 @@ import t from 'tap';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { OperationCall, ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { newWorld } from '../../fixtures/simulated-cluster.js';
-import { statusOf } from '../../fixtures/simulated-status.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /** `sid` runs on node2. Neither node2 nor node3 leads, and followers skip most of each other's heartbeats. */
 async function cluster(sid: string) {

@@ -20,8 +20,8 @@ import {
 import type { Effect } from '../../../src/core/protocol/effects.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
-import { add } from '../../fixtures/add-resource.js';
-import { nodeUp, serviceState } from '../../fixtures/service-commands.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { nodeUp, serviceState } from '../../fixtures/core/service-commands.js';
 
 const permission: Permission = {
   standing: 'active',

@@ -4,8 +4,8 @@ import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 /** A service runs again this soon after its cause has ended. */
 const limitMs = 300_000;

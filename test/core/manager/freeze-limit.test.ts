@@ -1,5 +1,5 @@
 import t from 'tap';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 t.test('with the policy freeze, a service waits for its node without a limit, unless one is set', async (t) => {
   for (const [shutdownPolicy, freezeLimitS, moves] of [

@@ -4,10 +4,10 @@ import { decide } from '../../../src/core/manager/manager.js';
 import { decideNodes } from '../../../src/core/manager/nodes.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { add } from '../../fixtures/add-resource.js';
-import { heartbeat } from '../../fixtures/heartbeat.js';
-import { ManagerWorld } from '../../fixtures/manager-world.js';
-import { serviceState } from '../../fixtures/service-commands.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { heartbeat } from '../../fixtures/core/heartbeat.js';
+import { ManagerWorld } from '../../fixtures/core/manager-world.js';
+import { serviceState } from '../../fixtures/core/service-commands.js';
 
 /** Five nodes, of which the last two have a service each and are lost. */
 function worldWithLosses(): ManagerWorld {

@@ -8,11 +8,11 @@ import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
-import { add } from '../../fixtures/add-resource.js';
-import { heartbeat } from '../../fixtures/heartbeat.js';
-import { ManagerWorld } from '../../fixtures/manager-world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { heartbeat } from '../../fixtures/core/heartbeat.js';
+import { ManagerWorld } from '../../fixtures/core/manager-world.js';
+import { nodeUp } from '../../fixtures/core/service-commands.js';
 import fc from '../../fixtures/seeded-fast-check.js';
-import { nodeUp } from '../../fixtures/service-commands.js';
 
 const outcomes: readonly LrmResult['outcome'][] = ['running', 'stopped', 'error', 'ready', 'left'];
 const modes: readonly LrmMode[] = ['active', 'maintenance', 'shutdown', 'restart', 'disarm'];

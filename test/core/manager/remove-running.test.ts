@@ -1,5 +1,5 @@
 import t from 'tap';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 t.test('a resource that is ignored first goes on running when it is removed', async (t) => {
   const { world, host } = await clusterWithService({ seed: 4, nodes: 3 });

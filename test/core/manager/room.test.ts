@@ -1,8 +1,8 @@
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { add } from '../../fixtures/add-resource.js';
-import { ManagerWorld, obliging } from '../../fixtures/manager-world.js';
-import { apart, prefer } from '../../fixtures/placement-world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { ManagerWorld, obliging } from '../../fixtures/core/manager-world.js';
+import { apart, prefer } from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 const start = (sid: string): Command => ({ type: 'resource-set', sid, changes: { requested: 'started' }, unset: [] });

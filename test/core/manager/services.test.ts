@@ -6,11 +6,11 @@ import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
 import { waitsFor } from '../../../src/core/state/dependencies.js';
 import type { ServiceState } from '../../../src/core/state/service-states.js';
-import { add } from '../../fixtures/add-resource.js';
-import { ManagerWorld, obliging } from '../../fixtures/manager-world.js';
-import { together } from '../../fixtures/placement-world.js';
-import { nodeUp, serviceState } from '../../fixtures/service-commands.js';
-import { newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { ManagerWorld, obliging } from '../../fixtures/core/manager-world.js';
+import { together } from '../../fixtures/core/placement-world.js';
+import { nodeUp, serviceState } from '../../fixtures/core/service-commands.js';
+import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 const disable: Command = { type: 'resource-set', sid: 'ocf:a', changes: { requested: 'disabled' }, unset: [] };
 

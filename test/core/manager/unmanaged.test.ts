@@ -8,8 +8,8 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { ResourceBehaviour } from '../../../src/sim/world/resources.js';
 import { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService, idsOf, newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService, idsOf, newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 async function ask(world: World, by: SimNode, command: Command): Promise<void> {
   await Promise.all([world.request(by.name, command), world.runFor(6_000)]);

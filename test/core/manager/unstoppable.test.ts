@@ -8,8 +8,8 @@ import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService, idsOf } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
 
 /** A service runs again this soon after it has broken. */
 const limitMs = 300_000;

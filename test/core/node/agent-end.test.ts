@@ -4,7 +4,7 @@ import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 /** Stops the agent as holdfastd does. Returns how long that took. */
 async function stop(world: World, node: SimNode, limitMs = 40_000): Promise<number> {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { shaken } from '../../fixtures/changing-times.js';
+import { shaken } from '../../fixtures/core/changing-times.js';
 
 t.test('no change of the times lets a service run twice or a node outlive its bound', async (t) => {
   const bounds = new Set<number>();

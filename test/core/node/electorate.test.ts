@@ -4,7 +4,7 @@ import t from 'tap';
 import { newLease, noteEcho, renew, stamp } from '../../../src/core/fencing/lease.js';
 import { isQuorum, meetsEveryQuorum, quorumValue } from '../../../src/core/state/electorate.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { clusterWithService, idsOf } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
 
 const voters = (world: World): number[] => (world.state.electorate?.nodes ?? []).map(({ nodeId }) => nodeId).sort();
 

@@ -4,9 +4,9 @@ import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
 import type { DurableRecord } from '../../../src/core/protocol/durable-record.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { HostileMember } from '../../fixtures/hostile-member.js';
-import { clusterWithService, newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { HostileMember } from '../../fixtures/sim/hostile-member.js';
+import { clusterWithService, newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 const lastNumber = Number.MAX_SAFE_INTEGER;
 const emptyLog = { snapshot: null, afterIndex: 0, entries: [], commitIndex: 0 };

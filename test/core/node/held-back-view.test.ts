@@ -5,7 +5,7 @@
 
 import t from 'tap';
 import { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
+import { add } from '../../fixtures/core/add-resource.js';
 
 interface Schedule {
   readonly stoppedId: number;

@@ -1,7 +1,7 @@
 /** The log of a node before it is reset. */
 
 import t from 'tap';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 async function cluster() {
   const lines: string[] = [];

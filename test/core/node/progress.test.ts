@@ -1,6 +1,6 @@
 import t from 'tap';
-import { clusterAtHome } from '../../fixtures/cluster-at-home.js';
-import { ask } from '../../fixtures/cluster-with-devices.js';
+import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
+import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 
 t.test('a view that cannot commit refuses changes, and takes them again when it can', async (t) => {
   const world = await clusterAtHome(1);

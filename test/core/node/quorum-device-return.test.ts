@@ -5,7 +5,7 @@
 
 import t from 'tap';
 import { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
+import { add } from '../../fixtures/core/add-resource.js';
 
 const defaults = { tokenMs: 3_000, consensusMs: 3_600, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 };
 

@@ -4,9 +4,9 @@ import t from 'tap';
 import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { timingReport } from '../../../src/status/status.js';
-import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/cluster-at-home.js';
-import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/cluster-with-devices.js';
-import { statusOf } from '../../fixtures/simulated-status.js';
+import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const short = { deviceVotes: 1, tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false };
 

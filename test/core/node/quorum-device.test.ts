@@ -5,8 +5,8 @@ import { newLease, noteDelivery, noteEcho, renew, stamp } from '../../../src/cor
 import { mayDeclareFenced, neededSilenceMs } from '../../../src/core/fencing/takeover.js';
 import { isQuorate } from '../../../src/core/log/membership.js';
 import { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 const fenceBoundMs = 20_000;
 /** The timeouts of the simulated device together. */

@@ -2,8 +2,8 @@ import t from 'tap';
 import { quorumWithout, riskOfMaintenance, risksOf } from '../../../src/core/node/risks.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 const lines: string[] = [];
 

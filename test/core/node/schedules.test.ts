@@ -8,8 +8,8 @@ import { step } from '../../../src/core/node/step.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService, idsOf, newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService, idsOf, newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 const unsafe = { quorumOptions: ['two_node'] };
 

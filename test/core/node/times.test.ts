@@ -4,8 +4,8 @@ import t from 'tap';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/add-resource.js';
-import { clusterWithService, newWorld } from '../../fixtures/simulated-cluster.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWithService, newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
 /** Corosync's default times for that many nodes. */
 function defaultTimes(nodes: number) {

@@ -11,7 +11,7 @@ import {
   type Sketch,
   together,
   world,
-} from '../../fixtures/placement-world.js';
+} from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 const margin = 0.1;

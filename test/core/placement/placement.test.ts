@@ -4,7 +4,15 @@ import type { PlacementContext } from '../../../src/core/placement/context.js';
 import { type NodeSelection, selectNode } from '../../../src/core/placement/placement.js';
 import type { Preference } from '../../../src/core/placement/situation.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
-import { apart, names, prefer, restrict, type ServiceSketch, together, world } from '../../fixtures/placement-world.js';
+import {
+  apart,
+  names,
+  prefer,
+  restrict,
+  type ServiceSketch,
+  together,
+  world,
+} from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 function select(context: PlacementContext, sid: string, preference: Preference, failed: number[] = []): NodeSelection {

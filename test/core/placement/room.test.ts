@@ -3,7 +3,7 @@ import type { PlacementContext } from '../../../src/core/placement/context.js';
 import { selectNode } from '../../../src/core/placement/placement.js';
 import { findRoom } from '../../../src/core/placement/room.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
-import { apart, restrict, type ServiceSketch, together, world } from '../../fixtures/placement-world.js';
+import { apart, restrict, type ServiceSketch, together, world } from '../../fixtures/core/placement-world.js';
 
 const waiting: ServiceSketch = { occupies: false };
 

@@ -4,7 +4,7 @@ import { checkRule, compileRules } from '../../../src/core/placement/compiled-ru
 import { distinctNodes } from '../../../src/core/placement/rule-checks.js';
 import { type RuleInput, togetherSets } from '../../../src/core/placement/rules.js';
 import type { Group, Rule } from '../../../src/core/state/cluster-state.js';
-import { apart, names, prefer, restrict, together } from '../../fixtures/placement-world.js';
+import { apart, names, prefer, restrict, together } from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 function input(rules: Rule[], sids: string[], nodes = 3, groups: Group[] = []): RuleInput {

@@ -8,9 +8,9 @@ import {
   type ServiceRecord,
 } from '../../../src/core/state/cluster-state.js';
 import { mayRun, type ServiceState, serviceStates } from '../../../src/core/state/service-states.js';
-import { add } from '../../fixtures/add-resource.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { nodeUp, serviceState } from '../../fixtures/core/service-commands.js';
 import fc from '../../fixtures/seeded-fast-check.js';
-import { nodeUp, serviceState } from '../../fixtures/service-commands.js';
 
 const sids = ['ocf:a', 'ocf:b'];
 

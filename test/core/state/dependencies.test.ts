@@ -2,7 +2,7 @@ import t from 'tap';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { emptyState } from '../../../src/core/state/cluster-state.js';
 import { cycleThrough, lostRequirement } from '../../../src/core/state/dependencies.js';
-import { add } from '../../fixtures/add-resource.js';
+import { add } from '../../fixtures/core/add-resource.js';
 
 t.test('a long chain of dependencies is followed in linear time, and gives a short reason', async (t) => {
   const state = emptyState();

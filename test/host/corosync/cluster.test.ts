@@ -9,7 +9,7 @@ import { createCorosyncCluster } from '../../../src/host/corosync/cluster.js';
 import type { CorosyncLink, CorosyncLinkOptions, LinkEvent } from '../../../src/host/os/native.js';
 import type { ClusterEvent } from '../../../src/ports/cluster.js';
 import { encode } from '../../../src/wire/codec.js';
-import { add } from '../../fixtures/add-resource.js';
+import { add } from '../../fixtures/core/add-resource.js';
 
 class FakeLink implements CorosyncLink {
   readonly options: CorosyncLinkOptions;

@@ -13,7 +13,7 @@ import {
 } from '../../../src/host/corosync/conf.js';
 import { decodeToken, encodeToken, readClusterFiles, refuseProxmox } from '../../../src/host/corosync/setup.js';
 import { decodeConf, encodeConf } from '../../../src/host/corosync/syntax.js';
-import { debianDefault } from '../../fixtures/setup-machines.js';
+import { debianDefault } from '../../fixtures/corosync/setup-machines.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-conf-'));
 t.teardown(() => rmSync(directory, { recursive: true }));

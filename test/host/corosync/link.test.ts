@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
-import type { SeenEvent } from '../../fixtures/corosync-client.js';
-import { CorosyncNodes, type NodesOptions } from '../../fixtures/corosync-nodes.js';
-import { DrivenClient } from '../../fixtures/driven-client.js';
+import type { SeenEvent } from '../../fixtures/corosync/corosync-client.js';
+import { CorosyncNodes, type NodesOptions } from '../../fixtures/corosync/corosync-nodes.js';
+import { DrivenClient } from '../../fixtures/corosync/driven-client.js';
 
 t.jobs = 1;
 
@@ -334,7 +334,7 @@ t.test('the vote of a quorum device is known before the quorum that needs it', a
   const nodes = await upFor(t, { count: 2, quorum });
   const client = clientFor(t, nodes, 1);
   await client.event('quorum', (event) => event.quorate && event.members.length === 2);
-  const device = nodes.fork(1, fileURLToPath(new URL('../../fixtures/quorum-device.js', import.meta.url)));
+  const device = nodes.fork(1, fileURLToPath(new URL('../../fixtures/corosync/quorum-device.js', import.meta.url)));
   t.teardown(() => device.kill('SIGKILL'));
   await once(device, 'message');
   const from = client.events.length;

@@ -13,7 +13,7 @@ import { withProbes } from '../../../src/host/drivers/health-probes.js';
 import { failure, NotBegun } from '../../../src/host/os/attempts.js';
 import { type CommandRunner, runChild } from '../../../src/host/os/process.js';
 import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../../src/ports/resource-driver.js';
-import { isAlive } from '../../fixtures/live-process.js';
+import { isAlive } from '../../fixtures/host/live-process.js';
 
 const running: OperationResult = { outcome: 'running', detail: 'it runs', durationMs: 1 };
 

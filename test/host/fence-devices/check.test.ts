@@ -1,7 +1,7 @@
 import t from 'tap';
 import { withDefaults } from '../../../src/host/fence-devices/agents.js';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
-import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
+import { FakeFenceAgents } from '../../fixtures/drivers/fake-fence-agents.js';
 
 const fake = new FakeFenceAgents();
 t.teardown(() => fake.remove());

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
 import type { PowerAction } from '../../../src/ports/fence-devices.js';
-import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
-import { isAlive } from '../../fixtures/live-process.js';
+import { FakeFenceAgents } from '../../fixtures/drivers/fake-fence-agents.js';
+import { isAlive } from '../../fixtures/host/live-process.js';
 
 const fake = new FakeFenceAgents();
 t.teardown(() => fake.remove());

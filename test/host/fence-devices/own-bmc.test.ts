@@ -1,6 +1,6 @@
 import t from 'tap';
 import { ownBmc } from '../../../src/host/fence-devices/own-bmc.js';
-import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
+import { FakeFenceAgents } from '../../fixtures/drivers/fake-fence-agents.js';
 
 const fake = new FakeFenceAgents();
 t.teardown(() => fake.remove());

@@ -6,7 +6,7 @@ import { machineUri, RedfishMock } from '../../../scripts/labs/bmcs/redfish-mock
 import { withDefaults } from '../../../src/host/fence-devices/agents.js';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
 import type { PowerAction } from '../../../src/ports/fence-devices.js';
-import { FakeFenceAgents } from '../../fixtures/fake-fence-agents.js';
+import { FakeFenceAgents } from '../../fixtures/drivers/fake-fence-agents.js';
 
 /** Debian's fence agents, with BMCs that exist only on 127.0.0.1. */
 const devices = new HostFenceDevices();

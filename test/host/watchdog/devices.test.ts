@@ -16,7 +16,7 @@ import {
 } from '../../../src/host/watchdog/devices.js';
 import { shortestTimeoutS } from '../../../src/host/watchdog/drivers.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
-import { fakeRoot } from '../../fixtures/watchdog-trees.js';
+import { fakeRoot } from '../../fixtures/watchdog/watchdog-trees.js';
 
 const i6300esb = {
   dev: '511:0',

@@ -7,7 +7,7 @@ import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
 import type { ArmOptions } from '../../../src/ports/watchdog.js';
-import { EmulatedMachine, emulatorProgram } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine, emulatorProgram } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Reserve for a loaded test machine on which the emulator may not run in real time. */
 const promptMs = 250;

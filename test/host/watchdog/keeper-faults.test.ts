@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Returns the page faults of the keeper's thread in this process so far. */
 function keeperFaults(): number {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative, type NativeKeeper } from '../../../src/host/os/native.js';
 import { createWatchdog, Lateness } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 const { boottimeMs } = loadNative();
 const petIntervalMs = 100;

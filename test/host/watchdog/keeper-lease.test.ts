@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 /**
  * Limit for the time from a deadline to its effect in the emulator's log. A real-time thread needs far less than a

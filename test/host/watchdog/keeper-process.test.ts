@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Reserve for a loaded test machine. Everything here should take less than a millisecond. */
 const promptMs = 250;

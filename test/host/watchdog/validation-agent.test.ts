@@ -11,7 +11,7 @@ import { AgentClient } from '../../../src/cli/kit/agent-client.js';
 import { readBootId } from '../../../src/host/os/machine.js';
 import type { Begin } from '../../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../../src/host/watchdog/validation-verdict.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 const daemon = fileURLToPath(new URL('../../../src/daemon/holdfastd.js', import.meta.url));
 

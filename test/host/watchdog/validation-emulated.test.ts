@@ -15,10 +15,10 @@ import {
   ValidationFiles,
 } from '../../../src/host/watchdog/validation-record.js';
 import { completeValidation, conclude } from '../../../src/host/watchdog/validation-verdict.js';
-import { EmulatedMachine } from '../../fixtures/emulated-machine.js';
-import { fakeRoot } from '../../fixtures/watchdog-trees.js';
+import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { fakeRoot } from '../../fixtures/watchdog/watchdog-trees.js';
 
-const program = fileURLToPath(new URL('../../fixtures/validation-process.js', import.meta.url));
+const program = fileURLToPath(new URL('../../fixtures/watchdog/validation-process.js', import.meta.url));
 
 interface Running {
   readonly machine: EmulatedMachine;

@@ -2,7 +2,7 @@ import t from 'tap';
 import { parseSteps, type Step, type Validation } from '../../../src/host/watchdog/validation-record.js';
 import { judgeRun } from '../../../src/host/watchdog/validation-verdict.js';
 import fc from '../../fixtures/seeded-fast-check.js';
-import { type Course, type Nature, World } from '../../fixtures/validation-world.js';
+import { type Course, type Nature, World } from '../../fixtures/watchdog/validation-world.js';
 
 const never = Number.POSITIVE_INFINITY;
 

@@ -2,7 +2,7 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import dbus from 'dbus-next';
 import t, { type Test } from 'tap';
 import { Bus, type Watch } from '../../../../src/host/drivers/dbus/bus.js';
-import { FakeService, PrivateBus, ServiceError } from '../../../fixtures/private-bus.js';
+import { FakeService, PrivateBus, ServiceError } from '../../../fixtures/drivers/private-bus.js';
 
 const name = 'test.Service';
 const path = '/test/object';

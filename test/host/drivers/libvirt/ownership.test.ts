@@ -6,8 +6,8 @@ import { splitDefinition } from '../../../../src/host/drivers/libvirt/definition
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { Custody, ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
-import { busTo } from '../../../fixtures/libvirt-bus.js';
+import { domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { busTo } from '../../../fixtures/drivers/libvirt-bus.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
 const otherUuid = uuid.replace('1', '9');

@@ -12,8 +12,8 @@ import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { identifyDevice } from '../../../../src/host/health/device-identity.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
-import { FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
-import { PrivateBus } from '../../../fixtures/private-bus.js';
+import { FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 
 const node1 = { nodeId: 1, node: 'node1' };
 const timeout = { kind: 'timeout', survivors: [], stdout: '', stderr: '', truncated: false } as const;

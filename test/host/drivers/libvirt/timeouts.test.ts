@@ -7,8 +7,8 @@ import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { ProcessRequest } from '../../../../src/host/os/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
-import { PrivateBus, ServiceError } from '../../../fixtures/private-bus.js';
+import { domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { PrivateBus, ServiceError } from '../../../fixtures/drivers/private-bus.js';
 
 const definition = `<domain type='kvm'><name>100</name><uuid>11111111-2222-3333-4444-555555555555</uuid></domain>`;
 const vm: ResourceDefinition = { sid: 'vm:100', agent: '', parameters: {}, definition };

@@ -10,8 +10,8 @@ import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver, type VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/fake-libvirt.js';
-import { PrivateBus } from '../../../fixtures/private-bus.js';
+import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 
 const definition = `<domain type='kvm'><name>100</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit='GiB'>2</memory><vcpu>4</vcpu></domain>`;
 /** As libvirt returns it. */

@@ -2,7 +2,7 @@ import t from 'tap';
 import { HoldfastError } from '../../../../src/core/errors.js';
 import { checkDefinition } from '../../../../src/host/drivers/ocf/definition.js';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
-import { definition, FakeOcfRoot } from '../../../fixtures/fake-ocf-agents.js';
+import { definition, FakeOcfRoot } from '../../../fixtures/drivers/fake-ocf-agents.js';
 import fc from '../../../fixtures/seeded-fast-check.js';
 
 const fake = new FakeOcfRoot();

@@ -15,8 +15,8 @@ import { DBusError } from '../../../../src/host/drivers/dbus/messages.js';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { runProcess } from '../../../../src/host/os/process.js';
 import type { OperationResult, ResourceOperation } from '../../../../src/ports/resource-driver.js';
-import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/fake-ocf-agents.js';
-import { isAlive } from '../../../fixtures/live-process.js';
+import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/drivers/fake-ocf-agents.js';
+import { isAlive } from '../../../fixtures/host/live-process.js';
 
 const fake = new FakeOcfRoot();
 t.teardown(() => fake.remove());

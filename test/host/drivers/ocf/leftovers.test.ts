@@ -9,15 +9,15 @@ import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { Leftover } from '../../../../src/host/drivers/ocf/leftovers.js';
 import { readLiving } from '../../../../src/host/os/process.js';
 import type { OperationResult, ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { definition, FakeOcfRoot } from '../../../fixtures/fake-ocf-agents.js';
-import { isAlive } from '../../../fixtures/live-process.js';
-import type { DriverOrder } from '../../../fixtures/ocf-driver-process.js';
+import { definition, FakeOcfRoot } from '../../../fixtures/drivers/fake-ocf-agents.js';
+import type { DriverOrder } from '../../../fixtures/drivers/ocf-driver-process.js';
+import { isAlive } from '../../../fixtures/host/live-process.js';
 
 const fake = new FakeOcfRoot();
 t.teardown(() => fake.remove());
 const killGraceMs = 400;
 const options = { ocfRoot: fake.root, runtimeDirectory: fake.runtimeDirectory, killGraceMs };
-const program = fileURLToPath(new URL('../../../fixtures/ocf-driver-process.js', import.meta.url));
+const program = fileURLToPath(new URL('../../../fixtures/drivers/ocf-driver-process.js', import.meta.url));
 
 /** Starts a process with its own driver, which runs one operation. `prefix` is a command that starts the process. */
 function driverProcess(t: Test, order: Omit<DriverOrder, 'options'>, prefix: readonly string[] = []): ChildProcess {

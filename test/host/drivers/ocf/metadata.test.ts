@@ -3,7 +3,7 @@ import t from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { findAction, parseMetaData, parseTimeMs } from '../../../../src/host/drivers/ocf/metadata.js';
 import { parseXml, XmlError } from '../../../../src/host/os/xml.js';
-import { plainMetaData } from '../../../fixtures/fake-ocf-agents.js';
+import { plainMetaData } from '../../../fixtures/drivers/fake-ocf-agents.js';
 import fc from '../../../fixtures/seeded-fast-check.js';
 
 t.test('parameters and actions are read', async (t) => {

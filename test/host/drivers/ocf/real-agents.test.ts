@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { isAlive } from '../../../fixtures/live-process.js';
+import { isAlive } from '../../../fixtures/host/live-process.js';
 
 /**
  * Starts and stops agents of Debian's package resource-agents. They configure addresses, mounts and

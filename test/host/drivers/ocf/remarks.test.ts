@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import t from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
-import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/fake-ocf-agents.js';
+import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/drivers/fake-ocf-agents.js';
 
 const fake = new FakeOcfRoot();
 t.teardown(() => fake.remove());

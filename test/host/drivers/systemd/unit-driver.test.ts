@@ -8,8 +8,8 @@ import { ContainerDriver } from '../../../../src/host/drivers/systemd/container-
 import { Systemd } from '../../../../src/host/drivers/systemd/systemd.js';
 import { UnitDriver } from '../../../../src/host/drivers/systemd/unit-driver.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { FakeSystemd } from '../../../fixtures/fake-systemd.js';
-import { PrivateBus } from '../../../fixtures/private-bus.js';
+import { FakeSystemd } from '../../../fixtures/drivers/fake-systemd.js';
+import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 
 /** With this, only signals can wake the driver. */
 const neverMs = 2 ** 31 - 1;

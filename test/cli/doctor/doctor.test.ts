@@ -1,0 +1,430 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { createStatusServer } from '../../../src/api/status-server.js';
+import { checks, diagnose, type Facts, type Finding } from '../../../src/cli/doctor/checks.js';
+import { exitCodeFor, renderFindings } from '../../../src/cli/doctor/doctor.js';
+import { allowedSleepModes } from '../../../src/cli/doctor/sleep-modes.js';
+import { plain } from '../../../src/cli/kit/output.js';
+import { deriveBudget } from '../../../src/core/fencing/budget.js';
+import { parseConf } from '../../../src/host/corosync/conf.js';
+import type {
+  FenceDeviceStatus,
+  NodeStatus,
+  ServiceStatus,
+  StatusReport,
+  Warning,
+} from '../../../src/status/report.js';
+import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
+import { needsRoot } from '../../fixtures/needs-root.js';
+
+const node = (nodeId: number, of: Partial<NodeStatus> = {}): NodeStatus => {
+  const [first] = healthyReport.nodes;
+  if (first === undefined) throw new Error('one node is needed');
+  return { ...first, nodeId, name: `node${nodeId}`, ...of };
+};
+const disk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 1, problem: null } as const;
+const pulseDisk = { isReachedByMajority: true, nodes: [disk] };
+const device = (nodeId: number, ip = `203.0.113.${nodeId}`): FenceDeviceStatus => ({
+  ...{ id: `node${nodeId}/1`, node: `node${nodeId}`, level: 1, agent: 'fence_ipmilan', parameters: { ip } },
+  ...{ state: 'validated', problem: null, failures: [] },
+});
+const fenceDevices = [device(1), device(2), device(3)];
+const status: StatusReport = { ...healthyReport, nodes: [node(1), node(2), node(3)], pulseDisk, fenceDevices };
+
+const confText = `totem {
+  crypto_cipher: aes256
+  crypto_hash: sha256
+}
+resources {
+  watchdog_device: off
+}
+nodelist {
+  node {
+    ring0_addr: 192.0.2.1
+    ring1_addr: 198.51.100.1
+  }
+  node {
+    ring0_addr: 192.0.2.2
+    ring1_addr: 198.51.100.2
+  }
+}`;
+const corosyncConf = parseConf(confText);
+
+const neighbours = `Local node ID 1, transport knet
+nodeid: 2 reachable
+   LINK: 0 udp (192.0.2.1->192.0.2.2) enabled connected mtu: 1397
+   LINK: 1 udp (198.51.100.1->198.51.100.2) enabled connected mtu: 1397
+`;
+
+const choice = {
+  device: '/dev/watchdog0',
+  reason: 'hardware',
+  protection: 'protected',
+  problem: null,
+  holder: null,
+} as const;
+
+const healthy: Facts = {
+  status,
+  isWitness: false,
+  agentProblems: [],
+  unitState: 'enabled',
+  watchdogs: {
+    watchdogs: [],
+    choice,
+    notes: [],
+    board: '',
+    firmware: '',
+    machine: null,
+  },
+  rivals: [],
+  corosyncConf,
+  confProblem: null,
+  neighbours,
+  volatileWarning: null,
+  files: [
+    { path: '/etc/holdfast/holdfast.conf', userId: 0, mode: 0o100644, isSecret: false },
+    { path: '/etc/corosync/authkey', userId: 0, mode: 0o100400, isSecret: true },
+  ],
+  isClockSynchronized: true,
+  sleepModes: [],
+  moveProblems: [],
+  diskProblems: [],
+  startGuardProblems: [],
+};
+
+const warned = (...warnings: readonly Warning[]): Partial<Facts> => ({ status: { ...status, warnings } });
+const withNodes = (...nodes: readonly NodeStatus[]): Partial<Facts> => ({ status: { ...status, nodes } });
+const withServices = (changes: Partial<ServiceStatus>): Partial<Facts> => ({
+  status: { ...status, services: status.services.map((service) => ({ ...service, ...changes })) },
+});
+const chosen = (of: Partial<NonNullable<Facts['watchdogs']['choice']>>): Partial<Facts> => {
+  const { watchdogs } = healthy;
+  return { watchdogs: { ...watchdogs, choice: watchdogs.choice && { ...watchdogs.choice, ...of } } };
+};
+const file = (of: Partial<Facts['files'][number]>): Partial<Facts> => ({
+  files: [{ path: '/f', userId: 0, mode: 0o644, isSecret: false, ...of }],
+});
+
+/** Returns all findings but those that are good. */
+const found = (of: Partial<Facts>): readonly Finding[] =>
+  diagnose({ ...healthy, ...of }).filter(({ level }) => level !== 'good');
+
+t.test('a healthy node has one good line for each check', async (t) => {
+  const findings = diagnose(healthy);
+  const names = Object.values(checks).flatMap((group) => group.map(({ name }) => name));
+  t.same(
+    findings.map(({ check, level, remedy }) => [check, level, remedy]),
+    names.map((name) => [name, 'good', null]),
+  );
+  t.match(findings.find(({ check }) => check === 'links')?.text, /2 links/);
+  t.equal(exitCodeFor(findings), 0);
+  t.equal(renderFindings(findings, plain)[0], 'no problem was found');
+});
+
+t.test('nothing is said about a pulse disk or fence devices where there are none', async (t) => {
+  const findings = diagnose({ ...healthy, status: { ...status, pulseDisk: null, fenceDevices: [] } });
+  t.notOk(findings.some(({ check }) => ['disk', 'fence-devices'].includes(check)));
+});
+
+t.test('what cannot be confirmed is not called good', async (t) => {
+  const unknown = { ...pulseDisk, nodes: [disk, { ...disk, node: 'node2', state: 'unknown' }] } as const;
+  const cases: readonly (readonly [Partial<Facts>, string, RegExp])[] = [
+    [{ status: { ...status, pulseDisk: unknown } }, 'disk', /^not known, because no node confirms that it hears node2/],
+    [{ neighbours: 'Local node ID 1, transport knet' }, 'links', /^not known, because corosync does not reach 1 of/],
+    [{ sleepModes: null }, 'sleep', /^not known, because systemd-logind/],
+  ];
+  for (const [facts, check, text] of cases) t.match(found(facts), [{ check, level: 'note', text }]);
+});
+
+t.test('only a refusal by logind rules out a kind of sleep', async (t) => {
+  const modes = (answers: Readonly<Record<string, string | null>>) =>
+    allowedSleepModes(async (...args) => {
+      const answer = answers[args.at(-1) ?? ''];
+      return answer === undefined ? 's "na"' : answer;
+    });
+  t.strictSame(await modes({ CanSuspend: 's "no"' }), []);
+  t.strictSame(await modes({ CanSuspend: 's "yes"', CanHibernate: 's "challenge"' }), ['suspend', 'hibernate']);
+  t.strictSame(await modes({ CanSuspend: null }), null);
+  t.strictSame(await modes({ CanSuspend: null, CanHybridSleep: 's "yes"' }), ['hybrid-sleep']);
+});
+
+/** What is wrong, and the only finding that must follow: its check, level, text and remedy. */
+const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['level'], RegExp, RegExp])[] = [
+  ['no unit', { unitState: '' }, 'boot', 'warning', /there is no holdfast\.service/, /^run 'systemctl enable/],
+  [
+    'a service that does not run',
+    withServices({ state: 'error', running: false, detail: 'login failed with s3cret' }),
+    'services',
+    'problem',
+    /^ocf:web should run and does not \(error on node1\)$/,
+    /^run 'holdfast explain ocf:web'$/,
+  ],
+  [
+    'a service that starts',
+    withServices({ running: false, detail: 'starting' }),
+    'services',
+    'warning',
+    /^ocf:web should run and does not \(started on node1\)$/,
+    /^run 'holdfast explain/,
+  ],
+  [
+    'a pulse disk behind a link of corosync',
+    { diskProblems: ['/mnt/ha does not help: connect it otherwise'] },
+    'disk',
+    'warning',
+    /^\/mnt\/ha does not help$/,
+    /^connect it otherwise$/,
+  ],
+  [
+    'a node without a fence device',
+    { status: { ...status, fenceDevices: fenceDevices.slice(1) } },
+    'fence-devices',
+    'note',
+    /^node1 has no fence device/,
+    /^run 'holdfast fence add'$/,
+  ],
+  [
+    'a fence device in the network of corosync',
+    { status: { ...status, fenceDevices: [device(1), device(2), device(3, '192.0.2.203')] } },
+    'fence-devices',
+    'note',
+    /^corosync and the fence device node3\/1 seem to share a network/,
+    /^connect the devices to another switch/,
+  ],
+  [
+    'a node that can sleep',
+    { sleepModes: ['suspend', 'hibernate'] },
+    'sleep',
+    'warning',
+    /^systemd allows suspend and hibernate here, .* run twice$/,
+    /^set AllowSuspend, .* to no in \/etc\/systemd\/sleep\.conf\.d/,
+  ],
+  [
+    'a node that is heard through the disk only',
+    withNodes(node(1), node(2), node(3, { heardOnDiskOnly: true })),
+    'links',
+    'problem',
+    /^all links to node3 are down$/,
+    /^check the cables/,
+  ],
+  ['a disabled unit', { unitState: 'disabled' }, 'boot', 'warning', /is disabled/, /^run 'systemctl enable/],
+  [
+    'a bad configuration',
+    { agentProblems: ['unknown key x: use y'] },
+    'agent',
+    'problem',
+    /^unknown key x$/,
+    /^use y$/,
+  ],
+  [
+    'another program has the watchdog',
+    chosen({ holder: '/dev/watchdog0 is held by pid 7 (wd): stop that program' }),
+    'watchdog',
+    'problem',
+    /held by pid 7/,
+    /^stop/,
+  ],
+  [
+    'systemd wants the watchdog',
+    { rivals: ['systemd'] },
+    'watchdog',
+    'warning',
+    /next boot/,
+    /^set RuntimeWatchdogSec=0/,
+  ],
+  ['corosync wants it', { rivals: ['corosync'] }, 'watchdog', 'warning', /next start/, /^set watchdog_device to off/],
+  [
+    'a disarmed cluster',
+    { status: { ...status, disarm: { mode: 'freeze', phase: 'disarmed' } } },
+    'watchdog',
+    'warning',
+    /disarmed/,
+    /^run 'holdfast arm'/,
+  ],
+  [
+    'no cluster',
+    { corosyncConf: parseConf('nodelist {\n node {\n ring0_addr: 127.0.0.1\n }\n}') },
+    'corosync',
+    'problem',
+    /^this machine is in no cluster$/,
+    /^run 'holdfast cluster create'/,
+  ],
+  [
+    'a single link',
+    { corosyncConf: parseConf(confText.replaceAll(/ring1.*/g, '# ring1_addr: 198.51.100.1')) },
+    'links',
+    'warning',
+    /a single link/,
+    /ring1_addr/,
+  ],
+  [
+    'a broken link',
+    { neighbours: neighbours.replace(/connected (mtu: 1397\n)$/, '$1') },
+    'links',
+    'warning',
+    /no connection from 198\.51\.100\.1 to 198\.51\.100\.2$/,
+    /^check that network/,
+  ],
+  [
+    'no encryption',
+    { corosyncConf: parseConf(confText.replaceAll(/crypto_.*/g, '')) },
+    'encryption',
+    'warning',
+    /anybody/,
+    /crypto_hash to sha256/,
+  ],
+  ['a missing node', withNodes(node(1), node(2, { mode: null })), 'nodes', 'warning', /^node2 is missing$/, /^run/],
+  [
+    'an unprotected node',
+    withNodes(node(1), node(2, { protection: 'UNPROTECTED (unvalidated)' }), node(3, { storeOk: false })),
+    'nodes',
+    'warning',
+    /^node2 is UNPROTECTED \(unvalidated\) and node3 cannot write to its disk$/,
+    /^run 'holdfast doctor' there/,
+  ],
+  [
+    'different versions',
+    withNodes(node(1), node(2, { version: '0.2.0' }), node(3, { version: null })),
+    'versions',
+    'warning',
+    /0\.1\.0 on node1; 0\.2\.0 on node2; an unknown one on node3/,
+    /^upgrade/,
+  ],
+  [
+    'two releases with one version number',
+    withNodes(node(1, { protocol: 2 }), node(2, { protocol: 2 }), node(3, { protocol: 1 })),
+    'versions',
+    'warning',
+    /0\.1\.0 with protocol 1 on node3/,
+    /^upgrade/,
+  ],
+  [
+    'a node that is left out',
+    {
+      status: { ...status, warnings: [{ about: 'versions', level: 'problem', text: 'node3 is left out: upgrade it' }] },
+    },
+    'versions',
+    'problem',
+    /^node3 is left out$/,
+    /^upgrade/,
+  ],
+  ['a state in memory', { volatileWarning: '/x is in memory: use a disk' }, 'store', 'warning', /in memory$/, /disk/],
+  ['a file of another user', file({ userId: 5 }), 'permissions', 'problem', /^\/f belongs/, /^run 'chown root \/f'/],
+  ['a writable file', file({ mode: 0o664 }), 'permissions', 'problem', /can change \/f/, /^run 'chmod go-w \/f'/],
+  ['a readable key', file({ isSecret: true }), 'permissions', 'problem', /can read \/f/, /^run 'chmod go= \/f'/],
+  ['a clock that runs free', { isClockSynchronized: false }, 'clock', 'warning', /not synchronized/, /set-ntp/],
+];
+
+for (const [name, facts, check, level, text, remedy] of troubles) {
+  t.test(`finding: ${name}`, async (t) => {
+    const findings = found(facts);
+    t.match(findings, [{ check, level, text, remedy }]);
+    t.equal(findings.length, 1);
+    t.equal(exitCodeFor(findings), { problem: 1, warning: 7, note: 0, good: 0 }[level]);
+  });
+}
+
+t.test('warnings of the agent are passed on under their check, with the remedy apart', async (t) => {
+  const times = { kappa: 1, minTimeoutS: 1, maxTimeoutS: 0, tokenMs: 30_000, consensusMs: 36_000 } as const;
+  const [late = ''] = deriveBudget({ fenceBoundMs: 60_000, ...times }).problems;
+  const findings = found(warned({ about: 'times', level: 'warning', text: late }));
+  t.match(findings, [
+    { check: 'times', level: 'warning', text: /corosync may need/, remedy: /^set token to \d+, .* -R$/ },
+  ]);
+  t.equal(findings.length, 1);
+});
+
+t.test('a note leaves the check good', async (t) => {
+  const findings = diagnose({
+    ...healthy,
+    ...warned({ about: 'watchdog', level: 'note', text: 'this is a virtual machine: never pause it' }),
+  });
+  t.match(
+    findings.filter(({ check }) => check === 'watchdog'),
+    [{ level: 'good' }, { level: 'note', remedy: 'never pause it' }],
+  );
+  t.equal(exitCodeFor(findings), 0);
+});
+
+t.test('without the agent, the rest is checked, and the watchdog is judged as the agent would', async (t) => {
+  const off = { status: null, agentProblems: ['no agent: start it'] };
+  const findings = diagnose({ ...healthy, ...off });
+  t.match(findings[0], { check: 'agent', level: 'problem', text: 'no agent', remedy: 'start it' });
+  const unknown = findings.filter(({ text }) => text === 'not known, because the agent does not answer');
+  t.same(
+    unknown.map(({ check }) => check),
+    ['times', 'resets', 'quorum', 'nodes', 'versions', 'services', 'moves', 'store', 'notifications'],
+  );
+  t.equal(findings.find(({ check }) => check === 'watchdog')?.level, 'good');
+  const untested = chosen({ protection: 'UNPROTECTED (unvalidated)', problem: 'it was never tested: validate it' });
+  t.match(
+    found({ ...off, ...untested }).find(({ check }) => check === 'watchdog'),
+    { level: 'problem', text: /^UNPROTECTED, .*it was never tested$/, remedy: 'validate it' },
+  );
+  t.match(found({ ...off, neighbours: null })[1], { check: 'corosync', level: 'problem', remedy: /start corosync/ });
+  t.match(found({ ...off, neighbours: null, corosyncConf: null })[1], { check: 'corosync', text: /no configuration/ });
+});
+
+t.test('an agent that does not reach corosync knows little, and nothing of that is called good', async (t) => {
+  const cut = {
+    ...status,
+    cluster: { ...status.cluster, connected: false },
+    nodes: [node(1), node(2, { mode: null })],
+  };
+  const unknown = found({ status: cut }).filter(({ text }) => /does not reach corosync/.test(text));
+  t.same(
+    unknown.map(({ check }) => check),
+    ['times', 'quorum', 'nodes', 'versions', 'services', 'moves'],
+  );
+});
+
+t.test('the command', needsRoot, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-doctor-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const socketPath = join(directory, 'holdfast.sock');
+  const config = join(directory, 'holdfast.conf');
+  writeFileSync(config, `stateDir = "${directory}"\nsocket = "${socketPath}"\n`);
+  const args = ['doctor', '--config', config];
+  const corosyncFile = join(directory, 'corosync.conf');
+  writeFileSync(corosyncFile, 'totem {\n');
+  process.env.COROSYNC_MAIN_CONFIG_FILE = corosyncFile;
+  t.teardown(() => delete process.env.COROSYNC_MAIN_CONFIG_FILE);
+  const off = await runHoldfast(args);
+  t.match(off, {
+    exitCode: 1,
+    stdout: /^\d problems? \(agent.*\n.*\n\tPROBLEM {2}agent: cannot reach holdfastd.*\n.*-> start/,
+  });
+  t.match(off.stdout, /PROBLEM {2}corosync: .*the section totem does not end\n.*-> correct it/);
+
+  const log = { warn: () => undefined, error: () => undefined };
+  const clientCredentials = () => ({ pid: process.pid, uid: 0, gid: 0 });
+  const server = createStatusServer({ socketPath, control: new FakeAgentControl(), clientCredentials, log });
+  await server.listen();
+  t.teardown(() => server.close());
+  const findings = JSON.parse((await runHoldfast([...args, '--json'])).stdout) as readonly Finding[];
+  t.match(findings[0], { check: 'agent', level: 'good', text: 'holdfastd 0.1.0 runs', remedy: null });
+});
+
+t.test('a witness is not asked for a watchdog, whether its agent answers or not', async (t) => {
+  const without = {
+    ...choice,
+    device: null,
+    protection: 'UNPROTECTED (no watchdog)',
+    problem: 'there is none',
+  } as const;
+  const server = {
+    ...healthy,
+    watchdogs: { ...healthy.watchdogs, choice: without },
+    sleepModes: ['suspend'],
+    status: null,
+  };
+  const faulted = (facts: Facts): string[] =>
+    diagnose(facts).flatMap(({ check, level }) => (level === 'warning' || level === 'problem' ? check : []));
+  t.strictSame(faulted(server), ['watchdog', 'sleep']);
+  t.strictSame(faulted({ ...server, isWitness: true }), []);
+  t.strictSame(faulted({ ...server, status: { ...status, protection: 'not needed (witness)' } }), []);
+});

@@ -1,0 +1,148 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { createStatusServer } from '../../../src/api/status-server.js';
+import { listFenceDevices } from '../../../src/cli/fence-devices/list.js';
+import { fenceLine } from '../../../src/cli/fence-devices/render.js';
+import { validateFence } from '../../../src/cli/fence-devices/validate.js';
+import { output } from '../../../src/cli/kit/output.js';
+import type { Committed, Mutation } from '../../../src/control/control.js';
+import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../../src/status/report.js';
+import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+
+// A path in a socket address has at most 107 bytes.
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-fence-'));
+const socket = join(directory, 'holdfast.sock');
+
+const [node1] = healthyReport.nodes;
+if (node1 === undefined) throw new Error('the report lacks a node');
+const device: FenceDeviceStatus = {
+  id: 'node2/1',
+  node: 'node2',
+  level: 1,
+  agent: 'fence_ipmilan',
+  parameters: { ip: '192.0.2.32', password: null },
+  state: 'new',
+  problem: null,
+  failures: [],
+};
+
+/** A cluster in which the validation of node2 takes some looks, and ends as `verdict` says. */
+class Cluster extends FakeAgentControl {
+  verdict: Pick<FenceDeviceStatus, 'state' | 'problem'> = { state: 'validated', problem: null };
+  devices: readonly FenceDeviceStatus[] = [device];
+  asked: string[] = [];
+  #steps: (NodeStatus['power'] | 'end')[] = [];
+  #services = 1;
+  #isInMaintenance = false;
+
+  override summary(): StatusReport {
+    return this.status();
+  }
+
+  override status(): StatusReport {
+    const step = this.#steps.shift() ?? null;
+    if (step === 'end') this.devices = this.devices.map((each) => ({ ...each, ...this.verdict }));
+    const node2: NodeStatus = {
+      ...{ ...node1, nodeId: 2, name: 'node2', maintenance: this.#isInMaintenance },
+      ...{ state: this.#isInMaintenance ? 'maintenance' : 'online', services: this.#services },
+      power: step === 'end' ? null : step,
+    } as NodeStatus;
+    if (this.#isInMaintenance) this.#services = 0;
+    return { ...healthyReport, nodes: [node1 as NodeStatus, node2], fenceDevices: this.devices };
+  }
+
+  override async mutate(mutation: Mutation): Promise<Committed> {
+    if (mutation.type === 'maintenance') this.#isInMaintenance = mutation.enabled;
+    if (mutation.type === 'fence-validate') this.#steps = ['off', 'off', 'on', 'on', 'end'];
+    this.asked.push(mutation.type === 'maintenance' ? `maintenance ${mutation.enabled}` : mutation.type);
+    return super.mutate(mutation);
+  }
+}
+
+const control = new Cluster();
+const log = { warn: () => undefined, error: () => undefined };
+const credentials = { pid: process.pid, uid: 0, gid: 0 };
+const server = createStatusServer({ socketPath: socket, control, clientCredentials: () => credentials, log });
+await server.listen();
+t.teardown(async () => {
+  await server.close();
+  rmSync(directory, { recursive: true });
+});
+
+async function captured(run: () => Promise<number>) {
+  const before = { ...output };
+  let text = '';
+  const capture = {
+    write(part: string, done?: (error?: Error | null) => void) {
+      text += part;
+      done?.();
+      return true;
+    },
+  };
+  Object.assign(output, { stdout: capture, stderr: capture });
+  try {
+    return { exitCode: await run(), text };
+  } finally {
+    Object.assign(output, before);
+  }
+}
+
+const options = { socket, json: false, yes: true, timeoutMs: 5_000, lookMs: 5 };
+
+t.test('validate empties the node, follows the cluster, and ends the maintenance', async (t) => {
+  const { exitCode, text } = await captured(() => validateFence('node2', options));
+  t.equal(exitCode, 0);
+  t.strictSame(control.asked, ['maintenance true', 'fence-validate', 'maintenance false']);
+  t.strictSame(text.trim().split('\n'), [
+    'node2 is emptied: its services move to other nodes',
+    'node2 is being switched off by its fence devices of level 1',
+    'node2 is being switched on again: this takes as long as it needs to boot',
+    'node2 takes services again',
+    'node2/1 is validated: it has switched off node2, and no other node',
+  ]);
+});
+
+t.test('validate says what a device did wrong', async (t) => {
+  control.devices = [device];
+  control.verdict = { state: 'doubted', problem: 'node3 vanished when they switched off node2' };
+  const { exitCode, text } = await captured(() => validateFence('node2', options));
+  t.equal(exitCode, 1);
+  t.match(text, /node2\/1 is NOT validated: node3 vanished when they switched off node2/);
+});
+
+t.test('validate refuses what cannot work, before anything happens', async (t) => {
+  control.asked = [];
+  control.devices = [device, { ...device, id: 'node1/1', node: 'node1' }];
+  await t.rejects(validateFence('node1', options), { code: 'HF_CONFLICT', message: /run it on another node/ });
+  await t.rejects(validateFence('node9', options), { code: 'HF_NOT_FOUND', message: /there is no node node9/ });
+  await t.rejects(validateFence('node2', { ...options, level: 2 }), { message: /has no fence device of level 2/ });
+  await t.rejects(validateFence('node2', { ...options, yes: false }), { message: /add --yes/ });
+  t.strictSame(control.asked, []);
+});
+
+t.test('list shows what is wrong, and no secret', async (t) => {
+  const failure = { node: 'node1', problem: 'does not answer: check its address' };
+  control.devices = [{ ...device, state: 'validated', failures: [failure] }];
+  const { exitCode, text } = await captured(() => listFenceDevices({ socket, json: false }));
+  t.equal(exitCode, 1);
+  t.equal(
+    text,
+    [
+      'node2/1 (level 1, fence_ipmilan ip=192.0.2.32 password=(secret)): validated, but does not work now',
+      '  node1: it does not answer: check its address',
+      '',
+    ].join('\n'),
+  );
+  control.devices = [];
+  t.match((await captured(() => listFenceDevices({ socket, json: false }))).text, /^there are no fence devices: /);
+});
+
+t.test('each status says which nodes have a device that would help', async (t) => {
+  const { nodes } = control.status();
+  const plain = (_tone: string, text: string): string => text;
+  const fenceDevices = [{ ...device, state: 'validated' } as const];
+  t.strictSame(fenceLine({ nodes, fenceDevices }, plain), ['fence devices OK for node2, NONE for node1']);
+  t.strictSame(fenceLine({ nodes, fenceDevices: [] }, plain), []);
+});

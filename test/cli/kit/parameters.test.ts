@@ -1,0 +1,46 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import t from 'tap';
+import { readParameters } from '../../../src/cli/kit/parameters.js';
+
+t.test('a value comes from a file as it stands there, without the last line end', async (t) => {
+  const files = {
+    secret: 'p=ss @wörd \n',
+    windows: '\uFEFFsecret\r\n',
+    key: 'first\nsecond\n\n',
+    bare: 'x',
+    'a=b': 'y',
+  };
+  const path = t.testdir(files);
+  const pairs = Object.keys(files).map((name) => `p=${join(path, name)}`);
+  t.same(await readParameters(pairs), ['p=p=ss @wörd ', 'p=secret', 'p=first\nsecond\n', 'p=x', 'p=y']);
+  t.same(await readParameters(), []);
+});
+
+t.test('a value can come from standard input or from another program', async (t) => {
+  const module = new URL('../../../src/cli/kit/parameters.js', import.meta.url).href;
+  const program = `
+    import { readParameters } from ${JSON.stringify(module)};
+    process.stdout.write(JSON.stringify(await readParameters(process.argv.slice(1))));`;
+  const script = 'echo one | "$0" --input-type=module -e "$1" a=- b=<(sleep 0.1; echo two)';
+  const said = execFileSync('bash', ['-c', script, process.execPath, program], { encoding: 'utf8' });
+  t.same(JSON.parse(said), ['a=one', 'b=two']);
+});
+
+t.test('a file without a usable value is refused, and its content is not shown', async (t) => {
+  const path = t.testdir({ empty: '\n', long: 's3cret'.repeat(1_000), latin: Buffer.from('s3cret\xe4', 'latin1') });
+  const cases: readonly (readonly [string, RegExp])[] = [
+    ['password', /must be written NAME=FILE$/],
+    ['password=', /must be written NAME=FILE$/],
+    [`password=${path}/none`, /password cannot be read from .*none: the system says ENOENT; check the name/],
+    [`password=${path}`, /the system says EISDIR/],
+    [`password=${path}/empty`, /it is empty; for an empty value, write password=$/],
+    [`password=${path}/long`, /it has more than 4096 bytes/],
+    ['password=/dev/zero', /it has more than 4096 bytes/],
+    [`password=${path}/latin`, /it is not UTF-8 text/],
+  ];
+  for (const [pair, message] of cases) {
+    await t.rejects(readParameters([pair]), { code: 'HF_ARGUMENT', message }, pair);
+    await readParameters([pair]).catch((error: Error) => t.notMatch(error.message, /s3cret/));
+  }
+});

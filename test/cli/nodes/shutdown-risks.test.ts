@@ -1,0 +1,39 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { output } from '../../../src/cli/kit/output.js';
+import { telling } from '../../../src/cli/nodes/shutdown-risks.js';
+
+t.test('while a shutdown is prepared, each warning about the quorum is printed once', async (t) => {
+  // A path in a socket address has at most 107 bytes.
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const socket = join(directory, 'agent.sock');
+  let end = (_code: number): void => undefined;
+  const shutdown = new Promise<number>((resolve) => {
+    end = resolve;
+  });
+  let asked = 0;
+  const warnings = [
+    { about: 'quorum', text: 'this node is not switched off yet' },
+    { about: 'watchdog', text: 'something else' },
+  ];
+  const server = createServer((_request, response) => {
+    asked += 1;
+    if (asked === 3) end(7);
+    if (asked === 2) response.destroy();
+    else response.end(JSON.stringify({ warnings, nodes: [] }));
+  });
+  await new Promise<void>((listening) => server.listen(socket, listening));
+  t.teardown(() => server.close());
+  const printed: string[] = [];
+  const { write } = output.stderr;
+  t.teardown(() => Object.assign(output.stderr, { write }));
+  Object.assign(output.stderr, { write: (text: string) => printed.push(text) });
+  t.equal(await telling({ socket }, shutdown, 1), 7);
+  t.match(printed, [/this node is not switched off yet/]);
+  t.equal(printed.length, 1);
+  await t.rejects(telling({ socket }, Promise.reject(new Error('refused')), 1), { message: 'refused' });
+});

@@ -1,0 +1,153 @@
+/** The behaviour that only the name `ha-manager` has. */
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { createStatusServer } from '../../../src/api/status-server.js';
+import { HoldfastError } from '../../../src/core/errors.js';
+import type { Explanation } from '../../../src/core/explain/explanation.js';
+import { FakeAgentControl, healthyReport, someExplanation } from '../../fixtures/agent/fake-agent-control.js';
+import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
+
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-pve-'));
+const socketPath = join(directory, 'holdfast.sock');
+
+/** The manager ignores a resource some moments after it was asked to. */
+class IgnoringControl extends FakeAgentControl {
+  looks = 0;
+  override explain(sid: string): Explanation {
+    const isAsked = this.resource(sid).state === 'ignored';
+    return { ...someExplanation, sid, state: isAsked && ++this.looks > 2 ? 'ignored' : 'started' };
+  }
+}
+
+const control = new IgnoringControl();
+const log = { warn: () => undefined, error: () => undefined };
+const clientCredentials = () => ({ pid: process.pid, uid: 0, gid: 0 });
+const server = createStatusServer({ socketPath, control, clientCredentials, log });
+await server.listen();
+process.env.HOLDFAST_SOCKET = socketPath;
+t.teardown(async () => {
+  await server.close();
+  rmSync(directory, { recursive: true });
+});
+
+const run = (...words: string[]) => runHoldfast(words, 'ha-manager');
+
+t.test('remove lets guests go on running, and takes them out of their rules', async (t) => {
+  for (const sid of ['vm:100', 'ct:101', '102']) {
+    await run('add', sid);
+    const before = control.mutations.length;
+    control.looks = 0;
+    t.match(await run('remove', sid), { exitCode: 0, stdout: /^removed .*, which goes on as it is\n$/, stderr: '' });
+    const [ignore, remove, ...others] = control.mutations.slice(before);
+    t.match(ignore, { type: 'set', sid, options: { state: 'ignored' } });
+    t.same([remove, others], [{ type: 'remove', sid, purge: true }, []]);
+    t.ok(control.looks > 2, 'only when the manager has let go of it');
+  }
+});
+
+t.test('remove stops a resource if asked to, and where Proxmox VE has no such resource', async (t) => {
+  for (const words of [
+    ['vm:100', '--keep-running', '0', '--purge', '0'],
+    ['unit:web.service', '--purge=0'],
+  ]) {
+    const [sid = ''] = words;
+    await run('add', sid);
+    t.match(await run('remove', ...words), { exitCode: 0, stdout: `stopping and removing ${sid}\n` });
+    t.same(control.mutations.at(-1), { type: 'remove', sid, purge: false });
+  }
+});
+
+t.test('holdfast remove lets a resource go on running only if asked to', async (t) => {
+  await run('add', 'unit:web.service');
+  control.looks = 0;
+  const removed = await runHoldfast(['remove', 'unit:web.service', '--keep-running']);
+  t.match(removed, { exitCode: 0, stdout: 'removed unit:web.service, which goes on as it is\n' });
+  t.same(control.mutations.at(-1), { type: 'remove', sid: 'unit:web.service', purge: false });
+});
+
+t.test('a resource that the manager does not let go of is not removed', async (t) => {
+  await run('add', 'vm:100');
+  control.looks = Number.NEGATIVE_INFINITY;
+  const { exitCode, stderr } = await run('remove', 'vm:100', '--timeout', '1');
+  t.match([exitCode, stderr], [3, /vm:100 is not removed yet, because it is still in the state started: repeat/]);
+  t.equal(control.mutations.at(-1)?.type, 'set');
+});
+
+t.test('what is already so is no error', async (t) => {
+  control.refusal = new HoldfastError('HF_EXISTS', 'it is so already: nothing was changed');
+  for (const words of [
+    ['crm-command', 'node-maintenance', 'enable', 'node1'],
+    ['crm-command', 'arm-ha'],
+    ['migrate', 'vm:100', 'node1'],
+    ['crm-command', 'relocate', 'vm:100', 'node1'],
+  ]) {
+    t.match(await run(...words), { exitCode: 0, stdout: /^it is so already/, stderr: '' }, words.join(' '));
+    t.match(await runHoldfast(words), { exitCode: 1, stderr: /HF_EXISTS/ });
+  }
+  control.report = { ...healthyReport, disarm: { mode: 'freeze', phase: 'disarmed' } };
+  t.match(await run('crm-command', 'disarm-ha', 'freeze'), { exitCode: 0 });
+  t.match(await run('crm-command', 'disarm-ha', 'ignore'), { exitCode: 1 }, 'another mode');
+  t.match(await run('add', 'vm:100'), { exitCode: 1 }, 'as in Proxmox VE');
+  control.refusal = null;
+});
+
+t.test('commands take one resource, and ask nothing', async (t) => {
+  await run('add', 'vm:web');
+  const before = control.mutations.length;
+  for (const typed of [
+    'stop vm:1 vm:2 vm:3',
+    'remove vm:1 vm:2',
+    'migrate vm:1 vm:2 node1',
+    'retry vm:1 vm:2',
+    'status vm:1',
+  ]) {
+    t.match(await run(...typed.split(' ')), { exitCode: 2, stderr: /too many arguments/ }, typed);
+  }
+  t.match(await run('balance'), { exitCode: 2, stderr: /unknown command 'balance'/ });
+  t.match(await run('enable', 'vm:*'), { exitCode: 2, stderr: /must be written TYPE:NAME/ });
+  t.match(await run('remove', 'web'), { exitCode: 2, stderr: /must be written TYPE:NAME/ }, 'it may be a machine');
+  t.equal(control.mutations.length, before);
+  control.looks = 0;
+  await run('remove', 'vm:web');
+});
+
+t.test('status has the form that scripts read', async (t) => {
+  const [web] = healthyReport.services;
+  if (web === undefined) throw new Error('no service');
+  const services = [
+    { ...web, sid: 'vm:100', node: 'node2', restarts: 3, failedNodes: ['node3'], detail: 'waits' },
+    { ...web, sid: 'vm:101', running: false },
+    { ...web, sid: 'vm:102', state: 'stopped', requested: 'disabled' as const },
+    { ...web, sid: 'vm:103', requested: 'stopped' as const },
+    { ...web, sid: 'vm:104', node: null, state: 'ignored', requested: 'ignored' as const },
+  ];
+  control.report = { ...healthyReport, wallMs: Date.parse('2026-03-05T04:05:06'), services };
+  const lines = (await run('status')).stdout.trimEnd().split('\n');
+  t.same(lines, [
+    'quorum OK',
+    'master node1 (active, Thu Mar  5 04:05:06 2026)',
+    'lrm node1 (active, Thu Mar  5 04:05:06 2026)',
+    'lrm node2 (idle, Thu Mar  5 04:05:05 2026)',
+    'lrm node3 (old timestamp - dead?, Thu Mar  5 04:04:54 2026)',
+    'service vm:100 (node2, started)',
+    'service vm:101 (node1, starting)',
+    'service vm:102 (node1, disabled)',
+    'service vm:103 (node1, stopping)',
+    'service vm:104 (---, ignored)',
+  ]);
+  const [before, json = ''] = (await run('status', '--verbose')).stdout.split('full cluster state:\n');
+  t.same(before?.trimEnd().split('\n'), lines);
+  t.match(JSON.parse(json), {
+    manager_status: {
+      master_node: 'node1',
+      node_status: { node1: 'online', node3: 'fence' },
+      service_status: { 'vm:100': { node: 'node2', state: 'started', running: 1 } },
+    },
+    lrm_status: { node1: { mode: 'active', state: 'active' } },
+    quorum: { node: 'node1', quorate: '1' },
+  });
+  t.same(JSON.parse((await run('status', '--json')).stdout).leader, 'node1', 'what --json prints is that of holdfast');
+});

@@ -1,0 +1,538 @@
+/** The checks that a requested change goes through before it is put into the log. */
+
+import t from 'tap';
+import { Checks } from '../../src/agent/checks.js';
+import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/control/changes/nodes.js';
+import { type ChangeContext, ruleInput } from '../../src/control/changes/planned-change.js';
+import {
+  planGroup,
+  planGroupRemove,
+  planRule,
+  planRuleRemove,
+  shownGroup,
+  shownRule,
+} from '../../src/control/changes/policies.js';
+import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
+import { compileRules } from '../../src/core/placement/compiled-rules.js';
+import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
+import { apply } from '../../src/core/state/apply/apply.js';
+import { type ClusterState, type Command, emptyState, type Rule } from '../../src/core/state/cluster-state.js';
+import type { Finding } from '../../src/ports/resource-driver.js';
+import { commandSchema } from '../../src/wire/schema.js';
+import { noFenceDevices } from '../fixtures/agent/no-fence-devices.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { serviceState } from '../fixtures/core/service-commands.js';
+
+const lrm: LrmReport = {
+  results: [],
+  strays: [],
+  probedThrough: 0,
+  canRun: true,
+  active: true,
+  mode: 'active',
+  exposed: false,
+  leaving: false,
+  empty: false,
+  released: false,
+  migratesLive: [],
+  revision: 1,
+};
+const memo = { failedStarts: 0, failedNodeIds: [], maintenanceNodeId: null, failedMoves: 0 };
+const common = { disabled: false, comment: '' };
+
+class Cluster {
+  readonly state: ClusterState = emptyState();
+  readonly lrms = new Map<number, LrmReport>();
+  readonly obstacles = new Map<number, readonly Obstacle[]>();
+  /** The findings of this node's driver. */
+  findings: readonly Finding[] = [];
+  #index = 0;
+
+  constructor(nodes = 3) {
+    for (let nodeId = 1; nodeId <= nodes; nodeId++) {
+      this.apply({ type: 'node-up', nodeId, name: `node${nodeId}`, bootId: `b${nodeId}`, fenceBoundMs: 60_000 });
+      this.lrms.set(nodeId, lrm);
+    }
+  }
+
+  apply(command: Command): number {
+    this.#index += 1;
+    const result = apply(this.state, command, this.#index);
+    if (!result.ok) throw new Error(result.message);
+    return this.#index;
+  }
+
+  /** A resource that runs on that node. */
+  run(sid: string, nodeId: number, settings: Partial<Command & { type: 'resource-add' }> = {}): void {
+    const expectUid = this.apply({ ...add(sid), agent: '', ...settings });
+    const reason = 'placed';
+    const uid = this.apply({
+      type: 'service-state',
+      sid,
+      expectUid,
+      state: 'started',
+      nodeId,
+      targetId: null,
+      memo,
+      reason,
+    });
+    this.apply({ type: 'service-running', sid, uid });
+  }
+
+  rule(rule: Rule): void {
+    this.apply({ type: 'rule-set', mode: 'add', rule });
+  }
+
+  /** Nodes out of reach whose agents are heard. */
+  readonly living = new Set<number>();
+
+  get context(): ChangeContext {
+    const check = async () => this.findings;
+    const driver = { type: 'vm', validate: async () => undefined, check, run: unused, monitorIntervalMs: unused };
+    const drivers = new Map([['vm', driver]]);
+    return {
+      state: this.state,
+      nodeNames: Object.values(this.state.nodes).map((node) => node.name),
+      drivers,
+      lrmOf: (nodeId) => this.lrms.get(nodeId) ?? null,
+      whyTooSmall: () => null,
+      obstaclesOf: (nodeId, sid) => this.obstacles.get(nodeId)?.filter((each) => each.sid === sid) ?? [],
+      livesOutside: (nodeId) => this.living.has(nodeId),
+      isWitness: () => false,
+      fenceDevices: noFenceDevices,
+      quorumWithout: () => 'spare',
+      selfId: 1,
+      checks: new Checks(drivers),
+      isReal: true,
+    };
+  }
+}
+
+const unused = (): never => {
+  throw new Error('these tests run no resources');
+};
+
+const move = (sid: string, node: string, kind: 'migrate' | 'relocate' = 'migrate') =>
+  ({ type: 'move', sid, node, kind }) as const;
+
+t.test('a resource that cannot run on this node is not added, unless it is for another node', async (t) => {
+  const cluster = new Cluster();
+  cluster.findings = [{ text: 'its disk is missing: mount it', prevents: true }];
+  const add = { type: 'add', sid: 'vm:1', options: {} } as const;
+  await t.rejects(planAdd(cluster.context, add), {
+    code: 'HF_CONFLICT',
+    message: 'vm:1 cannot run on this node, because its disk is missing: mount it',
+  });
+  await t.rejects(planAdd(cluster.context, { ...add, node: 'node1' }), { code: 'HF_CONFLICT' });
+  t.match(await planAdd(cluster.context, { ...add, node: 'node2' }), { command: { nodeId: 2 } });
+  cluster.run('vm:9', 1);
+  const dependent = { ...add, options: { requires: ['vm:9'] } };
+  t.match(await planAdd(cluster.context, dependent), { subject: 'vm:1' }, 'vm:9 may mount the disk');
+});
+
+t.test('a resource that would start at boot is not added, unless that is mended', async (t) => {
+  const cluster = new Cluster();
+  const mended: string[] = [];
+  const mend = async () => void mended.push('vm:1');
+  cluster.findings = [{ text: 'it starts at boot: disable it', prevents: false, mend }];
+  const add = { type: 'add', sid: 'vm:1', options: {}, node: 'node2' } as const;
+  await t.rejects(planAdd(cluster.context, add), {
+    code: 'HF_CONFLICT',
+    message: 'vm:1 was not added, because it starts at boot: disable it, or repeat the command with --fix',
+  });
+  const preview = await planAdd({ ...cluster.context, isReal: false }, { ...add, fix: true });
+  t.same(preview.warnings, ['to be mended: it starts at boot: disable it']);
+  t.same(mended, [], 'a preview changes nothing');
+  await t.rejects(planAdd(cluster.context, { ...add, fix: true, options: { group: 'typo' } }));
+  t.same(mended, [], 'nothing is mended for a resource that is refused');
+  t.same((await planAdd(cluster.context, { ...add, fix: true })).warnings, ['mended: it starts at boot: disable it']);
+  t.same(mended, ['vm:1']);
+});
+
+t.test('a check that is never answered does not hold up the others', async (t) => {
+  const cluster = new Cluster();
+  for (const sid of ['vm:1', 'vm:2', 'vm:3']) cluster.run(sid, 1);
+  const asked: string[] = [];
+  const check = async ({ sid }: { readonly sid: string }) => {
+    asked.push(sid);
+    throw new Error('libvirt does not answer');
+  };
+  const driver = { type: 'vm', validate: async () => undefined, check, run: unused, monitorIntervalMs: unused };
+  const checks = new Checks(new Map([['vm', driver]]));
+  for (let nowMs = 0; nowMs < 3_000; nowMs += 1_000) {
+    checks.goOn(cluster.state, 1, nowMs);
+    await new Promise(setImmediate);
+  }
+  t.same(asked.sort(), ['vm:1', 'vm:2', 'vm:3']);
+});
+
+t.test('a resource is not moved to a node that cannot run it', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:100', 1);
+  const missing = { sid: 'vm:100', text: 'its disk is missing: mount it', prevents: true };
+  cluster.obstacles.set(2, [missing]);
+  cluster.obstacles.set(3, [
+    { ...missing, sid: 'vm:101' },
+    { ...missing, prevents: false },
+  ]);
+  t.throws(() => planMove(cluster.context, move('vm:100', 'node2')), {
+    code: 'HF_CONFLICT',
+    message: 'vm:100 cannot be moved to node2: its disk is missing: mount it',
+  });
+  t.match(planMove(cluster.context, move('vm:100', 'node3')), {
+    subject: 'vm:100',
+    warnings: ['on node3, its disk is missing: mount it'],
+  });
+});
+
+t.test('a resource can be moved, and named by its number alone', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:100', 1);
+  t.same(planMove(cluster.context, move('100', 'node2', 'relocate')), {
+    command: { type: 'resource-move', sid: 'vm:100', kind: 'relocate', nodeId: 2 },
+    subject: 'vm:100',
+    warnings: [],
+    comigrated: [],
+  });
+  t.match(planMove(cluster.context, move('vm:100', 'node2')).warnings, [/vm:100 will be stopped and started/]);
+  cluster.lrms.set(1, { ...lrm, migratesLive: ['vm'] });
+  t.same(planMove(cluster.context, move('vm:100', 'node2')).warnings, []);
+});
+
+t.test('a migration can be cancelled', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:100', 1);
+  const cancel = () => planCancel(cluster.context, { type: 'cancel', sid: '100' });
+  const moveTo = (state: 'migrate' | 'relocate', targetId: number) =>
+    cluster.apply(serviceState(cluster.state, 'vm:100', state, 1, targetId));
+  t.throws(cancel, { code: 'HF_CONFLICT', message: 'vm:100 is not moving, so there is nothing to cancel' });
+  moveTo('migrate', 2);
+  const command = { type: 'resource-move', sid: 'vm:100', kind: 'migrate', nodeId: 1 };
+  t.match(cancel(), { command, subject: 'vm:100', warnings: [] });
+  cluster.apply({ type: 'node-maintenance', nodeId: 1, enabled: true });
+  t.match(cancel(), { warnings: ['node1 is in maintenance, so the move is soon tried again'] });
+  cluster.apply(serviceState(cluster.state, 'vm:100', 'started', 1));
+  moveTo('relocate', 2);
+  t.throws(cancel, { code: 'HF_CONFLICT', message: /vm:100 is being stopped, to start on node2: move it back/ });
+});
+
+t.test('a move is refused if the target cannot take the service', async (t) => {
+  const cluster = new Cluster(4);
+  cluster.run('vm:100', 1);
+  cluster.run('ct:7', 1);
+  cluster.run('vm:7', 1);
+  const refused = (sid: string, node: string, code: string, message: RegExp) =>
+    t.throws(() => planMove(cluster.context, move(sid, node)), { code, message }, `${sid} to ${node}`);
+  refused('vm:100', 'node1', 'HF_EXISTS', /is already on node1/);
+  refused('vm:100', 'nod2', 'HF_NOT_FOUND', /no node nod2: did you mean node\d\?/);
+  refused('vm:101', 'node2', 'HF_NOT_FOUND', /did you mean vm:100\?/);
+  refused('7', 'node2', 'HF_ARGUMENT', /7 may mean ct:7 or vm:7/);
+  cluster.apply({ type: 'node-state', nodeId: 2, state: 'unknown' });
+  refused('vm:100', 'node2', 'HF_CONFLICT', /node2: that node is not online/);
+  cluster.apply({ type: 'node-maintenance', nodeId: 3, enabled: true });
+  refused('vm:100', 'node3', 'HF_CONFLICT', /in maintenance: .*'holdfast maintenance disable node3'/);
+  cluster.lrms.set(4, { ...lrm, mode: 'shutdown' });
+  refused('vm:100', 'node4', 'HF_CONFLICT', /that node is shutting down/);
+  cluster.lrms.set(4, { ...lrm, canRun: false });
+  refused('vm:100', 'node4', 'HF_CONFLICT', /may not run services/);
+  cluster.lrms.set(4, lrm);
+  t.equal(planMove(cluster.context, move('vm:100', 'node4')).subject, 'vm:100');
+  cluster.apply({ type: 'disarm', mode: 'freeze' });
+  refused('vm:100', 'node4', 'HF_CONFLICT', /while the cluster is disarmed: run 'holdfast arm' first/);
+});
+
+t.test('a service cannot be moved while it is lost, in error, frozen, being removed or ignored', async (t) => {
+  const cluster = new Cluster();
+  const become = (sid: string, state: 'fence' | 'error' | 'freeze') => {
+    cluster.run(sid, 1);
+    const expectUid = cluster.state.services[sid]?.uid ?? 0;
+    cluster.apply({ type: 'service-state', sid, expectUid, state, nodeId: 1, targetId: null, memo, reason: 'x' });
+  };
+  become('vm:1', 'fence');
+  become('vm:2', 'error');
+  become('vm:3', 'freeze');
+  cluster.run('vm:4', 1);
+  cluster.apply({ type: 'resource-remove', sid: 'vm:4', purge: false });
+  cluster.run('vm:5', 1);
+  cluster.apply({ type: 'resource-set', sid: 'vm:5', changes: { requested: 'ignored' }, unset: [] });
+  for (const [sid, message] of [
+    ['vm:1', /its node is lost/],
+    ['vm:2', /it is in error: repair the cause/],
+    ['vm:3', /waits for its node/],
+    ['vm:4', /being removed/],
+    ['vm:5', /it is not managed/],
+  ] as const) {
+    t.throws(() => planMove(cluster.context, move(sid, 'node2')), { code: 'HF_CONFLICT', message });
+  }
+});
+
+t.test('a service that its node cannot stop is not started, and the refusal says what helps', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:1', 1);
+  cluster.apply(serviceState(cluster.state, 'vm:1', 'request_stop', 1));
+  cluster.apply(serviceState(cluster.state, 'vm:1', 'error', 1));
+  const start = { type: 'set', sid: 'vm:1', options: { state: 'started' }, unset: [] } as const;
+  await t.rejects(planSet(cluster.context, start), {
+    code: 'HF_CONFLICT',
+    message: /find out why node1 cannot stop it, or reboot node1, then run 'holdfast retry vm:1'/,
+  });
+});
+
+t.test('a move is refused if a rule forbids it, and takes services along that a rule keeps together', async (t) => {
+  const cluster = new Cluster(4);
+  for (const [sid, node] of [
+    ['vm:1', 1],
+    ['vm:2', 1],
+    ['vm:3', 2],
+    ['vm:4', 3],
+    ['vm:5', 1],
+  ] as const)
+    cluster.run(sid, node);
+  cluster.rule({
+    ...common,
+    id: 'together',
+    type: 'resource-affinity',
+    affinity: 'positive',
+    resources: ['vm:1', 'vm:2'],
+  });
+  cluster.rule({
+    ...common,
+    id: 'apart',
+    type: 'resource-affinity',
+    affinity: 'negative',
+    resources: ['vm:2', 'vm:3'],
+  });
+  const strict = { ...common, type: 'node-affinity', affinity: 'positive' } as const;
+  cluster.rule({
+    ...strict,
+    id: 'pin',
+    resources: ['vm:4'],
+    strict: true,
+    nodes: [
+      { name: 'node3', priority: 0 },
+      { name: 'node4', priority: 0 },
+    ],
+  });
+  cluster.rule({ ...strict, id: 'like', resources: ['vm:5'], strict: false, nodes: [{ name: 'node1', priority: 0 }] });
+  const refusal = (sid: string, node: string) => {
+    try {
+      planMove(cluster.context, move(sid, node));
+      return null;
+    } catch (error) {
+      return (error as Error).message;
+    }
+  };
+  t.same(planMove(cluster.context, move('vm:1', 'node4')).comigrated, ['vm:2']);
+  t.match(
+    refusal('vm:1', 'node2'),
+    /rule apart keeps it apart from vm:3, which is there: move vm:3 first/,
+    'because of vm:2',
+  );
+  cluster.apply({ type: 'resource-move', sid: 'vm:3', kind: 'migrate', nodeId: 4 });
+  t.match(refusal('vm:2', 'node4'), /vm:3, which is on its way there/);
+  t.match(refusal('vm:4', 'node1'), /rule pin allows only node3, node4/);
+  t.equal(refusal('vm:4', 'node4'), null);
+  t.match(
+    planMove(cluster.context, move('vm:5', 'node2')).warnings.at(-1),
+    /rule like prefers node1, so the service will move back/,
+  );
+  cluster.apply({ type: 'rule-remove', id: 'like' });
+  cluster.rule({ ...strict, id: 'far', resources: ['vm:5'], strict: false, nodes: [{ name: 'node9', priority: 0 }] });
+  t.notMatch(
+    planMove(cluster.context, move('vm:5', 'node2')).warnings,
+    [/node9/],
+    'no service moves to a node that does not exist',
+  );
+});
+
+t.test('a rule is checked before it is accepted', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:1', 1);
+  cluster.run('vm:2', 2);
+  const ruleAdd = { type: 'rule-add', id: 'pair', force: false } as const;
+  const together = {
+    ruleType: 'resource-affinity',
+    options: { affinity: 'positive', resources: ['1', 'vm:2'] },
+  } as const;
+  const planned = planRule(cluster.context, { ...ruleAdd, ...together });
+  t.same(planned.command, {
+    type: 'rule-set',
+    mode: 'add',
+    rule: { ...common, id: 'pair', type: 'resource-affinity', affinity: 'positive', resources: ['vm:1', 'vm:2'] },
+  });
+  cluster.apply(planned.command);
+  const apart = { ...together, options: { ...together.options, affinity: 'negative' } } as const;
+  const opposed = { ...ruleAdd, ...apart, id: 'q' };
+  t.throws(() => planRule(cluster.context, opposed), {
+    code: 'HF_CONFLICT',
+    message: /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]*$/,
+  });
+  t.ok(
+    planRule(cluster.context, { ...opposed, force: true }).warnings.length > 0,
+    'with force, the contradiction is only a warning',
+  );
+  t.same(
+    planRule(cluster.context, { ...opposed, options: { ...apart.options, disabled: true } }).command.type,
+    'rule-set',
+  );
+  const cases: readonly (readonly [() => unknown, string, RegExp])[] = [
+    [() => planRule(cluster.context, { ...ruleAdd, ...together }), 'HF_EXISTS', /already exists/],
+    [
+      () => planRule(cluster.context, { ...ruleAdd, id: 'x', ruleType: 'resource-affinity', options: {} }),
+      'HF_ARGUMENT',
+      /needs --affinity/,
+    ],
+    [
+      () =>
+        planRule(cluster.context, { ...ruleAdd, id: 'x', ruleType: 'node-affinity', options: { resources: ['vm:1'] } }),
+      'HF_CONFLICT',
+      /names no node/,
+    ],
+    [
+      () =>
+        planRule(cluster.context, { type: 'rule-set', id: 'pair', options: { strict: true }, unset: [], force: false }),
+      'HF_ARGUMENT',
+      /cannot have 'strict': only node-affinity rules can/,
+    ],
+    [
+      () =>
+        planRule(cluster.context, {
+          type: 'rule-set',
+          id: 'pair',
+          ruleType: 'node-affinity',
+          options: {},
+          unset: [],
+          force: false,
+        }),
+      'HF_ARGUMENT',
+      /is of type resource-affinity/,
+    ],
+    [
+      () => planRule(cluster.context, { type: 'rule-set', id: 'pair', options: {}, unset: ['affinity'], force: false }),
+      'HF_ARGUMENT',
+      /cannot unset 'affinity'/,
+    ],
+    [
+      () => planRule(cluster.context, { type: 'rule-set', id: 'pairs', options: {}, unset: [], force: false }),
+      'HF_NOT_FOUND',
+      /did you mean pair\?/,
+    ],
+    [
+      () => planRuleRemove(cluster.context, { type: 'rule-remove', id: 'constructor' }),
+      'HF_NOT_FOUND',
+      /no rule constructor/,
+    ],
+  ];
+  for (const [plan, code, message] of cases) t.throws(plan, { code, message });
+  const set = planRule(cluster.context, {
+    type: 'rule-set',
+    id: 'pair',
+    options: { comment: 'c' },
+    unset: [],
+    force: false,
+  });
+  t.match(set.command, { mode: 'set', rule: { resources: ['vm:1', 'vm:2'], affinity: 'positive', comment: 'c' } });
+});
+
+t.test('a change to a group keeps the settings that it does not name', async (t) => {
+  const cluster = new Cluster();
+  const nodes = [{ name: 'node1', priority: 0 }];
+  const group = { type: 'group-add', name: 'web', options: { nodes, restricted: true } } as const;
+  const added = planGroup(cluster.context, group);
+  t.match(added.command, { mode: 'add', group: { nodes, restricted: true, nofailback: false, comment: '' } });
+  cluster.apply(added.command);
+  const changed = planGroup(cluster.context, {
+    type: 'group-set',
+    name: 'web',
+    options: { comment: 'c' },
+    unset: ['restricted'],
+  });
+  t.match(changed.command, { mode: 'set', group: { nodes, restricted: false, comment: 'c' } });
+  const strange = planGroup(cluster.context, {
+    ...group,
+    name: 'h',
+    options: { nodes: [{ name: 'node9', priority: 1 }] },
+  });
+  t.match(strange.warnings, [/node9, which is no node of this cluster/]);
+  t.throws(() => planGroup(cluster.context, { ...group, options: {} }), {
+    code: 'HF_ARGUMENT',
+    message: /needs nodes/,
+  });
+  t.throws(() => planGroupRemove(cluster.context, { type: 'group-remove', name: 'webs' }), {
+    message: /did you mean web\?/,
+  });
+});
+
+t.test(
+  'changes to resources use full names, and a removal warns about rules that still name the resource',
+  async (t) => {
+    const cluster = new Cluster();
+    cluster.run('vm:1', 1);
+    cluster.run('vm:2', 2);
+    cluster.rule({ ...common, id: 'r', type: 'resource-affinity', affinity: 'negative', resources: ['vm:1', 'vm:2'] });
+    const { context } = cluster;
+    t.match(planRemove(context, { type: 'remove', sid: '1', purge: false }), {
+      command: { sid: 'vm:1', purge: false },
+      warnings: [/still named in these rules: r. --purge removes it there too/],
+    });
+    t.same(planRemove(context, { type: 'remove', sid: '1', purge: true }).warnings, []);
+    t.match(planStop(context, { type: 'stop', sid: '2', timeoutS: 5 }).command, { sid: 'vm:2', timeoutS: 5 });
+    const depends = await planSet(context, {
+      type: 'set',
+      sid: 'vm:2',
+      options: { requires: ['1', 'vm:1'] },
+      unset: ['group', 'failback'],
+    });
+    t.match(depends.command, { changes: { requires: ['vm:1'], group: null, failback: true } });
+    const added = await planAdd(context, { type: 'add', sid: 'vm:9', options: {}, node: 'node2' });
+    t.match(added.command, { nodeId: 2, agent: '', requested: 'started' }, 'a VM needs no resource agent');
+    await t.rejects(planAdd(context, { type: 'add', sid: 'vm:9', options: { after: ['vm:8'] } }), {
+      code: 'HF_NOT_FOUND',
+    });
+  },
+);
+
+t.test('maintenance and the confirmation that a machine is off are refused where they change nothing', async (t) => {
+  const cluster = new Cluster();
+  const maintenance = { type: 'maintenance', node: 'node2' } as const;
+  t.throws(() => planMaintenance(cluster.context, { ...maintenance, enabled: false }), { code: 'HF_EXISTS' });
+  cluster.apply(planMaintenance(cluster.context, { ...maintenance, enabled: true }).command);
+  t.equal(cluster.state.nodes[2]?.maintenance, true);
+  t.throws(() => planMaintenance(cluster.context, { ...maintenance, enabled: true }), { code: 'HF_EXISTS' });
+  const off = { type: 'confirm-off', node: 'node3' } as const;
+  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_CONFLICT', message: /node3 is online/ });
+  cluster.apply({ type: 'node-state', nodeId: 3, state: 'unknown' });
+  cluster.living.add(3);
+  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_CONFLICT', message: /its machine is on/ });
+  cluster.living.clear();
+  const { command } = planConfirmOff(cluster.context, off);
+  t.same(command, { type: 'node-fenced', nodeId: 3, bootId: 'b3', proof: 'operator' });
+  cluster.apply(command);
+  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_EXISTS' });
+});
+
+t.test('groups and rules can name a node whatever its name is', async (t) => {
+  const cluster = new Cluster(2);
+  cluster.run('vm:1', 1);
+  cluster.apply({ type: 'node-up', nodeId: 3, name: 'fd77::3', bootId: 'b3', fenceBoundMs: 60_000 });
+  const nodes = [{ name: 'fd77::3', priority: 2 }];
+  const group = planGroup(cluster.context, { type: 'group-add', name: 'g', options: { nodes } });
+  t.same(group.warnings, []);
+  t.ok(commandSchema.safeParse(group.command).success, 'agents of every version can read it');
+  cluster.apply(group.command);
+  const options = { resources: ['vm:1'], nodes, strict: true };
+  const rule = planRule(cluster.context, {
+    type: 'rule-add',
+    id: 'r',
+    ruleType: 'node-affinity',
+    options,
+    force: false,
+  });
+  t.same(rule.warnings, []);
+  cluster.apply(rule.command);
+  const { groups, rules } = cluster.state;
+  t.same(Object.values(groups).map(shownGroup), [{ ...groups.g, nodes }]);
+  t.match(Object.values(rules).map(shownRule), [{ nodes }]);
+  const { bundles } = compileRules(ruleInput(cluster.state, cluster.context.nodeNames));
+  t.same(bundles.get('vm:1')?.choice?.classes, [['fd77::3']]);
+});

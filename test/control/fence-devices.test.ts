@@ -1,0 +1,210 @@
+/** Carries out the requests of users about fence devices. */
+
+import t from 'tap';
+import {
+  planFenceAdd,
+  planFenceRemove,
+  planFenceSet,
+  planFenceValidate,
+} from '../../src/control/changes/fence-devices.js';
+import type { ChangeContext } from '../../src/control/changes/planned-change.js';
+import { blankRecord } from '../../src/core/log/log.js';
+import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
+import { apply } from '../../src/core/state/apply/apply.js';
+import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
+import { protocolVersion } from '../../src/core/versions.js';
+import type { FenceDevices, PoweredBy } from '../../src/ports/fence-devices.js';
+import { fenceDeviceStatus, fenceWarnings } from '../../src/status/fence-devices.js';
+import { add } from '../fixtures/core/add-resource.js';
+
+const someOptions: NodeOptions = {
+  incarnation: 'i',
+  bootId: 'm1.b',
+  startedMs: 0,
+  fenceBoundMs: 60_000,
+  watchdog: null,
+  protectionLabel: '',
+  refusal: null,
+  migratesLive: [],
+  aside: null,
+  pulseDisk: null,
+  protocol: protocolVersion,
+  selfResets: [],
+};
+const password = 'hunter2-secret';
+
+/** A cluster of three nodes, and a BMC that answers unless `problem` says otherwise. */
+class Cluster {
+  readonly state: ClusterState = emptyState();
+  readonly asked: PoweredBy[] = [];
+  problem: string | null = null;
+  #index = 0;
+
+  constructor() {
+    for (const nodeId of [1, 2, 3]) {
+      this.apply({ type: 'node-up', nodeId, name: `node${nodeId}`, bootId: `m${nodeId}.b`, fenceBoundMs: 60_000 });
+    }
+  }
+
+  apply(command: Command): void {
+    const result = apply(this.state, command, ++this.#index);
+    if (!result.ok) throw new Error(result.message);
+  }
+
+  get context(): ChangeContext {
+    const fenceDevices: FenceDevices = {
+      examine: async ({ parameters }) => ({ parameters: { lanplus: '1', ...parameters }, warnings: ['use cipher'] }),
+      run: async (device) => {
+        this.asked.push(device);
+        return this.problem === null ? { power: 'on' } : { problem: this.problem };
+      },
+    };
+    const asked = { quorumWithout: () => 'spare', isWitness: () => false };
+    return { state: this.state, fenceDevices, ...asked, isReal: true } as unknown as ChangeContext;
+  }
+
+  async add(node: string, level = 1, more: Record<string, string> = {}): Promise<readonly string[]> {
+    const parameters = { ip: `bmc-${node}`, password, ...more };
+    const mutation = { type: 'fence-add', node, level, agent: 'fence_ipmilan', parameters } as const;
+    const { command, warnings } = await planFenceAdd(this.context, mutation);
+    this.apply(command);
+    return warnings;
+  }
+
+  judge(id: string, machine: string | null, problem = ''): void {
+    this.apply({ type: 'fence-device-judged', ids: [id], machine, problem });
+  }
+
+  machineOf(id: string): string | null | undefined {
+    return this.state.fenceDevices?.[id]?.machine;
+  }
+}
+
+t.test('a new device is asked at once, and has to be validated', async (t) => {
+  const cluster = new Cluster();
+  t.strictSame(await cluster.add('node3'), [
+    'use cipher',
+    "it proves nothing yet: run 'holdfast fence validate node3'",
+  ]);
+  t.match(cluster.asked, [{ agent: 'fence_ipmilan', parameters: { ip: 'bmc-node3', lanplus: '1' } }]);
+  cluster.problem = 'does not answer: check its address';
+  t.match(
+    (await cluster.add('node3', 1, { ip: 'second' })).at(-1),
+    /^this node cannot use node3\/2, because it does not answer: /,
+  );
+  t.strictSame(Object.keys(cluster.state.fenceDevices ?? {}), ['node3/1', 'node3/2']);
+  await t.rejects(cluster.add('node9'), { code: 'HF_NOT_FOUND' });
+});
+
+t.test('only a change that may concern another machine needs a new validation', async (t) => {
+  const cluster = new Cluster();
+  await cluster.add('node3');
+  const change = async (parameters: Record<string, string>, unset: string[] = []) => {
+    cluster.judge('node3/1', 'm3');
+    const mutation = { type: 'fence-set', id: 'node3/1', parameters, unset } as const;
+    cluster.apply((await planFenceSet(cluster.context, mutation)).command);
+    return cluster.machineOf('node3/1');
+  };
+  t.equal(await change({ password: 'new', username: 'root', cipher: '3' }), 'm3');
+  t.equal(await change({ ip: 'other' }), null);
+  t.equal(await change({ ipport: '624' }), null);
+  t.equal(await change({}, ['ipport']), null);
+  await t.rejects(change({}, ['colour']), { code: 'HF_ARGUMENT', message: /node3\/1 has no parameter colour/ });
+  cluster.judge('node3/1', 'm3');
+  // The machine may have another power supply now.
+  await cluster.add('node3');
+  t.equal(cluster.machineOf('node3/1'), null);
+  cluster.judge('node3/1', 'm3');
+  await cluster.add('node3', 2);
+  t.equal(cluster.machineOf('node3/1'), 'm3');
+  t.throws(() => planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/9' }), { code: 'HF_NOT_FOUND' });
+  cluster.apply(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).command);
+  t.equal(cluster.machineOf('node3/1'), null);
+});
+
+t.test('adding the same device again changes nothing', async (t) => {
+  const cluster = new Cluster();
+  await cluster.add('node3');
+  cluster.judge('node3/1', 'm3');
+  const before = structuredClone(cluster.state.fenceDevices);
+  const device = { node: 'node3', level: 1, agent: 'fence_ipmilan', parameters: { password, ip: 'bmc-node3' } };
+  const again = await planFenceAdd(cluster.context, { type: 'fence-add', ...device });
+  t.match(again, { subject: 'node3/1', unchanged: true });
+  cluster.apply(again.command);
+  await t.rejects(cluster.add('node3', 1, { password: 'other' }), {
+    code: 'HF_EXISTS',
+    message: /'holdfast fence set node3\/1'$/,
+  });
+  t.strictSame(cluster.state.fenceDevices, before);
+});
+
+t.test('every change that ends a validation says so', async (t) => {
+  const cluster = new Cluster();
+  const lost = (warnings: readonly string[]) =>
+    warnings.flatMap((each) => /^(\S+) is no longer validated/.exec(each)?.[1] ?? []);
+  const set = async (parameters: Record<string, string>) =>
+    (await planFenceSet(cluster.context, { type: 'fence-set', id: 'node3/2', parameters, unset: [] })).warnings;
+  await cluster.add('node3');
+  cluster.judge('node3/1', 'm3');
+  t.strictSame(lost(await cluster.add('node3', 1, { ip: 'second' })), ['node3/1']);
+  for (const id of ['node3/1', 'node3/2']) cluster.judge(id, 'm3');
+  t.strictSame(lost(await cluster.add('node3', 2)), []);
+  t.strictSame(lost(await set({ password: 'new' })), []);
+  cluster.problem = 'does not answer: check its address';
+  t.strictSame(lost(await set({ ip: 'third' })), ['node3/1', 'node3/2']);
+  t.strictSame(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).warnings, [
+    "node3/1 is no longer validated, so it is not used: run 'holdfast fence validate node3'",
+  ]);
+});
+
+t.test('a node is switched off for a validation only if that costs nobody anything', async (t) => {
+  const cluster = new Cluster();
+  const validate = (node = 'node3') => planFenceValidate(cluster.context, { type: 'fence-validate', node });
+  t.throws(() => validate(), /node3 has no fence devices of level 1: add one/);
+  await cluster.add('node3', 2);
+  t.throws(() => validate(), /with its services: run 'holdfast maintenance enable node3' first/);
+  cluster.apply({ type: 'node-maintenance', nodeId: 3, enabled: true });
+  t.match(validate().command, { type: 'node-power', nodeId: 3, bootId: 'm3.b', phase: 'off', testedLevel: 2 });
+  const memo = { failedStarts: 0, failedNodeIds: [], maintenanceNodeId: null, failedMoves: 0 };
+  cluster.apply(add('vm:1'));
+  const expectUid = cluster.state.services['vm:1']?.uid ?? 0;
+  const place = { sid: 'vm:1', expectUid, state: 'started', nodeId: 3, targetId: null, memo, reason: '' } as const;
+  cluster.apply({ type: 'service-state', ...place });
+  t.throws(() => validate(), /vm:1 still runs on node3: wait until it has left/);
+  cluster.apply({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] });
+  cluster.apply({ type: 'node-state', nodeId: 2, state: 'unknown' });
+  t.throws(() => validate(), { code: 'HF_CONFLICT' });
+});
+
+t.test('people see which devices help, and nobody sees a password', async (t) => {
+  const cluster = new Cluster();
+  await cluster.add('node1');
+  await cluster.add('node2');
+  await cluster.add('node3');
+  cluster.judge('node2/1', 'm2');
+  cluster.judge('node3/1', null, 'node2 vanished when they switched off node3');
+  const record = { ...blankRecord(false), snapshot: { index: 1, state: cluster.state }, commitIndex: 1 };
+  const devices = fenceDeviceStatus(newNode(someOptions, record), null);
+  t.strictSame(
+    devices.map(({ id, state }) => [id, state]),
+    [
+      ['node1/1', 'new'],
+      ['node2/1', 'validated'],
+      ['node3/1', 'doubted'],
+    ],
+  );
+  t.notMatch(JSON.stringify(devices), password);
+  t.strictSame(fenceWarnings(devices), [
+    "the fence devices of node1 are not used, because they were not validated: run 'holdfast fence validate node1'",
+    "the fence device node3/1 is not used, because node2 vanished when they switched off node3: correct that, and run 'holdfast fence validate node3'",
+  ]);
+  const [first] = devices;
+  t.ok(first);
+  if (first === undefined) return;
+  const failing = {
+    ...first,
+    state: 'validated',
+    failures: [{ node: 'node2', problem: 'is silent: check it' }],
+  } as const;
+  t.strictSame(fenceWarnings([failing]), ['node2 cannot use the fence device node1/1, because it is silent: check it']);
+});

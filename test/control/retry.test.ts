@@ -1,0 +1,56 @@
+/** The second part of a retry, which must not leave a resource disabled without saying so. */
+
+import t from 'tap';
+import { finishRetry, planRetry } from '../../src/control/retry.js';
+import { HoldfastError } from '../../src/core/errors.js';
+import type { Command } from '../../src/core/state/cluster-state.js';
+import { world } from '../fixtures/agent/fake-ports.js';
+import { add } from '../fixtures/core/add-resource.js';
+
+const enable: Command = { type: 'resource-set', sid: 'ocf:web', changes: { requested: 'started' }, unset: [] };
+
+/** A resource in error whose requests are answered as the test wants. */
+async function broken(answer: (command: Command) => Promise<number>) {
+  const { agent, driver, settle } = world();
+  await settle();
+  driver.startFailure = 'no disk';
+  agent.request(add('ocf:web', { maxRelocate: 0 })).catch(() => undefined);
+  await settle();
+  const asked: Command[] = [];
+  const request = (command: Command): Promise<number> => {
+    asked.push(command);
+    return answer(command);
+  };
+  const { node } = agent;
+  t.equal(node.log.committed.services['ocf:web']?.state, 'error');
+  return { node, request, asked, subscribe: (listener: () => void) => agent.subscribe(listener) };
+}
+
+t.test('a resource that cannot be enabled again is said to be disabled', async (t) => {
+  const agent = await broken(() => Promise.reject(new HoldfastError('HF_NO_QUORUM', 'there is no quorum')));
+  await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
+    code: 'HF_OUTCOME_UNKNOWN',
+    message: /is disabled now, and may stay so, .* \(there is no quorum\): run 'holdfast enable ocf:web'$/,
+  });
+});
+
+t.test('a resource whose error is not cleared is enabled again all the same', async (t) => {
+  const agent = await broken(() => Promise.resolve(9));
+  await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
+    code: 'HF_CONFLICT',
+    message: /ocf:web is still in error, because node1 has not stopped what may be left of it/,
+  });
+  t.same(agent.asked, [enable]);
+});
+
+t.test('a disabled resource is not started by a retry', async (t) => {
+  const { node } = await broken(() => Promise.resolve(9));
+  const { services, ...rest } = node.log.committed;
+  const web = services['ocf:web'];
+  if (web === undefined) throw new Error('there is no ocf:web');
+  const context = { state: { ...rest, services: { 'ocf:web': { ...web, requested: 'disabled' as const } } } };
+  t.throws(() => planRetry(context, { type: 'retry', sid: 'ocf:web' }), {
+    code: 'HF_CONFLICT',
+    message: /is disabled, .*: run 'holdfast enable ocf:web'/,
+  });
+});

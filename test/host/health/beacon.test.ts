@@ -1,0 +1,195 @@
+/** Beacons between nodes whose bridges are connected by a switch. */
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createConnection, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { BeaconClient } from '../../../src/host/health/beacon-client.js';
+import { createHostClock } from '../../../src/host/os/machine.js';
+import { loadNative } from '../../../src/host/os/native.js';
+import { beaconProgram, GuestNode, Switch } from '../../fixtures/host/guest-wire.js';
+import { until } from '../../fixtures/host/heartbeat-disks.js';
+import { spawnTied } from '../../fixtures/host/namespaces.js';
+import { needsRoot } from '../../fixtures/needs-root.js';
+
+const { bootMs } = createHostClock(loadNative());
+
+async function threeNodes(t: Test) {
+  const hub = await Switch.start(t);
+  const nodes = [await GuestNode.start(t, 1, hub), await GuestNode.start(t, 2, hub), await GuestNode.start(t, 3, hub)];
+  return { hub, nodes };
+}
+
+/** Returns whether each node hears all others of the list from now on. */
+function hearEachOther(nodes: readonly GuestNode[]): Promise<boolean> {
+  const sinceMs = bootMs();
+  return until(() => {
+    const heard = nodes.map((node) => [...(node.look()?.heardMs.values() ?? [])].filter((ms) => ms > sinceMs));
+    return heard.every(({ length }) => length === nodes.length - 1);
+  });
+}
+
+/** Returns the pairs `LISTENER<SENDER` of which something is heard during three intervals. */
+async function heardPairs(nodes: readonly GuestNode[]): Promise<string[]> {
+  // What was sent before may still be on its way.
+  await sleep(1_000);
+  const sinceMs = bootMs();
+  await sleep(3_500);
+  return nodes.flatMap((node) =>
+    [...(node.look()?.heardMs ?? [])].flatMap(([id, heardMs]) => (heardMs > sinceMs ? [`${node.nodeId}<${id}`] : [])),
+  );
+}
+
+t.test('nodes hear each other until a cable or the switch fails', needsRoot, async (t) => {
+  const { hub, nodes } = await threeNodes(t);
+  const [one, two, three] = nodes as [GuestNode, GuestNode, GuestNode];
+  const uplinks = (hasCarrier: boolean) => [{ name: 'uplink', hasCarrier }];
+  t.ok(await hearEachOther(nodes));
+  t.match(one.look(), { bridge: 'br0', exists: true, uplinks: uplinks(true) });
+  t.strictSame([...(one.look()?.heardMs.keys() ?? [])].sort(), [2, 3], 'a node does not hear itself');
+
+  hub.run('ip link set port1 down');
+  t.ok(await until(() => one.look()?.uplinks[0]?.hasCarrier === false));
+  t.equal(one.bridgeCarrier, '1', 'the guest keeps the bridge up');
+  t.strictSame(await heardPairs(nodes), ['2<3', '3<2']);
+  hub.run('ip link set port1 up');
+  t.ok(await hearEachOther(nodes));
+
+  hub.run('ip link set port1 nomaster');
+  t.strictSame(await heardPairs(nodes), ['2<3', '3<2'], 'the switch forwards nothing from and to one port');
+  hub.run('ip link set port1 master br0 && for i in 1 2 3; do ip link set port$i type bridge_slave isolated on; done');
+  t.strictSame(await heardPairs(nodes), [], 'the switch forwards nothing at all');
+  for (const node of nodes) t.match(node.look()?.uplinks, uplinks(true), 'but all carriers are up');
+  hub.run('for i in 1 2 3; do ip link set port$i type bridge_slave isolated off; done');
+  t.ok(await hearEachOther(nodes));
+
+  one.run('ip link del br0');
+  one.makeBridge();
+  t.ok(await hearEachOther(nodes), 'a bridge that was made again between two looks');
+  two.run('ip link del br0');
+  t.ok(await until(() => two.look()?.exists === false));
+  t.strictSame(await heardPairs([one, three]), ['1<3', '3<1']);
+  two.makeBridge();
+  t.ok(await hearEachOther(nodes), 'a bridge that was away for some time');
+  t.strictSame([one.problems, two.problems, three.problems], [[], [], []]);
+});
+
+// ---- strange packets ----
+
+interface Packet {
+  readonly nodeId: number;
+  readonly clusterName?: string;
+  readonly version?: number;
+  readonly bridge?: string;
+  readonly to?: string;
+  /** The header of a VLAN. */
+  readonly tag?: string;
+}
+
+/** The name as the agent tells it to the program, without a key. */
+function hashOf(clusterName: string): string {
+  return createHash('sha256').update(`${clusterName}\0`).digest('hex').slice(0, 32);
+}
+
+/** Returns a beacon of a released agent. */
+function packetOf({ nodeId, clusterName = 'office', version = 0x48464201, bridge = 'br0', to, tag }: Packet): Buffer {
+  const numbers = Buffer.alloc(8);
+  numbers.writeUInt32BE(version);
+  numbers.writeUInt32BE(nodeId, 4);
+  const head = Buffer.from(`${to ?? 'ffffffffffff'}020000000001${tag ?? ''}88b5`, 'hex');
+  return Buffer.concat([head, numbers, Buffer.from(hashOf(clusterName)), Buffer.from(bridge.padEnd(16, '\0'))]);
+}
+
+t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN are heard', needsRoot, async (t) => {
+  const hub = await Switch.start(t);
+  const one = await GuestNode.start(t, 1, hub);
+  const stranger = await GuestNode.start(t, 2, hub, 'home');
+  one.unsignedNodeIds = stranger.unsignedNodeIds = [1, 11, 12, 13, 14, 15, 16, 17, 18, 99];
+  one.look();
+  stranger.look();
+  const packets = [
+    packetOf({ nodeId: 1 }),
+    packetOf({ nodeId: 11, clusterName: 'home' }),
+    packetOf({ nodeId: 12, version: 0x48464202 }),
+    packetOf({ nodeId: 13, bridge: 'br1' }),
+    packetOf({ nodeId: 14, bridge: 'br0x' }),
+    packetOf({ nodeId: 15, tag: '81000005' }),
+    packetOf({ nodeId: 16, to: '020000000002' }),
+    packetOf({ nodeId: 17 }).subarray(0, -1),
+    packetOf({ nodeId: 18 }).subarray(0, 20),
+    // Its agent is not known to be an old one.
+    packetOf({ nodeId: 19 }),
+    packetOf({ nodeId: 99 }),
+  ];
+  const heardBy = (node: GuestNode) => [...(node.look()?.heardMs.keys() ?? [])].sort();
+  // The first packets may come before the programs listen.
+  await hub.send(packets, 5);
+  t.ok(await until(() => heardBy(one).includes(99) && heardBy(stranger).includes(11)));
+  t.strictSame(heardBy(one), [99]);
+  t.strictSame(heardBy(stranger), [11]);
+});
+
+t.test('many nodes send fewer beacons, and a flood does not reach the agent', needsRoot, async (t) => {
+  const hub = await Switch.start(t);
+  const one = await GuestNode.start(t, 1, hub);
+  const two = await GuestNode.start(t, 2, hub);
+  t.ok(await hearEachOther([one, two]));
+  const lines: number[] = [];
+  const times = new Set<number>();
+  // The node gets another client in the place of its own, which shows each line.
+  two.networks.close();
+  const client = new BeaconClient(
+    two.socket,
+    { nodeId: 2, cluster: hashOf('office'), key: null },
+    {
+      onProblem: () => undefined,
+      onBeacon: (_bridge, nodeId, heardMs) => {
+        lines.push(nodeId);
+        if (nodeId === 1) times.add(heardMs);
+      },
+    },
+  );
+  t.teardown(() => client.close());
+  const ids = Array.from({ length: 6_000 }, (_, i) => i);
+  const lane = { bridge: 'br0', vlan: null, port: 'uplink', source: two.addressOf('uplink'), sentTag: 0 };
+  client.watch([{ ...lane, heardTags: [0, 0] }], ids);
+  one.unsignedNodeIds = ids;
+  one.look();
+  t.ok(await until(() => times.size > 0));
+  const crowd = Array.from({ length: 50 }, (_, i) => packetOf({ nodeId: 100 + i }));
+  await hub.send(crowd, 2);
+  const before = times.size;
+  await hub.send(crowd, 8);
+  // With 52 nodes, each sends a beacon every 6.5 s.
+  t.ok(times.size - before <= 2, `${times.size - before} beacons in 8 s`);
+
+  lines.length = 0;
+  const startMs = bootMs();
+  await hub.send(Array.from({ length: 5_000 }, (_, i) => packetOf({ nodeId: 1_000 + i })));
+  await sleep(1_000);
+  const intervals = 2 + Math.floor((bootMs() - startMs) / 1_000);
+  t.ok(lines.length > 0 && lines.length <= 64 * intervals, `${lines.length} lines`);
+});
+
+// ---- the connection ----
+
+t.test('the program ends with the connection that systemd gives it', needsRoot, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-beacon-'));
+  const server = createServer().listen(join(directory, 'socket'));
+  t.teardown(() => {
+    server.close();
+    rmSync(directory, { recursive: true });
+  });
+  await once(server, 'listening');
+  const passed = createConnection(String(server.address()));
+  const [agent] = (await once(server, 'connection')) as [Socket];
+  const program = spawnTied(['unshare', '--net', beaconProgram], [passed, 'inherit', 'inherit']);
+  passed.destroy();
+  t.equal(String((await once(agent, 'data'))[0]), 'ready\n');
+  agent.end();
+  t.strictSame(await once(program, 'exit'), [0, null]);
+});

@@ -1,0 +1,418 @@
+/** The news that people get in a simulated cluster. A machine that was reset stays off until it is switched on. */
+
+import t from 'tap';
+import { transition } from '../../src/core/manager/round.js';
+import { News } from '../../src/notify/notifications.js';
+import type { Notification } from '../../src/ports/notifier.js';
+import type { HostedAgent } from '../../src/sim/world/agent.js';
+import type { SimNode } from '../../src/sim/world/node.js';
+import type { World } from '../../src/sim/world/world.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { newWorld } from '../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../fixtures/sim/simulated-status.js';
+
+interface Sent extends Notification {
+  readonly atMs: number;
+}
+
+/** Gives each agent its news, as the daemon does. Returns the messages that all of them send. */
+function messagesOf(world: World): Sent[] {
+  const sent: Sent[] = [];
+  const known = new Set<HostedAgent>();
+  const attach = (): void => {
+    for (const node of world.nodes) {
+      if (node.agent === null || known.has(node.agent)) continue;
+      known.add(node.agent);
+      newsOf(world, node, node.agent, sent).start();
+    }
+    world.after(100, attach);
+  };
+  attach();
+  return sent;
+}
+
+/** The time at which each trouble began that the incidents got, by id. */
+const beginnings = new Map<string, number>();
+
+function newsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): News {
+  return new News({
+    agent,
+    status: () => statusOf(host),
+    notifier: {
+      send: (notification) => void sent.push({ ...notification, atMs: world.nowMs }),
+      test: async () => [],
+    },
+    incidents: {
+      noteTrouble: ({ id, status }, beganMs) => void (status === 'problem' && beginnings.set(id, beganMs)),
+      endTroublesOf: () => undefined,
+    },
+    clock: {
+      bootMs: () => world.nowMs,
+      wallMs: () => world.nowMs,
+      after: (delayMs, run) => {
+        const event = world.after(delayMs, () => host.agent === agent && run());
+        return () => world.cancel(event);
+      },
+    },
+    log: {
+      error: (_detail, text) => {
+        throw new Error(text);
+      },
+    },
+  });
+}
+
+/** Nodes with a fence bound of 60 s, and resources on all of them. */
+async function cluster(resources: number, nodes = 3, hasPulseDisk = false) {
+  const options = { fenceBoundMs: 60_000, offAfterResetMs: null, hasPulseDisk, watchesSupplies: true };
+  const world = newWorld({ seed: 5, nodes, options });
+  const sent = messagesOf(world);
+  await world.run(5_000);
+  const sids = Array.from({ length: resources }, (_, i) => `vm:${i + 1}`);
+  for (const sid of sids) world.request('node1', add(sid, { maxRelocate: 0 })).catch(() => undefined);
+  await world.run(100_000);
+  return { world, sent };
+}
+
+const inShort = ({ status, event, title }: Notification): string => `${status} ${event}: ${title}`;
+
+t.test('the death of a node with many resources gives three messages, whether it led or not', async (t) => {
+  for (const name of ['node1', 'node3']) {
+    const { world, sent } = await cluster(30);
+    t.strictSame(sent, [], 'nothing is told while all is well');
+    const node = world.node(name);
+    const lost = [...node.running].sort();
+    t.ok(lost.length >= 5, `${lost.length} resources run on ${name}`);
+    const diedMs = world.nowMs;
+    node.powerOff();
+    await world.runFor(30_000);
+    const [first] = sent;
+    t.match(first, { status: 'problem', event: 'node-lost', node: name, title: `${name} is lost` });
+    t.match(
+      first?.text,
+      /^node\d is lost\.\nThe other nodes do not hear it any more\. Other nodes start its resources in about 4\d s, when it must have been reset: vm:/,
+    );
+    t.strictSame([...(first?.resources ?? [])].sort(), lost);
+    t.ok((first?.atMs ?? 0) - diedMs < 20_000);
+    await world.runFor(90_000);
+    node.powerOn();
+    await world.runFor(60_000);
+    t.strictSame(sent.map(inShort), [
+      `problem node-lost: ${name} is lost`,
+      `info node-fenced: ${name} must have been reset by now, and its resources run again`,
+      `solved node-lost: ${name} is back`,
+    ]);
+    t.equal(sent[2]?.id, first?.id, 'the good news have the id of the bad news');
+  }
+});
+
+t.test('resources that do not run again are named with the reason, and so is their return', async (t) => {
+  const { world, sent } = await cluster(9);
+  const node = world.node('node3');
+  const [broken = '', slow = ''] = [...node.running];
+  let isBroken = true;
+  world.setBehaviour(broken, {
+    fault: ({ operation }) => (operation === 'start' && isBroken ? { kind: 'fail' } : null),
+  });
+  world.setBehaviour(slow, { startMs: [200_000, 200_000] });
+  node.powerOff();
+  await world.runFor(230_000);
+  t.strictSame(sent.map(inShort), [
+    'problem node-lost: node3 is lost',
+    'problem node-fenced: node3 must have been reset by now, and 2 of its 3 resources do not run again',
+  ]);
+  const lines = sent[1]?.text.split('\n') ?? [];
+  t.ok(
+    lines.some((line) => line.startsWith(`${broken} on node`) && line.includes('tried on')),
+    lines.join('; '),
+  );
+  t.ok(lines.includes(`${slow}: starting`), lines.join('; '));
+  isBroken = false;
+  const change = (requested: 'disabled' | 'started') =>
+    world
+      .request('node1', { type: 'resource-set', sid: broken, changes: { requested }, unset: [] })
+      .catch(() => undefined);
+  void change('disabled');
+  await world.runFor(5_000);
+  void change('started');
+  await world.runFor(120_000);
+  t.equal(sent.length, 3);
+  t.match(sent[2], { status: 'solved', event: 'node-fenced', id: sent[1]?.id, title: /^vm:\d and vm:\d run again$/ });
+});
+
+t.test('if the agent that has to tell dies, the next leader tells, with the same id', async (t) => {
+  const { world, sent } = await cluster(3, 5);
+  world.node('node5').powerOff();
+  // The leader dies after it has told about node5. Its message may not have left the machine.
+  await world.runUntil(() => sent.length > 0, world.nowMs + 30_000);
+  t.equal(sent[0]?.sender, 'node1');
+  world.node('node1').killAgent(2_000);
+  await world.runFor(8_000);
+  t.strictSame(
+    sent.map(({ sender, id }) => [sender, id]),
+    [
+      ['node1', sent[0]?.id],
+      ['node2', sent[0]?.id],
+    ],
+  );
+  // The agent that comes back leads again, but it knows nothing of node5. So node2 goes on.
+  await world.runFor(20_000);
+  t.equal(world.leader()?.name, 'node1');
+  world.node('node5').powerOn();
+  await world.runFor(30_000);
+  t.ok(sent.slice(2).every(({ sender }) => sender === 'node2'));
+  t.match(sent.at(-1), { status: 'solved', title: 'node5 is back', id: sent[0]?.id });
+});
+
+t.test('restarts, orderly shutdowns and announced work call nobody', async (t) => {
+  const { world, sent } = await cluster(6);
+  world.node('node2').endAgent(3_000);
+  await world.runFor(30_000);
+  world.node('node3').shutDown('poweroff');
+  await world.runFor(120_000);
+  world.node('node3').powerOn();
+  await world.runFor(30_000);
+  await Promise.all([
+    world.request('node1', { type: 'node-maintenance', nodeId: 2, enabled: true }),
+    world.runFor(60_000),
+  ]);
+  world.node('node2').powerOff();
+  await world.runFor(120_000);
+  t.strictSame(sent, []);
+});
+
+t.test('resources that fail together are told about together', async (t) => {
+  const { world, sent } = await cluster(6);
+  let isBroken = true;
+  for (const sid of ['vm:1', 'vm:2', 'vm:3']) {
+    world.setBehaviour(sid, {
+      fault: ({ operation }) => (operation === 'start' && isBroken ? { kind: 'fail' } : null),
+    });
+    world.where(sid)[0]?.setRunning(sid, false);
+  }
+  await world.runFor(60_000);
+  t.strictSame(sent.map(inShort), ['problem resource-error: vm:1, vm:2 and vm:3 are in error']);
+  await world.runFor(1_200_000);
+  t.equal(sent.length, 1, 'their next attempts are no news');
+  isBroken = false;
+  await world.runFor(300_000);
+  t.strictSame(sent.slice(1).map(inShort), ['solved resource-error: vm:1, vm:2 and vm:3 run again']);
+});
+
+t.test('a node without quorum says so itself', async (t) => {
+  const { world, sent } = await cluster(3);
+  world.networkOff('node2');
+  await world.runFor(25_000);
+  const own = sent.filter(({ sender }) => sender === 'node2');
+  t.match(own, [
+    { status: 'problem', event: 'no-quorum', title: 'node2 has no quorum', text: /it is reset in \d\d s/ },
+  ]);
+  world.networkOn('node2');
+  await world.runFor(20_000);
+  t.match(sent.filter(({ sender }) => sender === 'node2').slice(1), [{ status: 'solved', id: own[0]?.id }]);
+});
+
+t.test('one node tells that large packets are lost, which sizes pass, and when that is over', async (t) => {
+  const { world, sent } = await cluster(3);
+  const narrow = (isNarrow: boolean): void => {
+    world.network.setNarrow(null, isNarrow);
+    world.network.changed();
+  };
+  narrow(true);
+  await world.runFor(150_000);
+  t.match(sent, [
+    { sender: 'node1', status: 'problem', event: 'mtu-mismatch', text: /packets of 9000 bytes .* 1500 bytes pass/ },
+  ]);
+  t.equal(sent.length, 1);
+  narrow(false);
+  await world.runFor(20_000);
+  t.match(sent.slice(1), [{ status: 'solved', id: sent[0]?.id }]);
+});
+
+t.test('one node tells that nothing can be decided for a minute, with the reason', async (t) => {
+  const { world, sent } = await cluster(0);
+  // Corosync has quorum, and the agents have none.
+  for (const name of ['node2', 'node3']) world.node(name).killAgent();
+  await world.runFor(50_000);
+  t.strictSame(sent, []);
+  await world.runFor(30_000);
+  t.match(sent, [{ sender: 'node1', status: 'problem', event: 'no-decisions', text: /too few votes/ }]);
+  for (const name of ['node2', 'node3']) world.node(name).startAgent();
+  await world.runFor(20_000);
+  t.match(sent.slice(1), [{ status: 'solved', title: 'The cluster decides again', id: sent[0]?.id }]);
+});
+
+t.test('a node whose watchdog has gone says so itself', async (t) => {
+  const { world, sent } = await cluster(3);
+  const { watchdog } = world.node('node2');
+  if (watchdog === null) throw new Error('node2 has no watchdog');
+  watchdog.trouble = 'gone';
+  await world.runFor(60_000);
+  watchdog.trouble = null;
+  await world.runFor(60_000);
+  t.match(sent, [
+    { sender: 'node2', status: 'problem', title: 'node2 is not protected by its watchdog', text: /there is no device/ },
+    { sender: 'node2', status: 'solved', title: 'node2 is protected by its watchdog again', id: sent[0]?.id },
+  ]);
+});
+
+t.test('if no watchdog resets a lost node, the operator is told how to go on', async (t) => {
+  const { world, sent } = await cluster(3);
+  const node = world.node('node2');
+  if (node.watchdog === null) throw new Error('node2 has no watchdog');
+  node.watchdog.trouble = 'gone';
+  node.resetWorks = false;
+  await world.runFor(30_000);
+  world.networkOff('node2');
+  await world.runFor(30_000);
+  const told = sent.find(({ event }) => event === 'node-lost');
+  t.match(told?.text, /cannot start elsewhere before it is back: vm:\d\. .* 'holdfast confirm-off node2 --yes'/);
+});
+
+t.test('a node that is cut off is not confused with one that was shut down', async (t) => {
+  const { world, sent } = await cluster(9, 3, true);
+  const there = [...world.node(3).running].sort();
+  world.partition([[1, 2], [3]]);
+  await world.runFor(50_000);
+  t.strictSame(sent.map(inShort), [
+    'problem node-lost: node3 is lost',
+    'info node-fenced: node3 is cut off from the others, and its resources run again',
+  ]);
+  t.match(sent[0]?.text, /It is cut off from them, and has stopped its resources, so that they start elsewhere now\.$/);
+  t.strictSame([...(sent[1]?.resources ?? [])].sort(), there);
+  world.heal();
+  await world.runFor(60_000);
+  t.equal(sent.map(inShort)[2], 'solved node-lost: node3 is back');
+
+  sent.length = 0;
+  world.node(2).shutDown('reboot', 20_000);
+  await world.runFor(120_000);
+  t.strictSame(sent, [], 'nobody is called because of an orderly shutdown');
+});
+
+t.test('a node that is cut off and keeps its services is not said to be reset', async (t) => {
+  const { world, sent } = await cluster(3, 3, true);
+  const change = { type: 'options-set', changes: { isolated: 'keep' } } as const;
+  await Promise.all([world.request('node1', change), world.runFor(10_000)]);
+  world.partition([[1, 2], [3]]);
+  await world.runFor(90_000);
+  const told = sent.filter(({ event }) => event !== 'no-quorum');
+  t.strictSame(told.map(inShort), ['problem node-lost: node3 is lost']);
+  t.match(told[0]?.text, /It is cut off from them, and goes on with its resources, which nobody can move: vm:\d\.$/);
+});
+
+t.test('without any network, one node tells people that the services go on', async (t) => {
+  const { world, sent } = await cluster(3, 3, true);
+  world.node(1).powerOff();
+  await world.runFor(200_000);
+  sent.length = 0;
+  const failedMs = world.nowMs;
+  world.partition([]);
+  await world.runFor(90_000);
+  t.strictSame(sent.map(inShort), ['problem no-decisions: No node reaches another over the network']);
+  t.equal(sent[0]?.sender, 'node2', 'the first one that lives');
+  const beganMs = beginnings.get(sent[0]?.id ?? '') ?? 0;
+  t.ok(Math.abs(beganMs - failedMs) < 3_000, `the incident begins ${beganMs - failedMs} ms after the failure`);
+  t.match(sent[0]?.text, /^NO NETWORK between the nodes for \d\d s\. The pulse disk keeps the services running/m);
+  world.setPulseDisk([1, 2, 3], { hangs: true });
+  await world.runFor(20_000);
+  t.notOk(
+    sent.some(({ status }) => status === 'solved'),
+    'a failure of the disk does not end it',
+  );
+  world.setPulseDisk([1, 2, 3], null);
+  world.heal();
+  await world.runFor(30_000);
+  t.ok(sent.some(({ status, title }) => status === 'solved' && title === 'The cluster decides again'));
+});
+
+t.test('a node tells when it loses storage or a network, and when they are back', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(20_000);
+  world.supplies.setUplink(2, 'works');
+  await world.runFor(60_000);
+  t.same(sent, [], 'somebody has changed a cable');
+  const fromMs = world.nowMs;
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  await world.runFor(100_000);
+  world.node(3).killAgent(1_000);
+  await world.runFor(100_000);
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(30_000);
+  const id = sent[0]?.id ?? '';
+  t.equal(sent.length, 2);
+  t.match(sent, [
+    { event: 'supply-lost', status: 'problem', title: 'node1 cannot use the storage /srv/a', resources: ['vm:1'] },
+    { event: 'supply-lost', status: 'solved', id },
+  ]);
+  t.ok(Math.abs((beginnings.get(id) ?? 0) - fromMs) < 15_000, 'it is an incident, dated by reports every 10 s');
+});
+
+t.test('a second copy is an incident, even if it is stopped within a second', async (t) => {
+  const { world, sent } = await cluster(1);
+  const fromMs = world.nowMs;
+  world.node(3).setRunning('vm:1', true);
+  await world.runFor(1_500);
+  const title = 'vm:1 ran on both node1 and node3; the copy on node3 was stopped: check its data';
+  t.match(sent[0], { event: 'resource-duplicate', status: 'problem', node: 'node3', resources: ['vm:1'], title });
+  await world.runFor(60_000);
+  const id = sent[0]?.id ?? '';
+  t.equal(sent.length, 2);
+  t.match(sent[1], { status: 'solved', id });
+  t.ok(Math.abs((beginnings.get(id) ?? 0) - fromMs) < 500, 'it is an incident');
+});
+
+t.test('second copies that are found together share one alert, which lasts until the last is stopped', async (t) => {
+  const { world, sent } = await cluster(6);
+  const sids = [...world.node(1).running];
+  const [stuck = ''] = sids;
+  world.setBehaviour(stuck, { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
+  for (const sid of sids) world.node(3).setRunning(sid, true);
+  await world.runFor(60_000);
+  t.equal(sent.length, 1);
+  t.ok(sids.length > 1);
+  t.same(sent[0]?.resources.toSorted(), sids.toSorted());
+  world.setBehaviour(stuck, null);
+  await world.runFor(15_000);
+  t.same(
+    sent.map(({ status }) => status),
+    ['problem', 'solved'],
+  );
+});
+
+t.test('a resource whose state stays unknown is an incident', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.setBehaviour('vm:1', { fault: () => ({ kind: 'unbegun' }) });
+  await world.runFor(50_000);
+  t.same(sent, [], 'a restart of libvirtd is no news');
+  await world.runFor(30_000);
+  t.match(sent, [{ event: 'resource-unknown', status: 'problem', node: 'node1', resources: ['vm:1'] }]);
+  t.ok(beginnings.has(sent[0]?.id ?? ''));
+  world.setBehaviour('vm:1', null);
+  await world.runFor(10_000);
+  t.match(sent[1], { status: 'solved', id: sent[0]?.id });
+});
+
+t.test('a VM that is adopted on another node is no second copy', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.node(1).setRunning('vm:1', false);
+  world.node(3).setRunning('vm:1', true);
+  await world.runFor(60_000);
+  t.equal(world.state.services['vm:1']?.nodeId, 3);
+  t.same(sent, []);
+});
+
+t.test('a VM that may run on a node that cannot be asked is an incident', async (t) => {
+  const { world, sent } = await cluster(1);
+  world.node(3).killAgent();
+  await world.runFor(30_000);
+  sent.length = 0;
+  world.node(1).setRunning('vm:1', false);
+  const service = world.state.services['vm:1'];
+  if (service === undefined) throw new Error('vm:1 was not added');
+  world.leader()?.agent?.decide([transition(service, 'request_stop', 1, '', { memo: { hasVanished: true } })]);
+  await world.runFor(90_000);
+  t.match(sent, [{ event: 'resource-unknown', resources: ['vm:1'], text: /migrated to node3/ }]);
+  t.equal(sent.length, 1);
+});

@@ -1,0 +1,174 @@
+/** Each check of the random runs raises its alarm when the world breaks its promise, and stays quiet when it does not. */
+
+import t from 'tap';
+import type { Command } from '../../../src/core/state/cluster-state.js';
+import { type Fault, FaultInjection } from '../../../src/sim/faults.js';
+import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
+import { Checker } from '../../../src/sim/invariants/checker.js';
+import type { WorldOptions } from '../../../src/sim/world/options.js';
+import { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+
+/** A calm cluster with vm:1 on its last node. */
+async function checked(count: number, options: Partial<WorldOptions> = {}) {
+  const world: World = new World({
+    seed: 1,
+    nodes: Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}` })),
+    observer: {
+      committed: (entry, result) => checker.noteCommit(entry, result),
+      sent: (message) => checker.noteMessage(message),
+      shot: (shot) => checker.power.noteShot(shot),
+    },
+    ...options,
+  });
+  const ask = (command: Command): void => void world.request(1, command);
+  const injection = new FaultInjection(world, (_, command) => ask(command));
+  const checker: Checker = new Checker(world, injection);
+  /** Returns the rule that is broken by then. */
+  const run = async (seconds: number): Promise<string | undefined> => {
+    for (let i = 0; i < seconds; i++) {
+      await world.runFor(1_000);
+      checker.check();
+    }
+    return checker.verdict.violation?.rule;
+  };
+  const inject = (fault: Fault): void => {
+    injection.inject(fault);
+    checker.noteFault(fault);
+  };
+  const reset = (nodeId: number): string | undefined => {
+    const { name: node, bootId } = world.node(nodeId);
+    const resources = { ran: [], unstopped: [], obstructed: [], forSid: null };
+    checker.noteReset({ nodeId, node, bootId, why: 'planted', atMs: world.nowMs, sincePetMs: 0, ...resources });
+    return checker.verdict.violation?.rule;
+  };
+  await run(5);
+  ask({ ...add('vm:1'), nodeId: count });
+  await run(25);
+  return { world, checker, ask, run, inject, reset };
+}
+
+const withBmcs = { initial: recordWithDevices() };
+const forEver = [1e9, 1e9] as const;
+
+t.test('a failover has to happen while the node is still off', async (t) => {
+  const well = await checked(3);
+  well.inject({ kind: 'power-off', nodes: [3] });
+  t.equal(await well.run(200), undefined);
+  t.ok(well.checker.verdict.proofs.has('takeover'));
+
+  const { world, inject, run } = await checked(3);
+  world.setBehaviour('vm:1', { startMs: forEver });
+  inject({ kind: 'power-off', nodes: [3] });
+  t.equal(await run(65), undefined, 'not before the promised time');
+  t.equal(await run(15), 'no-failover');
+});
+
+t.test('the time that a start waits for one of the workers that max_workers allows does not count', async (t) => {
+  const { world, ask, inject, run } = await checked(3);
+  ask({ type: 'options-set', changes: { maxWorkers: 1 } });
+  ask({ type: 'node-maintenance', nodeId: 2, enabled: true });
+  world.setBehaviour('vm:1', { startMs: forEver });
+  world.setBehaviour('vm:2', { startMs: [30_000, 30_000] });
+  await run(1);
+  inject({ kind: 'power-off', nodes: [3] });
+  await run(50);
+  ask(add('vm:2'));
+  t.equal(await run(30), undefined);
+  t.equal(await run(20), 'no-failover');
+});
+
+t.test('the survivor of two nodes is held to the same promises while the quorum device votes for it', async (t) => {
+  const { world, inject, run } = await checked(2, { deviceVotes: 1 });
+  world.setBehaviour('vm:1', { startMs: forEver });
+  inject({ kind: 'power-off', nodes: [2] });
+  t.equal(await run(90), 'no-failover');
+
+  for (const up of [true, false]) {
+    const { inject, run, reset } = await checked(2, { deviceVotes: 1 });
+    inject({ kind: 'power-off', nodes: [2] });
+    await run(70);
+    inject({ kind: 'device', up });
+    t.equal(reset(1), up ? 'reset-healthy' : undefined);
+  }
+});
+
+t.test('a healthy quorum has to commit beside a sick node', async (t) => {
+  for (const lossRate of [0, 1]) {
+    const { world, inject, run } = await checked(3);
+    inject({ kind: 'disk-full', node: 3, full: true });
+    world.setNetworkOptions({ lossRate });
+    t.equal(await run(110), lossRate === 1 ? 'undecided' : undefined);
+  }
+});
+
+t.test('a healthy node must not be reset because another one has no agent', async (t) => {
+  for (const isRival of [false, true]) {
+    const { checker, inject, run, reset } = await checked(4);
+    inject({ kind: 'kill-agent', node: 1, restartMs: null });
+    if (isRival) inject({ kind: 'cut', from: 1, to: 3, oneWay: false });
+    await run(70);
+    checker.verdict.violation = null;
+    t.equal(reset(3), isRival ? undefined : 'reset-healthy');
+    t.equal(checker.verdict.excuses.has('agentless-rival'), isRival, 'the excuse is counted');
+  }
+});
+
+t.test('an isolated node must not be reset while it has the heartbeat disk', async (t) => {
+  for (const hasPulseDisk of [true, false]) {
+    const { inject, run, reset } = await checked(3, { hasPulseDisk });
+    await run(40);
+    inject({ kind: 'cable', node: 3, plugged: false });
+    await run(20);
+    t.equal(reset(3), hasPulseDisk ? 'reset-healthy' : undefined);
+  }
+});
+
+t.test('a working BMC has to prove a lost node dead long before the watchdog does', async (t) => {
+  const well = await checked(3, withBmcs);
+  well.inject({ kind: 'cable', node: 3, plugged: false });
+  t.equal(await well.run(300), undefined);
+  t.ok(well.checker.verdict.exercised.has('no-power-off'));
+
+  const fenceDevices = {
+    examine: () => new Promise<never>(() => undefined),
+    run: () => new Promise<never>(() => undefined),
+  };
+  const { inject, run } = await checked(3, { ...withBmcs, portsOf: () => ({ fenceDevices }) });
+  inject({ kind: 'cable', node: 3, plugged: false });
+  t.equal(await run(20), 'no-power-off');
+});
+
+t.test('a node that can be heard must not be powered off', async (t) => {
+  const { checker } = await checked(3, withBmcs);
+  checker.power.noteShot({ by: 'node1', target: 'node3' });
+  t.match(checker.verdict.violation, { rule: 'shot-alive', text: /can hear it/ });
+});
+
+t.test('a node that a BMC has powered off must not stay off, unless it is in maintenance', async (t) => {
+  for (const enabled of [false, true]) {
+    const { world, ask, run } = await checked(3, withBmcs);
+    ask({ type: 'node-maintenance', nodeId: 2, enabled });
+    await run(1);
+    world.node(2).holdOff();
+    t.equal(await run(200), enabled ? undefined : 'left-off');
+  }
+});
+
+t.test('a node in maintenance must not be powered on', async (t) => {
+  const { checker, ask, run } = await checked(3, withBmcs);
+  const powerOn = (): void => checker.power.notePowerOn({ by: 'node1', target: 'node2' });
+  powerOn();
+  ask({ type: 'node-maintenance', nodeId: 2, enabled: true });
+  t.equal(await run(10), undefined);
+  powerOn();
+  t.equal(await run(0), 'powered-on-wrongly');
+});
+
+t.test('a VM has to leave a node that has lost its storage', async (t) => {
+  for (const watchesSupplies of [true, false]) {
+    const { inject, run } = await checked(3, { watchesSupplies });
+    inject({ kind: 'storage', node: 3, name: '/srv/a', how: 'fails' });
+    t.equal(await run(130), watchesSupplies ? undefined : 'no-evacuation');
+  }
+});

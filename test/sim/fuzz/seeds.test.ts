@@ -1,0 +1,53 @@
+import t from 'tap';
+import { runPlan } from '../../../src/sim/fuzz/run.js';
+import { swarmPlan } from '../../../src/sim/fuzz/swarm.js';
+
+t.test('random faults break no rule', async (t) => {
+  for (let seed = 700_000; seed < 700_120; seed++) {
+    const { violation } = await runPlan(swarmPlan(seed));
+    t.equal(violation?.rule, undefined, `seed ${seed}: ${violation?.text ?? 'no violation'}`);
+  }
+});
+
+t.test('a node that is cut off again just as it rejoins hands over before its lease ends', async (t) => {
+  // It takes a window of some milliseconds, which this seed hits.
+  const { violation } = await runPlan(swarmPlan(5_266_030));
+  t.equal(violation, null);
+});
+
+t.test('a node keeps a short lease when a booting node with a bad link takes its place in the ring', async (t) => {
+  // Corosync has to form that ring before the agent of the booting node runs.
+  const { violation } = await runPlan(swarmPlan(5_436_895));
+  t.equal(violation, null);
+});
+
+t.test('a node that is outside the view keeps its lease while the next view waits for the quorum device', async (t) => {
+  const { violation } = await runPlan(swarmPlan(5_418_992));
+  t.equal(violation, null);
+});
+
+t.test(
+  'a VM without storage is evacuated to a node that cannot stop another one, if that is all there is',
+  async (t) => {
+    const { violation } = await runPlan(swarmPlan(102_491));
+    t.equal(violation, null);
+  },
+);
+
+t.test('no VM is evacuated to a node that has never heard a beacon while another node hears them', async (t) => {
+  const { violation } = await runPlan(swarmPlan(110_265));
+  t.equal(violation, null);
+});
+
+const stackSeeds = {
+  10641: 'a leader takes no acknowledgement from a node that has a forced log',
+  2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',
+  51454: 'a killed dependant is recognised after an agent restart',
+};
+
+for (const [seed, promise] of Object.entries(stackSeeds)) {
+  t.test(promise, async (t) => {
+    const { violation } = await runPlan(swarmPlan(Number(seed), { workload: 'stack' }));
+    t.equal(violation, null);
+  });
+}

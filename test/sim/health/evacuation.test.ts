@@ -1,0 +1,460 @@
+import t from 'tap';
+import type { Command } from '../../../src/core/state/cluster-state.js';
+import type { ClusterOptions } from '../../../src/core/state/settings.js';
+import type { StorageState } from '../../../src/sim/world/health.js';
+import type { WorldOptions } from '../../../src/sim/world/options.js';
+import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { prefer, restrict, together } from '../../fixtures/core/placement-world.js';
+import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
+
+async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3, more: Partial<WorldOptions> = {}) {
+  const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }), ...more };
+  const all = await clusterWithService({ seed: 1, nodes, options }, 1);
+  const { world } = all;
+  await Promise.all([world.request('node1', { type: 'options-set', changes: { uselessNodes } }), world.runFor(20_000)]);
+  return all;
+}
+
+async function ask(world: World, command: Command): Promise<void> {
+  await Promise.all([world.request('node1', command), world.runFor(10_000)]);
+}
+
+/** Returns the seconds after which `vm:1` runs on another node than node1, and which one that is; null: it stays. */
+async function leaves({ world }: Awaited<ReturnType<typeof cluster>>, withinS: number) {
+  const fromMs = world.nowMs;
+  const hasLeft = (): boolean => world.where('vm:1').some(({ nodeId }) => nodeId !== 1);
+  const left = await world.runUntil(hasLeft, fromMs + withinS * 1_000);
+  await world.runFor(5_000);
+  return left ? Math.round((world.nowMs - 5_000 - fromMs) / 1_000) : null;
+}
+
+t.test('a machine that its storage has paused goes on elsewhere within a minute', async (t) => {
+  const all = await cluster('move');
+  all.world.supplies.setStorage(1, '/srv/a', 'fails');
+  const s = await leaves(all, 300);
+  t.ok(s !== null && s <= 55, `${s} s`);
+  t.same([...all.world.supplies.suspended.keys()], [], 'its new node has let it go on');
+  t.same(all.world.violations, []);
+});
+
+t.test('a machine whose storage hangs is killed, and starts elsewhere when nothing of it can be written', async (t) => {
+  for (const [how, isKillable] of [
+    ['hangs', true],
+    ['sticks', false],
+  ] as const satisfies readonly (readonly [StorageState, boolean])[]) {
+    const all = await cluster('all');
+    all.world.supplies.setStorage(1, '/srv/a', how);
+    const s = await leaves(all, 900);
+    t.ok(s !== null && s >= 120 + (isKillable ? 120 : 0) && s <= 600, `${how}: ${s} s`);
+    t.equal(all.world.resets.length, isKillable ? 0 : 1, 'its node is reset only if the machine cannot be killed');
+    t.same(all.world.violations, []);
+  }
+  const careful = await cluster('move');
+  careful.world.supplies.setStorage(1, '/srv/a', 'hangs');
+  t.equal(await leaves(careful, 900), null);
+});
+
+t.test('a machine leaves a node whose uplink was pulled, or whose switch port forwards nothing', async (t) => {
+  for (const how of ['unplugged', 'mute'] as const) {
+    const all = await cluster('move');
+    all.world.supplies.setUplink(1, how);
+    const s = await leaves(all, 300);
+    t.ok(s !== null && s <= 60, `${how}: ${s} s`);
+  }
+  const pair = await cluster('move', 2);
+  pair.world.supplies.setUplink(1, 'mute');
+  t.equal(await leaves(pair, 300), null, 'two nodes cannot tell on which side the fault is');
+  pair.world.supplies.setUplink(1, 'unplugged');
+  t.not(await leaves(pair, 300), null);
+});
+
+t.test('nothing moves, and no node is reset, if all nodes have the trouble', async (t) => {
+  for (const how of ['fails', 'hangs', 'sticks'] as const) {
+    const all = await cluster('all');
+    for (const nodeId of [1, 2, 3]) all.world.supplies.setStorage(nodeId, '/srv/a', how);
+    t.equal(await leaves(all, 900), null, how);
+    t.same(all.world.resets, []);
+    // The nodes find out one after the other that it is back.
+    for (const nodeId of [3, 2, 1]) {
+      all.world.supplies.setStorage(nodeId, '/srv/a', 'works');
+      await all.world.runFor(2_000);
+    }
+    t.equal(await leaves(all, 120), null);
+  }
+});
+
+t.test('a paused machine goes on elsewhere although the agent of its old node ends while it moves', async (t) => {
+  const { world, host } = await cluster('move');
+  world.setBehaviour('vm:1', { migrateMs: [8_000, 8_000] });
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.ok(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 120_000));
+  await world.runFor(3_000);
+  host.killAgent(1_000);
+  await world.runFor(120_000);
+  t.same(
+    world.where('vm:1').map(({ nodeId }) => nodeId),
+    [2],
+  );
+  t.same([...world.supplies.suspended.keys()], []);
+});
+
+t.test('a node is not reset for a machine that ends because its storage is back', async (t) => {
+  const { world } = await cluster('all');
+  await ask(world, { ...add('vm:2'), nodeId: 1 });
+  world.setBehaviour('vm:2', { migrateMs: [60_000, 60_000] });
+  world.supplies.setStorage(1, '/srv/a', 'sticks');
+  const isInError = (): boolean => Object.values(world.state.services).some(({ state }) => state === 'error');
+  t.ok(await world.runUntil(isInError, world.nowMs + 300_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(300_000);
+  t.same(world.resets, []);
+  t.equal(world.where('vm:1').length, 1);
+});
+
+t.test('a paused machine goes on although it arrives while its new node looks for it', async (t) => {
+  const all = await cluster('move');
+  all.world.setBehaviour('vm:1', { monitorMs: [8_000, 8_000] });
+  all.world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.not(await leaves(all, 300), null);
+  await all.world.runFor(30_000);
+  t.same([...all.world.supplies.suspended.keys()], []);
+});
+
+t.test('a machine that somebody has paused stays paused on a node that once expected it', async (t) => {
+  const all = await cluster('move', 2);
+  const { world } = all;
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.failedMoves === 1, world.nowMs + 120_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(60_000);
+  world.setBehaviour('vm:1', null);
+  world.supplies.suspended.set('vm:1', { isAttended: true });
+  world.supplies.setUplink(1, 'unplugged');
+  t.not(await leaves(all, 300), null);
+  t.same([...world.supplies.suspended.keys()], ['vm:1']);
+});
+
+t.test('a machine tries another node if its move to the first one fails', async (t) => {
+  const all = await cluster('move');
+  all.world.setBehaviour('vm:1', { fault: ({ targetId }) => (targetId === 2 ? { kind: 'fail' } : null) });
+  all.world.supplies.setUplink(1, 'unplugged');
+  await leaves(all, 120);
+  t.same(idsOf(all.world.where('vm:1')), [3]);
+});
+
+t.test('the last node with a carrier is no better if it was cut off before the others', async (t) => {
+  for (const wasCutOff of [true, false]) {
+    const all = await cluster('move');
+    if (wasCutOff) all.world.supplies.setUplink(3, 'mute');
+    await all.world.runFor(100_000);
+    for (const nodeId of [1, 2]) all.world.supplies.setUplink(nodeId, 'unplugged');
+    await leaves(all, 120);
+    t.same(idsOf(all.world.where('vm:1')), [wasCutOff ? 1 : 3]);
+  }
+});
+
+t.test('a machine can leave again after an hour, whoever leads by then', async (t) => {
+  const { world, host } = await cluster('move');
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(3_600_000);
+  host.killAgent(1_000);
+  await world.runFor(30_000);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(90_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a move to a node whose storage hangs is dropped, even if somebody has asked for it', async (t) => {
+  const all = await cluster('move');
+  all.world.supplies.setStorage(2, '/srv/a', 'hangs');
+  await all.world.runFor(60_000);
+  await ask(all.world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
+  t.equal(await leaves(all, 60), null);
+  t.match(all.world.trueLog.at(-1)?.command, { reason: 'node2 cannot read the storage of vm:1' });
+});
+
+t.test('a stopped machine starts on its old node without a network only if it may use no other', async (t) => {
+  for (const isBound of [false, true]) {
+    const { world } = await cluster('tell');
+    if (isBound) await ask(world, { type: 'rule-set', mode: 'add', rule: restrict('home', ['vm:1'], 'node1') });
+    await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'stopped' }, unset: [] });
+    world.supplies.setUplink(1, 'unplugged');
+    await world.runFor(60_000);
+    await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' }, unset: [] });
+    t.same(idsOf(world.where('vm:1')), [isBound ? 1 : 2]);
+  }
+});
+
+t.test('the status of every node says that a machine is paused', async (t) => {
+  const { world } = await cluster('tell');
+  const shown = async () => {
+    await world.runFor(25_000);
+    const { services, warnings } = statusOf(world.node(3));
+    return [services[0]?.detail, ...warnings.map(({ text }) => text).filter((text) => text.includes('paused'))];
+  };
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.same(await shown(), [
+    'paused by an error of its storage',
+    "an error of the storage has paused vm:1 on node1: repair the storage, or make room on it; if vm:1 stays paused after that, it needs 'holdfast stop vm:1 0' and 'holdfast start vm:1'",
+  ]);
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  t.same(await shown(), [null]);
+  world.supplies.suspended.set('vm:1', { isAttended: true });
+  t.same(await shown(), ['paused']);
+});
+
+t.test('a node that has just booted tells of its dead network before a machine is sent there', async (t) => {
+  for (const how of ['unplugged', 'mute'] as const) {
+    const all = await cluster('all');
+    const { world } = all;
+    world.node(2).powerOff();
+    world.supplies.setUplink(2, how);
+    for (const nodeId of [1, 3]) world.supplies.setStorage(nodeId, '/srv/a', 'fails');
+    await world.runFor(60_000);
+    world.node(2).powerOn();
+    t.equal(await leaves(all, 120), null, how);
+  }
+});
+
+t.test('a machine returns to a node that has just booted only if its storage and its network work there', async (t) => {
+  for (const how of ['works', 'hangs', 'unplugged', 'mute'] as const) {
+    const { world, host } = await cluster('move');
+    await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+    host.powerOff();
+    if (how === 'hangs') world.supplies.setStorage(1, '/srv/a', how);
+    else world.supplies.setUplink(1, how);
+    await world.runFor(90_000);
+    t.same(idsOf(world.where('vm:1')), [2]);
+    host.powerOn();
+    const isLeaving = (): boolean => world.state.services['vm:1']?.targetId === 1;
+    const withinMs = how === 'works' ? 40_000 : 600_000;
+    t.equal(await world.runUntil(isLeaving, world.nowMs + withinMs), how === 'works', how);
+  }
+});
+
+t.test('a machine without a network does not return to a node that has just booted without its storage', async (t) => {
+  const { world, host } = await cluster('tell');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  host.powerOff();
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  await world.runFor(90_000);
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(60_000);
+  host.powerOn();
+  t.notOk(await world.runUntil(() => world.state.services['vm:1']?.targetId === 1, world.nowMs + 120_000));
+});
+
+t.test('a machine that has to leave uses a node whose storage has failed recently, if there is no other', async (t) => {
+  for (const [recovered, targetId] of [
+    [[2], 3],
+    [[2, 3], 2],
+  ] as const) {
+    const { world } = await cluster('move');
+    for (const how of ['hangs', 'works'] as const) {
+      for (const nodeId of recovered) world.supplies.setStorage(nodeId, '/srv/a', how);
+      await world.runFor(60_000);
+    }
+    await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    t.same(idsOf(world.where('vm:1')), [targetId]);
+  }
+});
+
+t.test('a machine stays away for an hour from a node that was reset for it', async (t) => {
+  // The node is declared fenced before it is back, so its new boot starts without a record of failures.
+  const { world } = await cluster('all', 3, { offAfterResetMs: [90_000, 90_000] });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  world.supplies.setStorage(1, '/srv/a', 'sticks');
+  t.ok(await world.runUntil(() => world.resets.length > 0, world.nowMs + 600_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(3_000_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  await world.runFor(900_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a node is not reset for a machine whose storage is back after a second stop has failed', async (t) => {
+  const { world } = await cluster('all');
+  const isIn = (state: string) => (): boolean => world.state.services['vm:1']?.state === state;
+  world.supplies.setStorage(1, '/srv/a', 'sticks');
+  t.ok(await world.runUntil(isIn('relocate'), world.nowMs + 300_000));
+  // No node is reset while another one is missing.
+  world.node(3).powerOff();
+  for (const state of ['request_stop', 'error']) t.ok(await world.runUntil(isIn(state), world.nowMs + 300_000));
+  world.supplies.setStorage(1, '/srv/a', 'works');
+  await world.runFor(15_000);
+  world.node(3).powerOn();
+  await world.runFor(300_000);
+  t.same(world.resets, []);
+  t.equal(world.where('vm:1').length, 1);
+});
+
+t.test('a killed machine starts on another node if its target has become useless meanwhile', async (t) => {
+  const { world } = await cluster('all');
+  world.supplies.setStorage(1, '/srv/a', 'hangs');
+  t.ok(await world.runUntil(() => world.state.services['vm:1']?.targetId === 2, world.nowMs + 300_000));
+  world.supplies.setUplink(2, 'unplugged');
+  await world.runFor(200_000);
+  t.same(idsOf(world.where('vm:1')), [3]);
+});
+
+t.test('the hour after a move goes on while another node restarts', async (t) => {
+  const { world } = await cluster('move');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(3_000_000);
+  t.same(idsOf(world.where('vm:1')), [2]);
+  world.node(3).endAgent(1_000);
+  await world.runFor(700_000);
+  t.same(idsOf(world.where('vm:1')), [1]);
+});
+
+t.test('a paused machine no longer counts as paused when nobody looks at it', async (t) => {
+  const { world } = await cluster('tell');
+  const isSaid = (): boolean => statusOf(world.node(3)).warnings.some(({ text }) => text.includes('paused'));
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  await world.runFor(25_000);
+  t.ok(isSaid());
+  await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] });
+  await world.runFor(15_000);
+  t.notOk(isSaid());
+});
+
+// ---- services that a rule keeps together ----
+
+/** `vm:1` and its mate run on node1. */
+async function clusterWithMate(uselessNodes: ClusterOptions['uselessNodes'], mate: string) {
+  const { world, host } = await cluster(uselessNodes);
+  await ask(world, { ...add(mate), nodeId: 1 });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', mate) });
+  return { world, host, places: () => ['vm:1', mate].flatMap((sid) => idsOf(world.where(sid))) };
+}
+
+t.test('a machine returns to a mate that could not leave only when the trouble is over', async (t) => {
+  const { world, places } = await clusterWithMate('move', 'vm:2');
+  world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setUplink(1, 'unplugged');
+  t.ok(await world.runUntil(() => places()[0] === 2, world.nowMs + 90_000));
+  t.notOk(await world.runUntil(() => places()[0] !== 2, world.nowMs + 600_000));
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(60_000);
+  t.same(places(), [1, 1]);
+});
+
+t.test('mates avoid a node that lacks what one of them needs', async (t) => {
+  for (const why of ['maintenance', 'loss']) {
+    const { world, host, places } = await clusterWithMate('move', 'vm:2');
+    world.supplies.setStorage(2, '/srv/b', 'hangs');
+    await world.runFor(60_000);
+    if (why === 'loss') host.powerOff();
+    else await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    await world.runFor(90_000);
+    t.same(places(), [3, 3], why);
+    t.notOk(world.trueLog.some(({ command }) => command.type === 'service-state' && command.nodeId === 2));
+  }
+});
+
+t.test('a mate that cannot move live is stopped for the move only with useless-nodes=all', async (t) => {
+  for (const word of ['move', 'all'] as const) {
+    const { world, places } = await clusterWithMate(word, 'ct:2');
+    world.supplies.setStorage(1, '/srv/a', 'fails');
+    await world.runFor(120_000);
+    t.same(places(), word === 'all' ? [2, 2] : [1, 1]);
+  }
+});
+
+t.test('a machine joins its mate on the node that they prefer, although it has just left there', async (t) => {
+  const { world, places } = await clusterWithMate('move', 'vm:2');
+  await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1', 'vm:2'], 'node1') });
+  world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.supplies.setUplink(1, 'unplugged');
+  await world.runFor(90_000);
+  t.same(places(), [2, 1]);
+  world.supplies.setUplink(1, 'works');
+  await world.runFor(120_000);
+  t.same(places(), [1, 1]);
+});
+
+t.test('a paused VM whose live migrations fail has another way out', async (t) => {
+  for (const option of ['move', 'all'] as const) {
+    const { world } = await cluster(option);
+    world.resources.setBehaviour('vm:1', {
+      fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail', detail: 'the last flush failed' } : null),
+    });
+    const service = () => world.state.services['vm:1'];
+    world.supplies.setStorage(1, '/srv/a', 'fails');
+    await world.runFor(110_000);
+    t.match(service(), { nodeId: 1, failedMoves: /^[1-9]/ }, 'the storage may still come back');
+    const warnings = statusOf(world.node(3)).warnings.map(({ text }) => text);
+    t.match(
+      warnings.join('\n'),
+      /paused vm:1 on node1, and its live migration has failed.*'holdfast relocate vm:1 NODE'/,
+    );
+    await world.runFor(400_000);
+    t.equal(service()?.nodeId === 1, option === 'move', `with ${option}`);
+    if (option === 'all') t.match(service(), { state: 'started', running: true, rescue: 'kill' });
+  }
+});
+
+t.test('an evacuation goes by the current state of the networks, not by the last periodic report', async (t) => {
+  // With all switch ports mute and node1 unplugged, node2 looks better: it is the last one with a carrier.
+  const prepare = async () => {
+    const all = await cluster('move', 2);
+    for (const nodeId of [1, 2]) all.world.supplies.setUplink(nodeId, 'mute');
+    await all.world.runFor(60_000);
+    all.world.supplies.setUplink(1, 'unplugged');
+    return all;
+  };
+  const { world: undisturbed } = await prepare();
+  t.ok(await undisturbed.runUntil(() => undisturbed.state.services['vm:1']?.state === 'migrate', 300_000));
+  for (const [nodeId, state] of [
+    [2, 'unplugged'],
+    [1, 'mute'],
+  ] as const) {
+    const all = await prepare();
+    await all.world.run(undisturbed.nowMs - 2_500);
+    all.world.supplies.setUplink(nodeId, state);
+    t.equal(await leaves(all, 60), null, `node${nodeId} is ${state} just before the decision`);
+  }
+});
+
+t.test('a VM does not follow a mate to a node whose storage hangs', async (t) => {
+  const { world, host } = await cluster('tell');
+  await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  world.setBehaviour('ct:2', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 1 ? { kind: 'fail' } : null),
+  });
+  await ask(world, { ...add('ct:2'), nodeId: 1, requested: 'stopped' });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ct:2') });
+  await ask(world, { type: 'resource-set', sid: 'ct:2', changes: { requested: 'started' }, unset: [] });
+  world.supplies.setStorage(2, '/srv/a', 'hangs');
+  await world.runFor(60_000);
+  t.same(idsOf(world.where('ct:2')), [2]);
+  t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 300_000));
+});
+
+for (const apartMs of [0, 30_000])
+  t.test(
+    `a new node gets no running VM before it has tried that VM's storage: it joins after ${apartMs} ms`,
+    async (t) => {
+      const { world, host } = await cluster('tell');
+      world.node(3).powerOff();
+      await world.runFor(10_000);
+      world.node(3).disk.record = null;
+      world.supplies.setStorage(3, '/srv/a', 'fails');
+      await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node3') });
+      world.networkOff(3);
+      world.node(3).powerOn();
+      await world.runFor(apartMs);
+      world.networkOn(3);
+      t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 100_000));
+    },
+  );

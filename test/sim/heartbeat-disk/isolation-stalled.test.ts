@@ -1,0 +1,196 @@
+/** A node is cut off, and something else goes wrong before it has handed over. With a heartbeat disk, it is never reset. */
+
+import t from 'tap';
+import { stallOf } from '../../../src/core/node/progress.js';
+import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
+
+async function keepingCluster(): Promise<World> {
+  const world = await clusterAtHome(1);
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
+    world.runFor(1_000),
+  ]);
+  return world;
+}
+
+const secondFaults: Readonly<Record<string, (world: World) => void>> = {
+  'lose their network': (world) => world.networkOff(2),
+  'cannot store their view': (world) => Object.assign(world.node(1).disk, { full: true }),
+};
+for (const [name, strike] of Object.entries(secondFaults))
+  t.test(`the others ${name}, so the node keeps its resources`, async (t) => {
+    const world = await clusterAtHome(1);
+    world.networkOff(3);
+    await until(world, 'node1 leaves it out', () => {
+      return world.node(1).agent?.node.cluster?.replica.leadership?.members.length === 2;
+    });
+    await until(world, 'corosync orders that', () => world.node(1).corosync.outgoing.length === 0);
+    strike(world);
+    await world.runFor(120_000);
+    t.strictSame(lostIn(world), []);
+    t.ok(world.nodes.every(isAtHome));
+    t.strictSame(world.violations, []);
+  });
+
+t.test('a leader that has lost its partner and waits for the quorum device sees no progress', async (t) => {
+  const world = await clusterAtHome(1, 2, { deviceVotes: 1, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 });
+  world.node(2).powerOff();
+  await world.runFor(45_000);
+  const node = world.node(1).agent?.node;
+  t.equal(node?.cluster && stallOf(node, node.cluster)?.cause, 'no-commit');
+  await world.runFor(90_000);
+  t.equal(node?.cluster && stallOf(node, node.cluster), null);
+});
+
+t.test('a resource whose start has failed is stopped for the hand-over', async (t) => {
+  const world = await clusterAtHome(1);
+  const halfStarted = { kind: 'fail', half: true } as const;
+  world.setBehaviour('vm:3', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 3 ? halfStarted : null),
+  });
+  await Promise.all([
+    world.request('node1', { type: 'resource-set', sid: 'vm:3', changes: { maxRestart: 0 }, unset: [] }),
+    world.runFor(1_000),
+  ]);
+  world.node(3).setRunning('vm:3', false);
+  await until(world, 'it is being started again', () => {
+    return [...(world.node(3).agent?.node.cluster?.lrm.operations.values() ?? [])].some(
+      (each) => each.operation === 'start',
+    );
+  });
+  world.networkOff(3);
+  await world.runFor(120_000);
+  t.strictSame(lostIn(world), []);
+  t.equal(world.where('vm:3').length, 1);
+  t.notOk(isAtHome(world.node(3)));
+});
+
+t.test('the target of a migration hands over once the leader says that nothing arrives', async (t) => {
+  const world = await clusterAtHome(1);
+  world.setBehaviour('vm:1', { migrateMs: [15_000, 15_000] });
+  world.request('node1', { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
+  await world.runFor(2_000);
+  world.networkOff(3);
+  await world.runFor(120_000);
+  t.strictSame(lostIn(world), []);
+  t.notOk(isAtHome(world.node(3)));
+  t.strictSame(world.violations, []);
+});
+
+t.test('with isolated=keep, a node is not kept if its new agent may not start what is down', async (t) => {
+  const world = await keepingCluster();
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.node(3).killAgent(500);
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(world.violations, []);
+});
+
+t.test('with isolated=keep, a node is not kept once its new agent has stopped the resources', async (t) => {
+  const world = await keepingCluster();
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.node(3).killAgent(500);
+  await world.runFor(10_000);
+  world.pulseDisk?.behave(3, { writeMs: 12_000 });
+  await until(world, 'a slow disk makes it stop', () => !isAtHome(world.node(3)));
+  world.pulseDisk?.behave(3, null);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+});
+
+t.test('with isolated=keep, a node hands over when it gives up restarting a resource', async (t) => {
+  const world = await keepingCluster();
+  world.networkOff(3);
+  await world.runFor(30_000);
+  world.setBehaviour('vm:3', {
+    fault: ({ operation, nodeId }) => (operation === 'start' && nodeId === 3 ? { kind: 'fail' } : null),
+  });
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(lostIn(world), []);
+});
+
+t.test('with isolated=keep, a node that never hears of a new resource hands over', async (t) => {
+  const world = await keepingCluster();
+  world.request('node1', { ...add('vm:9'), nodeId: 3 }).catch(() => undefined);
+  await until(world, 'vm:9 is assigned', () => world.state.services['vm:9']?.state === 'started');
+  world.networkOff(3);
+  await world.runFor(90_000);
+  t.equal(world.where('vm:9').length, 1);
+  t.equal(world.where('vm:3').length, 1);
+  t.strictSame(lostIn(world), []);
+  t.strictSame(world.violations, []);
+});
+
+t.test('a restarted agent keeps no node before it has caught up in a view', async (t) => {
+  const world = await keepingCluster();
+  const isGranted = (nodeId: number) => world.node(2).agent?.node.cluster?.grants.lastGrantMs.has(nodeId);
+  world.networkOff(3);
+  await world.runFor(30_000);
+  t.ok(isGranted(3));
+  world.networkOff(2);
+  world.node(2).killAgent(300);
+  await world.runFor(10_000);
+  t.strictSame([isGranted(1), isGranted(3)], [true, false], 'its predecessor may have reported the silence of node3');
+});
+
+t.test('an idle node that never hears of its new resource hands over', async (t) => {
+  const world = await clusterAtHome(1);
+  const set = (requested: 'started' | 'stopped') =>
+    world.request('node1', { type: 'resource-set', sid: 'vm:3', changes: { requested }, unset: [] });
+  await Promise.all([set('stopped'), world.runFor(30_000)]);
+  set('started').catch(() => undefined);
+  const isAssigning = (): boolean =>
+    world.node(1).disk.record?.entries.at(-1)?.command.type === 'service-state' &&
+    world.state.services['vm:3']?.state === 'request_start' &&
+    world.node(1).agent?.node.log.record.entries.some(({ index }) => index > world.node(1).commitIndex) === true;
+  await until(world, 'vm:3 is being assigned', isAssigning);
+  world.networkOff(3);
+  t.ok(((await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY) < 25, 'without the takeover time');
+  t.match(world.trueLog.find(({ command }) => command.type === 'node-released')?.command, { nodeId: 3 });
+  t.strictSame(world.violations, []);
+});
+
+t.test('an agent that was restarted during a network outage hands over', async (t) => {
+  const world = await clusterAtHome(1);
+  await restartWhileCutOff(world);
+  await world.runFor(180_000);
+  t.strictSame(lostIn(world), []);
+  t.notOk(isAtHome(world.node(3)));
+  t.equal(world.where('vm:3').length, 1);
+  world.node(3).shutDown('poweroff');
+  await world.runFor(60_000);
+  t.strictSame(lostIn(world), [3], 'a shutdown does not hang: the agent ends with the watchdog armed');
+  t.strictSame(world.violations, []);
+});
+
+t.test('a restarted agent self-fences if its store lacks a resource that runs there', async (t) => {
+  const world = await clusterAtHome(1);
+  world.node(3).disk.full = true;
+  await Promise.all([world.request('node1', { ...add('vm:9'), nodeId: 3 }), world.runFor(10_000)]);
+  t.ok(world.node(3).running.has('vm:9'));
+  await restartWhileCutOff(world);
+  await until(world, 'it has stopped what it knows', () => !isAtHome(world.node(3)));
+  await world.runFor(5_000);
+  t.match(JSON.stringify(statusOf(world.node(3)).warnings), /It stops its services now/);
+  await world.runFor(180_000);
+  t.strictSame(lostIn(world), [3]);
+  t.equal(world.where('vm:9').length, 1);
+  t.strictSame(world.violations, []);
+});
+
+/** The agent of node3 restarts while the switch is off. Then the other nodes get their network back. */
+async function restartWhileCutOff(world: World): Promise<void> {
+  for (const nodeId of [1, 2, 3]) world.networkOff(nodeId);
+  await world.runFor(20_000);
+  world.node(3).killAgent(300);
+  await world.runFor(20_000);
+  for (const nodeId of [1, 2]) world.networkOn(nodeId);
+}

@@ -1,0 +1,271 @@
+/** Timeouts, delays, workers, crashes and memory. */
+
+import t from 'tap';
+import { stableNodeMs } from '../../../src/core/manager/services/crashes.js';
+import { apply } from '../../../src/core/state/apply/apply.js';
+import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
+import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
+
+const onNode1 = (command: Command & { type: 'resource-add' }): Command => ({ ...command, nodeId: 1 });
+const sized = (sid: string, gib: number, priority = 0) => add(sid, { memoryMiB: gib * 1_024, priority });
+const runningCount = (world: World): number => world.nodes.reduce((sum, { running }) => sum + running.size, 0);
+
+t.test('a dependant waits for the start delay', async (t) => {
+  const { world } = await clusterWith([add('vm:db', { startDelayS: 60 }), add('vm:app', { after: ['vm:db'] })]);
+  t.equal(hostsOf(world, 'vm:db', 'vm:app'), '1 -');
+  t.match(detailOf(world, 'vm:app'), /starts after vm:db/);
+  await world.runFor(45_000);
+  t.equal(runningCount(world), 2);
+});
+
+t.test('max-booting lets VMs boot two at a time, by priority, and other resources at once', async (t) => {
+  const vms = [1, 2, 3, 4, 5].map((n) => add(`vm:${n}`, { priority: n }));
+  const { world } = await clusterWith([{ type: 'options-set', changes: { maxBooting: 2 } }, add('ct:1'), ...vms]);
+  await world.runFor(120_000);
+  for (const node of world.nodes) node.powerOff();
+  for (const node of world.nodes) node.powerOn();
+  await world.runFor(25_000);
+  t.match(hostsOf(world, 'ct:1', ...vms.map(({ sid }) => sid)), /^\d - - - \d \d$/);
+  await world.runFor(35_000);
+  t.equal(runningCount(world), 5);
+  await world.runFor(35_000);
+  t.equal(runningCount(world), 6);
+});
+
+t.test('a resource is monitored at its own interval', async (t) => {
+  const { world } = await clusterWith([onNode1(add('ocf:db', { monitorIntervalS: 2 }))], {
+    resources: () => ({ monitorIntervalMs: 120_000 }),
+  });
+  world.node(1).setRunning('ocf:db', false);
+  await world.runFor(7_000);
+  t.equal(hostsOf(world, 'ocf:db'), '1');
+});
+
+t.test('starts come before monitors, each monitor has its turn, and the status tells of the backlog', async (t) => {
+  const sids = Array.from({ length: 16 }, (_, at) => `ocf:s${at}`);
+  const { world } = await clusterWith(sids.map((sid) => onNode1(add(sid))));
+  await request(world, { type: 'options-set', changes: { maxWorkers: 1 } });
+  for (const sid of sids) world.setBehaviour(sid, { monitorMs: [4_000, 4_000] });
+  await world.runFor(120_000);
+  t.match(warningsOf(world), /\d+ monitors are more than 30 s overdue on node1/);
+  await request(world, onNode1(add('ocf:new')));
+  await world.runFor(15_000);
+  t.equal(hostsOf(world, 'ocf:new'), '1');
+  world.node(1).setRunning('ocf:s15', false);
+  await world.runFor(80_000);
+  t.equal(hostsOf(world, 'ocf:s15'), '1');
+  await request(world, { type: 'options-set', changes: { maxWorkers: 16 } });
+  await world.runFor(20_000);
+  t.notMatch(warningsOf(world), /overdue/);
+});
+
+t.test('long migrations do not keep a crashed VM down', async (t) => {
+  const commands = [
+    onNode1(add('vm:busy')),
+    onNode1(add('vm:web')),
+    { type: 'options-set', changes: { maxWorkers: 1 } } as const,
+  ];
+  const { world } = await clusterWith(commands, { resources: () => ({ migrateMs: [900_000, 900_000] }) });
+  await request(world, { type: 'resource-move', sid: 'vm:busy', kind: 'migrate', nodeId: 2 });
+  world.node(1).setRunning('vm:web', false);
+  await world.runFor(80_000);
+  t.equal(hostsOf(world, 'vm:busy', 'vm:web'), '1 1');
+});
+
+t.test('a migration is cancelled by the clock, and a maintenance then stops the VM', async (t) => {
+  const { world } = await clusterWith([onNode1(add('vm:busy', { timeoutMigrateS: 100 }))], {
+    resources: () => ({ migrateMs: [3_600_000, 3_600_000] }),
+  });
+  await request(world, { type: 'resource-move', sid: 'vm:busy', kind: 'migrate', nodeId: 2 });
+  await world.runFor(110_000);
+  t.match(world.state.services['vm:busy'], { state: 'started', nodeId: 1, reason: /migrate timeout of 100 s/ });
+  await world.runFor(60_000);
+  await request(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+  await world.runFor(90_000);
+  t.equal(hostsOf(world, 'vm:busy'), '1');
+  await world.runFor(25_000);
+  t.equal(hostsOf(world, 'vm:busy'), '2');
+});
+
+t.test('quick failures of a migration share the timeout in a maintenance', async (t) => {
+  const { world } = await clusterWith([onNode1(add('vm:1', { timeoutMigrateS: 100 }))], {
+    resources: () => ({ fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) }),
+  });
+  await request(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+  await world.runFor(115_000);
+  t.equal(hostsOf(world, 'vm:1'), '2');
+});
+
+const prefersNode1: Command = {
+  type: 'rule-set',
+  mode: 'add',
+  rule: {
+    id: 'r',
+    type: 'node-affinity',
+    resources: ['ocf:db'],
+    nodes: [{ name: 'node1', priority: 1 }],
+    strict: false,
+    affinity: 'positive',
+    disabled: false,
+    comment: '',
+  },
+};
+
+async function crash(world: World, times: number): Promise<void> {
+  for (let i = 0; i < times; i++) {
+    world.where('ocf:db')[0]?.setRunning('ocf:db', false);
+    await world.runFor(40_000);
+  }
+}
+
+t.test('a resource that keeps crashing tries each node once, and does not fail back', async (t) => {
+  const { world } = await clusterWith([add('ocf:db'), prefersNode1]);
+  const hosts: string[] = [];
+  for (const times of [2, 1, 3, 4]) {
+    await crash(world, times);
+    await world.runFor(60_000);
+    hosts.push(hostsOf(world, 'ocf:db'));
+  }
+  t.same(hosts, ['1', '2', '3', '3']);
+});
+
+t.test('with --max-crashes 0, it stays', async (t) => {
+  const { world } = await clusterWith([add('ocf:db', { maxCrashes: 0 })]);
+  await crash(world, 4);
+  t.equal(hostsOf(world, 'ocf:db'), '1');
+});
+
+t.test('nothing fails back to a node that keeps crashing, until it is stable', async (t) => {
+  const { world } = await clusterWith([add('ocf:db'), prefersNode1]);
+  const hosts: string[] = [];
+  for (const isClean of [true, true, false, false]) {
+    if (isClean) world.node(1).shutDown('poweroff');
+    else world.node(1).powerOff();
+    await world.runFor(90_000);
+    world.node(1).powerOn();
+    await world.runFor(90_000);
+    hosts.push(hostsOf(world, 'ocf:db'));
+  }
+  t.same(hosts, ['1', '1', '1', '2']);
+  t.match(warningsOf(world), /node1 has crashed 2 times/);
+  await world.runFor(stableNodeMs);
+  t.equal(hostsOf(world, 'ocf:db'), '1');
+});
+
+const tight = [
+  { ...sized('vm:a', 40), nodeId: 2 },
+  { ...sized('vm:b', 56), nodeId: 3 },
+  onNode1(sized('vm:low', 20)),
+  onNode1(sized('vm:vip', 20, 5)),
+];
+
+t.test('what does not fit waits and says why, the highest priority starts first', async (t) => {
+  const { world } = await clusterWith(tight, {}, 64);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '2 -');
+  t.match(detailOf(world, 'vm:low'), /it needs 20 GiB of memory, and node3 has 8 GiB left/);
+  await request(world, { type: 'resource-stop', sid: 'vm:b', timeoutS: null });
+  await world.runFor(20_000);
+  t.equal(hostsOf(world, 'vm:low'), '3');
+});
+
+t.test('a maintenance overfills no node', async (t) => {
+  const { world } = await clusterWith(tight, {}, 64);
+  await request(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+  await world.runFor(120_000);
+  t.equal(hostsOf(world, 'vm:b'), '3');
+  t.match(warningsOf(world), /vm:b cannot leave node3, because it needs 56 GiB/);
+});
+
+t.test('memory that others use counts', async (t) => {
+  const { world } = await clusterWith([], {}, 64);
+  world.setServiceLoad('ct:foreign', { memoryBytes: 50 * 2 ** 30 });
+  world.node(1).setRunning('ct:foreign', true);
+  await world.runFor(30_000);
+  await request(world, onNode1(sized('vm:a', 20)));
+  await world.runFor(20_000);
+  t.equal(hostsOf(world, 'vm:a'), '2');
+});
+
+t.test('with overcommit all starts, and without it an overfull node sheds load when room appears', async (t) => {
+  const { world } = await clusterWith([{ type: 'options-set', changes: { overcommit: true } }, ...tight], {}, 64);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  t.equal(runningCount(world), 4);
+  await request(world, { type: 'options-set', changes: { overcommit: false } });
+  await world.runFor(60_000);
+  t.equal(runningCount(world), 4);
+  world.node(1).powerOn();
+  await world.runFor(60_000);
+  t.equal(hostsOf(world, 'vm:a', 'vm:b', 'vm:low'), '2 3 1');
+});
+
+t.test('a stack moves to a node that has room for its new part', async (t) => {
+  const { world } = await clusterWith([onNode1(sized('vm:a', 56)), onNode1(add('ocf:fs', { stack: 'db' }))], {}, 64);
+  await request(world, add('ocf:db', { stack: 'db', requires: ['ocf:fs'], memoryMiB: 20_480 }));
+  await world.runFor(60_000);
+  t.equal(hostsOf(world, 'vm:a', 'ocf:fs', 'ocf:db'), '1 2 2');
+});
+
+t.test('a cluster with resources from before the limit keeps overcommitting', async (t) => {
+  const overcommits = (commands: readonly Command[]): boolean => {
+    const state = emptyState();
+    for (const [at, command] of commands.entries()) apply(state, command, at + 1);
+    return state.options.overcommit;
+  };
+  const raise: Command = { type: 'cluster-version', version: 3 };
+  t.equal(overcommits([add('vm:1'), raise]), true);
+  t.equal(overcommits([raise, add('vm:1'), raise]), false);
+});
+
+const full = [
+  { ...sized('vm:a', 40), nodeId: 2 },
+  { ...sized('vm:b', 56), nodeId: 3 },
+];
+
+t.test('a stack keeps its room while its base starts, with the priority of its top', async (t) => {
+  const top = add('ocf:pg', { stack: 'db', requires: ['ocf:zfs'], memoryMiB: 20_480, priority: 5 });
+  for (const isPlanned of [false, true]) {
+    const { world } = await clusterWith(
+      [...full, onNode1(sized('ct:low', 20)), onNode1(add('ocf:zfs', { stack: 'db' })), top],
+      {},
+      64,
+    );
+    if (isPlanned) await request(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    else world.node(1).powerOff();
+    await world.runFor(120_000);
+    t.equal(hostsOf(world, 'ocf:pg', 'ct:low'), isPlanned ? '2 1' : '2 -');
+  }
+});
+
+t.test('a dependant keeps its room while its requirement fails over', async (t) => {
+  const app = { ...add('vm:app', { requires: ['ocf:db'], memoryMiB: 20_480 }), nodeId: 2 };
+  const { world } = await clusterWith([...full, onNode1(sized('ct:low', 20)), onNode1(add('ocf:db')), app], {}, 64);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  t.equal(hostsOf(world, 'vm:app', 'ct:low'), '2 -');
+});
+
+t.test('resources that fit together on neither of their nodes meet on a third', async (t) => {
+  const commands = [
+    onNode1(sized('vm:a', 20)),
+    onNode1(sized('vm:x', 40)),
+    { ...sized('vm:b', 20), nodeId: 2 },
+    { ...sized('vm:y', 40), nodeId: 2 },
+  ];
+  const { world } = await clusterWith(commands, {}, 64);
+  const rule = {
+    id: 'r',
+    type: 'resource-affinity',
+    resources: ['vm:a', 'vm:b'],
+    affinity: 'positive',
+    disabled: false,
+    comment: '',
+  } as const;
+  await request(world, { type: 'rule-set', mode: 'add', rule });
+  await world.runFor(60_000);
+  t.equal(hostsOf(world, 'vm:a', 'vm:b'), '3 3');
+});

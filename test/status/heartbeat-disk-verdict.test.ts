@@ -1,0 +1,100 @@
+import t from 'tap';
+import type { World } from '../../src/sim/world/world.js';
+import { pulseDiskWarnings } from '../../src/status/heartbeat-disk/report.js';
+import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
+import { newWorld } from '../fixtures/sim/simulated-cluster.js';
+
+// The simulated disk never reports a fault to its agent. So all that is found here is found by listening.
+
+async function cluster(nodes = 3): Promise<World> {
+  const world = newWorld({ seed: 1, nodes, options: { fenceBoundMs: 60_000, hasPulseDisk: true } });
+  await world.run(30_000);
+  return world;
+}
+
+function statusOn(world: World, nodeId: number) {
+  const part = world.node(nodeId).agent?.node.cluster;
+  return part ? pulseDiskStatus(part) : null;
+}
+
+const statesOn = (world: World, nodeId: number) =>
+  statusOn(world, nodeId)
+    ?.nodes.map(({ state }) => state)
+    .join(' ');
+const statesOnAll = (world: World) => [...new Set(world.nodes.map(({ nodeId }) => statesOn(world, nodeId)))];
+
+/** From now on, these nodes write their pulses as agents of protocol 2 do. */
+function makeOlder(world: World, ...nodeIds: readonly number[]): void {
+  const disk = world.pulseDisk;
+  if (disk === null) throw new Error('there is no disk');
+  const write = disk.write.bind(disk);
+  disk.write = (nodeId, pulse) => {
+    if (pulse === null || !nodeIds.includes(nodeId)) return write(nodeId, pulse);
+    const { hearing: _, ...older } = pulse;
+    write(nodeId, older);
+  };
+}
+
+for (const olderIds of [[], [3], [2, 3]]) {
+  t.test(`all nodes are ok with and without a network, with ${olderIds.length} older agents`, async (t) => {
+    const world = await cluster();
+    makeOlder(world, ...olderIds);
+    await world.runFor(20_000);
+    t.equal(statesOn(world, 1), 'ok ok ok');
+    world.partition([[1], [2], [3]]);
+    const seen = new Set<string | undefined>();
+    for (let second = 0; second < 90; second++) {
+      await world.runFor(1_000);
+      seen.add(statesOn(world, 1));
+    }
+    t.strictSame([...seen], ['ok ok ok']);
+    t.equal(statusOn(world, 1)?.isReachedByMajority, true);
+    world.setPulseDisk([3], { fails: true });
+    await world.runFor(15_000);
+    t.equal(statesOn(world, 1), 'ok ok unknown', 'a node that is heard on neither path');
+  });
+}
+
+t.test('a node whose writes reach nobody has failed, on every node', async (t) => {
+  const world = await cluster();
+  t.strictSame(statesOnAll(world), ['ok ok ok']);
+  world.setPulseDisk([3], { fails: true });
+  await world.runFor(25_000);
+  t.strictSame(statesOnAll(world), ['ok ok failed']);
+  t.match(pulseDiskWarnings(statusOn(world, 3)), [
+    /^node3 does not reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
+  ]);
+  world.setPulseDisk([3], null);
+  await world.runFor(5_000);
+  t.strictSame(statesOnAll(world), ['ok ok ok']);
+});
+
+t.test('a node that hears everybody has failed if nobody hears it', async (t) => {
+  const world = await cluster();
+  world.setPulseDisk([1], { tornRate: 1 });
+  await world.runFor(25_000);
+  t.strictSame(statesOnAll(world), ['failed ok ok']);
+});
+
+t.test('a node that is off is unknown, and neither its loss nor its boot raises a warning', async (t) => {
+  const world = await cluster();
+  const warnings = new Set<string>();
+  const watch = async (seconds: number): Promise<void> => {
+    for (let i = 0; i < 4 * seconds; i++) {
+      await world.runFor(250);
+      for (const { nodeId } of world.nodes)
+        for (const text of pulseDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
+    }
+  };
+  world.node(3).powerOff();
+  await watch(30);
+  t.equal(statesOn(world, 1), 'ok ok unknown');
+  world.node(3).powerOn();
+  await watch(60);
+  t.strictSame(statesOnAll(world), ['ok ok ok']);
+  t.strictSame([...warnings], []);
+});
+
+t.test('the only node of a cluster needs no witness', async (t) => {
+  t.equal(statesOn(await cluster(1), 1), 'ok');
+});

@@ -1,0 +1,112 @@
+/** Warnings about the loss of a node before it happens, in simulated clusters. */
+
+import t from 'tap';
+import { renderLoss } from '../../src/cli/render.js';
+import { managerInput } from '../../src/core/node/manager-turn.js';
+import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/status/losses.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { clusterWithService } from '../fixtures/sim/simulated-cluster.js';
+
+async function forecastWith(nodes: readonly string[]) {
+  const { world, host, others } = await clusterWithService({ seed: 1, nodes: 3 });
+  const rule = { id: 'db', type: 'node-affinity', resources: ['vm:1'], strict: true, affinity: 'positive' } as const;
+  const allowed = nodes.map((name) => ({ name, priority: 0 }));
+  const more = { disabled: false, comment: '', nodes: allowed };
+  await Promise.all([
+    world.request('node1', { type: 'rule-set', mode: 'add', rule: { ...rule, ...more } }),
+    world.runFor(3_000),
+  ]);
+  const { node } = others[0]?.agent ?? {};
+  if (node?.cluster == null) throw new Error('there is no other node');
+  return { world, host, node, cluster: node.cluster, forecast: new LossForecast() };
+}
+
+t.test('each node knows which loss would leave a service without a node', async (t) => {
+  const { world, host, node, cluster, forecast } = await forecastWith(['node1']);
+  t.equal(host.name, 'node1');
+  forecast.goOn(node, world.nowMs);
+  t.same(lossWarnings(node, forecast.losses), [
+    "if node1 fails, vm:1 can run nowhere else: see 'holdfast explain --without node1'",
+  ]);
+  t.same(lossStatus(node, forecast.losses), [
+    { node: 'node1', nowhere: ['vm:1'], lackingMemory: [] },
+    { node: 'node2', nowhere: [], lackingMemory: [] },
+    { node: 'node3', nowhere: [], lackingMemory: [] },
+  ]);
+  t.match(lossReport(managerInput(node, cluster, world.nowMs), 1), {
+    node: 'node1',
+    resources: [{ sid: 'vm:1', node: null, lacksMemory: false, reason: /rule db allows only node1/ }],
+  });
+
+  host.powerOff();
+  await world.runFor(15_000);
+  forecast.goOn(node, world.nowMs);
+  t.notOk(forecast.losses.has(1), 'it has failed already');
+});
+
+t.test('nothing is told while all is well, and before the next look is due', async (t) => {
+  const { world, node, forecast } = await forecastWith(['node1', 'node2']);
+  forecast.goOn(node, world.nowMs);
+  t.same(lossWarnings(node, forecast.losses), []);
+  await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(5_000)]);
+  const before = [...forecast.losses.values()];
+  forecast.goOn(node, world.nowMs);
+  t.same([...forecast.losses.values()], before);
+  t.ok(
+    [...forecast.losses.values()].every((loss, i) => loss === before[i]),
+    'it looks every 10 s',
+  );
+});
+
+t.test('many resources are counted, and a few of them named', async (t) => {
+  const { node } = await forecastWith(['node1', 'node2']);
+  const lackingMemory = ['vm:1', 'vm:2', 'vm:3', 'vm:4'];
+  t.same(lossWarnings(node, new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]])), [
+    "if node2 fails, 2 resources (vm:7, vm:8) can run nowhere else: see 'holdfast explain --without node2'",
+    "if node2 fails, 4 resources (vm:1, vm:2, vm:3, …) find too little memory elsewhere: see 'holdfast explain --without node2'",
+  ]);
+});
+
+t.test('a large cluster is looked at in steps, while its resources come and go', async (t) => {
+  const { world, node, forecast } = await forecastWith(['node1']);
+  const sids = Array.from({ length: 120 }, (_, i) => `vm:${100 + i}`);
+  await Promise.all([...sids.map((sid) => world.request('node1', { ...add(sid), nodeId: 1 })), world.runFor(90_000)]);
+  const known: number[] = [];
+  for (let tick = 0; tick < 8; tick++) {
+    forecast.goOn(node, world.nowMs);
+    known.push(forecast.losses.size);
+    const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - tick}`, purge: true });
+    await Promise.all([removal, world.runFor(5_000)]);
+  }
+  t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 services');
+  t.same(forecast.losses.get(1), { nowhere: ['vm:1'], lackingMemory: [] });
+});
+
+t.test('no node is named if the loss would end the quorum', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1', 'node2']);
+  const report = () => lossReport(managerInput(node, cluster, world.nowMs), 1).resources;
+  t.match(report(), [{ node: 'node2' }]);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(report(), [{ sid: 'vm:1', node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' }]);
+});
+
+t.test('the end of the quorum is told even for a node that runs nothing', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1']);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 2), (_, text) => text),
+    ['if node2 failed now, the cluster would have no quorum, and all resources would stop'],
+  );
+});
+
+t.test('a node that is off is not said to fail', async (t) => {
+  const { world, node, cluster } = await forecastWith(['node1']);
+  world.node(3).powerOff();
+  await world.runFor(30_000);
+  t.same(
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 3), (_, text) => text),
+    ['node3 is out of reach already, and nothing of it has to start elsewhere'],
+  );
+});
