@@ -177,8 +177,10 @@ export interface Round {
 export function newRound(input: ManagerInput): Round {
   const services = servicesOf(input);
   const reports = [...input.members.values(), ...input.newcomers.values()].map(({ lrm }) => lrm);
-  const placement = placementOf(input, services);
-  const toReset = nodeToReset(input, services, placement);
+  const withoutStuckNodes = placementOf(input, services);
+  const toReset = nodeToReset(input, services, withoutStuckNodes);
+  const isResetBlocked = toReset === null && services.some(asksForReset);
+  const placement = isResetBlocked ? placementOf(input, services, false) : withoutStuckNodes;
   const calmBoots = calmBootsOf(input);
   if (toReset !== null) calmBoots.delete(toReset.nodeId);
   const warmingUp = reportedByHosts(input, (lrm) => lrm.warmingUp);
@@ -281,14 +283,22 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
 
 // ---- placement ----
 
-export function placementOf(input: ManagerInput, services: readonly ServiceRecord[]): PlacementContext {
+/**
+ * @param mayReset a node that cannot stop a service is about to be reset, which requires all nodes to be present. Otherwise it
+ * still takes what can run nowhere else.
+ */
+export function placementOf(
+  input: ManagerInput,
+  services: readonly ServiceRecord[],
+  mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
+): PlacementContext {
   const isPlaced = (service: ServiceRecord): boolean =>
     service.state !== 'ignored' && (service.state !== 'stopped' || isRestarting(input.state, service));
   const placedService = (service: ServiceRecord): PlacedService =>
     placed(service, input, input.serviceLoads.get(service.sid));
   return new PlacementContext({
     rules: input.rules,
-    nodes: placementNodes(input, services),
+    nodes: placementNodes(input, services, mayReset),
     services: {
       get: (sid) => {
         const service = input.state.services[sid];
@@ -361,14 +371,12 @@ function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }:
   return present.length === 1 ? (present[0] ?? null) : null;
 }
 
-function placementNodes(input: ManagerInput, services: readonly ServiceRecord[]): PlacementNode[] {
+function placementNodes(input: ManagerInput, services: readonly ServiceRecord[], mayReset: boolean): PlacementNode[] {
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
   const memoryLimitOf = memoryLimits(input, services);
   const bars = supplyBars(loads, input.state, input.rules);
   const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
-  // No node is reset while another one is absent. Until then, it still takes what can run nowhere else.
-  const mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId));
   // A VM that has lost its storage or network is no better off where it is.
   const isOnDegradedNode = (sid: string): boolean =>
     bars.get(input.state.services[sid]?.nodeId ?? 0)?.lacking.has(sid) === true;

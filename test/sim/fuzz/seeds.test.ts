@@ -29,8 +29,8 @@ t.test('a node that is outside the view keeps its lease while the next view wait
 t.test(
   'a VM without storage is evacuated to a node that cannot stop another one, if that is all there is',
   async (t) => {
-    const { violation } = await runPlan(swarmPlan(102_491));
-    t.equal(violation, null);
+    // The reset of that node waits for an absent node, or would leave another VM without a node.
+    for (const seed of [102_491, 111_065]) t.equal((await runPlan(swarmPlan(seed))).violation, null);
   },
 );
 
