@@ -1,10 +1,10 @@
 /** Puts the committed commands of the log into sentences, for log lines and for `holdfast decisions`. */
 
-import { list } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { Votes } from '../core/state/electorate.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import { type ClusterOption, clusterOptions } from '../core/state/settings.js';
+import { list } from '../core/text.js';
 
 type Name = (nodeId: number | null) => string;
 

@@ -8,9 +8,9 @@ import type { CheckReport, ListPreview, RuleReport, ShownResource } from '../con
 import { sentenceOn } from '../core/explain/blocked.js';
 import type { CandidateNode, Explanation } from '../core/explain/explanation.js';
 import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';
-import { list } from '../core/names.js';
 import type { Group, NodePriority } from '../core/state/cluster-state.js';
 import { type ClusterOptions, type ResourceSetting, resourceSettings, showValue } from '../core/state/settings.js';
+import { list } from '../core/text.js';
 import { localTime } from '../host/os/local-time.js';
 import { shownOptions } from '../pve/datacenter.js';
 import type {

@@ -141,12 +141,4 @@ export function sortedUnique(texts: readonly string[]): string[] {
   return [...new Set(texts)].sort(compareText);
 }
 
-const maxListed = 4;
-
-/** Joins names for a sentence: `a, b and c`. Of a long list only the first four are named: `a, b, c, d and 5 more`. */
-export function list(names: readonly string[]): string {
-  const more = names.length - maxListed;
-  if (more > 0) return `${names.slice(0, maxListed).join(', ')} and ${more} more`;
-  const last = names.at(-1) ?? '';
-  return names.length > 1 ? `${names.slice(0, -1).join(', ')} and ${last}` : last;
-}
+export const maxListed = 4;

@@ -1,6 +1,7 @@
 /** Tells incidents in sentences: what has happened, why, and what followed from it. */
 
-import { list, sortedUnique } from '../core/names.js';
+import { sortedUnique } from '../core/names.js';
+import { durationText, list } from '../core/text.js';
 import { type Fate, type IncidentRecord, isFailure } from './record.js';
 
 /** An incident as users and their programs get it. */
@@ -89,8 +90,8 @@ function outcomeOf(record: IncidentRecord): string | null {
   const parts = [
     runs.length === 0
       ? null
-      : `${counted(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - record.atMs)}`,
-    down.length === 0 ? null : `${counted(down, 'not')} yet`,
+      : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - record.atMs)}`,
+    down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
     record.kind === 'trouble' && record.endedMs !== null
       ? `this was over after ${durationText(record.endedMs - record.atMs)}`
       : null,
@@ -99,7 +100,7 @@ function outcomeOf(record: IncidentRecord): string | null {
   return parts.length === 0 ? null : parts.join('; ');
 }
 
-function counted(services: readonly [string, Fate][], not?: 'not'): string {
+function whoRuns(services: readonly [string, Fate][], not?: 'not'): string {
   const [first] = services;
   const isOne = services.length === 1;
   const who = isOne ? String(first?.[0]) : `${services.length} services`;
@@ -115,13 +116,6 @@ function placesOf(services: readonly [string, Fate][]): string {
 
 function lastOf(services: readonly [string, Fate][]): number {
   return Math.max(...services.map(([, { atMs }]) => atMs));
-}
-
-/** Returns a duration such as `62 s`, `14 min` or `3 h`. */
-export function durationText(ms: number): string {
-  const s = Math.max(0, Math.round(ms / 1_000));
-  if (s < 120) return `${s} s`;
-  return s < 7_200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3_600)} h`;
 }
 
 const proofs: Readonly<Record<string, string>> = {

@@ -13,13 +13,14 @@ import { leads } from '../core/log/replica.js';
 import { unseen } from '../core/lrm/report.js';
 import { lastingS, supplyTroubles } from '../core/manager/health/faults.js';
 import { isWanted } from '../core/manager/round.js';
-import { list, sortedUnique } from '../core/names.js';
+import { sortedUnique } from '../core/names.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
+import { list, plural } from '../core/text.js';
 import type { NotificationEvent } from '../ports/notifier.js';
 import { oneLine } from '../resets/report.js';
 import { fenceDeviceStatus, fenceWarnings } from '../status/fence-devices.js';
@@ -160,7 +161,7 @@ function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: strin
         const title = `${head}, and its resources run again`;
         return { title, more: `They are ${list(sids)}.`, resources: sids, isProblem: false };
       }
-      const title = `${head}, and ${left.length} of its ${sids.length} resources ${left.length === 1 ? 'does' : 'do'} not run again`;
+      const title = `${head}, and ${left.length} of its ${sids.length} resources ${plural(left.length, 'does', 'do')} not run again`;
       return { title, more: reasons(known, left), resources: left };
     },
     isOver: () => down?.every((sid) => isFine(known, sid)) ?? false,
@@ -180,7 +181,7 @@ function resourceError(known: Knowledge, first: string): Alert {
     begin: (ageMs) => {
       if (ageMs < gatherMs) return null;
       sids = sids.filter((sid) => !isFine(known, sid));
-      const title = `${list(sids)} ${sids.length === 1 ? 'is' : 'are'} in error`;
+      const title = `${list(sids)} ${plural(sids.length, 'is', 'are')} in error`;
       const name = sids.length === 1 ? sids[0] : 'SID';
       const next = known.node.log.committed.options.retryErrors
         ? `Holdfast tries again every few minutes until the cause has ended. 'holdfast disable ${name}' ends the attempts.`
@@ -230,8 +231,8 @@ function recovered(known: Knowledge, sids: readonly string[]): Account {
   const running = sids.filter((sid) => isRunning(known, sid));
   const title =
     running.length > 0
-      ? `${list(running)} ${running.length === 1 ? 'runs' : 'run'} again`
-      : `${list(sids)} ${sids.length === 1 ? 'is' : 'are'} not to run any more`;
+      ? `${list(running)} ${plural(running.length, 'runs', 'run')} again`
+      : `${list(sids)} ${plural(sids.length, 'is', 'are')} not to run any more`;
   return { title, more: '', resources: sids };
 }
 
@@ -301,7 +302,7 @@ function pulseDiskFailed({ node, decisions }: Knowledge): Alert {
         oneLine(`${name}: ${path} ${problem ?? 'is another disk than on the other nodes'}`),
       );
       return {
-        title: `${list(nodes.map(({ node: name }) => name))} ${nodes.length === 1 ? 'does' : 'do'} not reach the pulse disk`,
+        title: `${list(nodes.map(({ node: name }) => name))} ${plural(nodes.length, 'does', 'do')} not reach the pulse disk`,
         more: [
           'Resources go on running. If all links of the network fail before it is back, nodes are reset.',
           ...reasons,
@@ -393,7 +394,7 @@ function resourcesUnknown(known: Knowledge, name: string): Alert {
     begin: (ageMs) => {
       if (ageMs < unknownMs) return null;
       const resources = sids();
-      const title = `${name} cannot tell whether ${list(resources)} ${resources.length === 1 ? 'runs' : 'run'}`;
+      const title = `${name} cannot tell whether ${list(resources)} ${plural(resources.length, 'runs', 'run')}`;
       return { title, more: `Nothing is restarted until that is known.\n${reasons(known, resources)}`, resources };
     },
     isOver: () => sids().length === 0,

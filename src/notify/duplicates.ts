@@ -1,7 +1,7 @@
 /** The alert about a resource that runs on a node to which it is not assigned. */
 
 import type { DuplicateNews } from '../core/lrm/duplicates.js';
-import { list } from '../core/names.js';
+import { list } from '../core/text.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Account, Alert } from './alerts.js';
 

@@ -9,6 +9,7 @@ import {
   resourceSettings,
   showValue,
 } from '../core/state/settings.js';
+import { capitalized } from '../core/text.js';
 
 type SettingName = keyof typeof resourceSettings;
 
@@ -17,7 +18,7 @@ export const settingRows = Object.entries(resourceSettings) as readonly (readonl
 /** `maxRestart` becomes `Max restart`. */
 export function labelOf({ flag }: ResourceSetting): string {
   const words = flag.replace('cpus', 'CPUs').replaceAll('-', ' ');
-  return `${words.charAt(0).toUpperCase()}${words.slice(1)}`;
+  return capitalized(words);
 }
 
 /** Returns a value as its field shows it: empty if it is the default. */

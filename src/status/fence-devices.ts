@@ -1,12 +1,12 @@
 /** Describes the fence devices to people, in each status and in the warnings. */
 
 import { leastLimitMs } from '../core/manager/fence-devices.js';
-import { list } from '../core/names.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { hasDevice, nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
+import { list } from '../core/text.js';
 import { deviceWaitMs, newRingMs } from './quorum-device.js';
 import type { FenceDeviceStatus, TimingLine } from './report.js';
 

@@ -8,11 +8,11 @@ import {
   troublesToTell,
   wordsForLack,
 } from '../core/manager/health/faults.js';
-import { list } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { LoadReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
+import { durationText, list } from '../core/text.js';
 import { parseNetworkName } from '../ports/guest-networks.js';
 import type { LostSupply } from './report.js';
 
@@ -37,7 +37,7 @@ function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string):
   const { kind, name, lastsS, error, isShared } = trouble;
   const node = nameOf(trouble.nodeId);
   const better = list(trouble.better.map(nameOf));
-  const time = lastsS === null ? '' : ` (for ${duration(lastsS)}${error === null ? '' : `, ${error}`})`;
+  const time = lastsS === null ? '' : ` (for ${durationText(lastsS * 1_000)}${error === null ? '' : `, ${error}`})`;
   const { device, vlan } = parseNetworkName(name);
   const network = vlan === null ? `the bridge ${name}` : `VLAN ${vlan} of the bridge ${device}`;
   switch (kind) {
@@ -53,10 +53,6 @@ function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string):
       if (better === '') return `${node} hears no other node on ${network}${time}: check the switch`;
       return `${node} hears no other node on ${network}${time}, while ${better} hear each other: check its port on the switch`;
   }
-}
-
-function duration(s: number): string {
-  return s < 120 ? `${s} s` : `${Math.round(s / 60)} min`;
 }
 
 /** Returns them as warnings, with the resources that suffer from them. */

@@ -8,7 +8,7 @@ import { hasCurrentView, othersView, patience } from '../core/node/heartbeat-dis
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
-import { durationText } from '../incidents/story.js';
+import { durationText } from '../core/text.js';
 import type { CutOff } from './report.js';
 
 /** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */

@@ -11,6 +11,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { memberIds } from '../core/node/members.js';
 import { nodeName } from '../core/state/electorate.js';
+import { plural } from '../core/text.js';
 import type { LossReport, NodeLoss } from './report.js';
 
 /** By node id. A node that is out of reach, or that was not looked at yet, is missing. */
@@ -86,7 +87,7 @@ export function lossWarnings({ cluster }: LocalNode, losses: Losses): string[] {
   return [...losses].flatMap(([nodeId, { nowhere, lackingMemory }]) => {
     const name = nodeName(cluster.electorate, nodeId);
     const details = `see 'holdfast explain --without ${name}'`;
-    const find = lackingMemory.length === 1 ? 'finds' : 'find';
+    const find = plural(lackingMemory.length, 'finds', 'find');
     return [
       ...(nowhere.length === 0 ? [] : [`if ${name} fails, ${resources(nowhere)} can run nowhere else: ${details}`]),
       ...(lackingMemory.length === 0

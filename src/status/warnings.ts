@@ -14,6 +14,7 @@ import { linkReports } from '../core/node/pulses.js';
 import { reportsNoDeviceVote } from '../core/node/quorum-device/vote.js';
 import { risksOf } from '../core/node/risks.js';
 import { nodeName } from '../core/state/electorate.js';
+import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
 import { type Staying, stayingWarnings } from './blocked.js';
@@ -134,7 +135,7 @@ function overdueWarnings(cluster: ClusterPart): string[] {
   return memberIds(cluster).flatMap((nodeId) => {
     const overdue = reportOf(cluster, nodeId)?.lrm.overdue;
     if (overdue === undefined) return [];
-    const what = overdue === 1 ? '1 monitor is' : `${overdue} monitors are`;
+    const what = counted(overdue, 'monitor is', 'monitors are');
     return `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late: raise the option max_workers, or the resources' --monitor-interval`;
   });
 }

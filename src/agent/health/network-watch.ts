@@ -2,6 +2,7 @@
 
 import { lastingS } from '../../core/manager/health/faults.js';
 import type { BridgeSupply } from '../../core/protocol/messages.js';
+import { wholeSeconds } from '../../core/text.js';
 import type { BridgeCondition } from '../../ports/guest-networks.js';
 
 /** Beacons come every second. */
@@ -71,9 +72,9 @@ export class NetworkWatch {
     // A private bridge has never had an uplink. Any other one has lost its NIC.
     if (!history?.hadUplink || this.hasJustBegun(condition, nowMs)) return null;
     const { downSinceMs, settlesMs } = history;
-    const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, seconds(nowMs - downSinceMs));
+    const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, wholeSeconds(nowMs - downSinceMs));
     if (condition.isCarrierOnly) return { downS, deafS: 0, isCarrierOnly: true };
-    const deafS = heardMs === null ? null : nowMs - heardMs < deafAfterMs ? 0 : seconds(nowMs - heardMs);
+    const deafS = heardMs === null ? null : nowMs - heardMs < deafAfterMs ? 0 : wholeSeconds(nowMs - heardMs);
     return { downS, deafS, ...(deafS !== 0 && nowMs < settlesMs && { isSettling: true }) };
   }
 }
@@ -84,8 +85,4 @@ function hasCarrier({ uplinks }: BridgeCondition): boolean {
 
 function lastHeardMs({ heardMs }: BridgeCondition): number | null {
   return heardMs.size === 0 ? null : Math.max(...heardMs.values());
-}
-
-function seconds(ms: number): number {
-  return Math.round(ms / 1_000);
 }

@@ -9,6 +9,7 @@ import { compareText, typeOf } from '../../core/names.js';
 import type { CompiledRules } from '../../core/placement/rules.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../core/protocol/messages.js';
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { wholeSeconds } from '../../core/text.js';
 import type { BeaconIdentity, GuestNetworks } from '../../ports/guest-networks.js';
 import type { OperationResult, ResourceDriver, Supplies } from '../../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
@@ -280,7 +281,7 @@ export class SupplyWatch {
         nowMs,
         faults.map(({ sid }) => sid),
       );
-      return { place: name, silentS: seconds(worst.silentMs), error: worst.error, ...users };
+      return { place: name, silentS: wholeSeconds(worst.silentMs), error: worst.error, ...users };
     }
     if (!disks.some(({ condition }) => works(condition, nowMs))) return null;
     const users = this.#usersOf(
@@ -394,10 +395,6 @@ function works(condition: StorageCondition, nowMs: number): boolean {
 function faultsFirst<Supply extends StorageSupply | BridgeSupply>(supplies: readonly Supply[]): readonly Supply[] {
   if (supplies.length <= limits.supplies) return supplies;
   return [...supplies].sort((a, b) => b.sids.length - a.sids.length).slice(0, limits.supplies);
-}
-
-function seconds(ms: number): number {
-  return Math.round(ms / 1_000);
 }
 
 function sorted(texts: readonly string[]): string[] {

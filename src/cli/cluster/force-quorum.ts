@@ -1,7 +1,7 @@
 /** `holdfast force-quorum`: explains the risk, asks, and lets the reachable nodes continue without the others. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { list } from '../../core/names.js';
+import { list, plural } from '../../core/text.js';
 import { type ChangeOptions, change } from '../actions.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
@@ -29,7 +29,7 @@ async function confirm(off: readonly string[]): Promise<void> {
   const claim =
     off.length === 0
       ? 'there is no newer copy of the store to restore'
-      : `${list(off)} ${off.length === 1 ? 'is' : 'are'} powered off`;
+      : `${list(off)} ${plural(off.length, 'is', 'are')} powered off`;
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `nothing was changed: check that ${claim}, then add --yes`);
   if (!(await isConfirmed(printable(`Have you checked that ${claim}?`))))
     throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');

@@ -7,8 +7,9 @@ import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
 import { tokenForMs } from '../../core/fencing/budget.js';
-import { list, loggedNodeNamePattern } from '../../core/names.js';
+import { loggedNodeNamePattern } from '../../core/names.js';
 import { splitList } from '../../core/state/settings.js';
+import { list } from '../../core/text.js';
 import { firstRecordedVersion } from '../../core/versions.js';
 import { loadConfig } from '../../host/config.js';
 import {

@@ -3,7 +3,7 @@
  * not checked again. Each of them names the check that it belongs to.
  */
 
-import { list } from '../../core/names.js';
+import { list, plural } from '../../core/text.js';
 import { type CorosyncConf, isDebianDefault } from '../../host/corosync/conf.js';
 import type { StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
@@ -293,11 +293,11 @@ function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
   });
   const lines: Line[] = [];
   if (without.length > 0) {
-    const text = `${list(without)} ${without.length === 1 ? 'has' : 'have'} no fence device, so services start elsewhere only a minute after a loss`;
+    const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so services start elsewhere only a minute after a loss`;
     lines.push(['note', `${text}: run 'holdfast fence add'`]);
   }
   if (shared.length > 0) {
-    const text = `corosync and the fence device${shared.length === 1 ? '' : 's'} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
+    const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
     lines.push(['note', `${text}: connect the devices to another switch if you can`]);
   }
   return lines;

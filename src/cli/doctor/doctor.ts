@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
+import { counted } from '../../core/text.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { findSelf } from '../../host/corosync/setup.js';
 import { Bus } from '../../host/drivers/dbus/bus.js';
@@ -162,8 +163,7 @@ export function renderFindings(findings: readonly Finding[], paint: Paint): read
   const named = (level: Finding['level']) => findings.filter((each) => each.level === level).map(({ check }) => check);
   const count = (level: Finding['level']) => {
     const names = named(level);
-    const plural = names.length === 1 ? '' : 's';
-    return names.length === 0 ? [] : [`${names.length} ${level}${plural} (${[...new Set(names)].join(', ')})`];
+    return names.length === 0 ? [] : [`${counted(names.length, level)} (${[...new Set(names)].join(', ')})`];
   };
   const summary = [...count('problem'), ...count('warning')].join(', ') || 'no problem was found';
   const groups = Object.entries(checks).flatMap(([heading, group]) => {

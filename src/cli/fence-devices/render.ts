@@ -1,6 +1,6 @@
 /** The fence devices as text. */
 
-import { list } from '../../core/names.js';
+import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, StatusReport } from '../../status/report.js';
 import { type Paint, printable } from '../kit/output.js';
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import { list } from '../../core/names.js';
+import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/report.js';
 import { interruptibly } from '../actions.js';
 import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js';

@@ -1,6 +1,6 @@
 /** `holdfast disk`: shows the pulse disk, and which storage could be one. */
 
-import { list } from '../../core/names.js';
+import { list } from '../../core/text.js';
 import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk } from '../../status/report.js';

@@ -7,6 +7,7 @@ import type { ChangeAnswer } from '../../api/answers.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import type { ListPreview } from '../../control/control.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { plural } from '../../core/text.js';
 import { type ChangeOptions, change, made } from '../actions.js';
 import { renderListPreview } from '../render.js';
 import { AgentClient, type Change } from './agent-client.js';
@@ -202,7 +203,7 @@ function conclude(results: readonly Result[], json: boolean): ExitCode {
   const lines = isSame ? [failureLine(first)] : failed.map(({ sid, error }) => failureLine(error, sid));
   const unclear = errors.filter(({ code }) => code === 'HF_OUTCOME_UNKNOWN').length;
   const notMade = failed.length - unclear;
-  const summary = `${notMade} of ${results.length} changes ${notMade === 1 ? 'was' : 'were'} not made`;
+  const summary = `${notMade} of ${results.length} changes ${plural(notMade, 'was', 'were')} not made`;
   const more = unclear === 0 ? '' : `, and ${unclear} may have been made`;
   if (!json) output.stderr.write(`${[...lines, summary + more].join('\n')}\n`);
   return codeFor(errors, results.length - failed.length);

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type StayingService, sentenceOn } from '../../core/explain/blocked.js';
-import { list } from '../../core/names.js';
+import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { type ChangeOptions, interruptibly } from '../actions.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
@@ -153,7 +153,7 @@ class Progress {
     if (nowMs - this.#toldMs >= quietMs) this.#told.clear();
     if (answer !== this.#answer.text) this.#answer = { text: answer, sinceMs: nowMs };
     const lines = [
-      ...(left.length === 0 ? [] : [`${list(left)} ${left.length === 1 ? 'has' : 'have'} left ${this.#name}`]),
+      ...(left.length === 0 ? [] : [`${list(left)} ${plural(left.length, 'has', 'have')} left ${this.#name}`]),
       ...this.#fresh([
         ...moves(report, this.#name),
         ...staying.slice(0, maxNamed).map((each) => stay(each, this.#name)),
@@ -185,7 +185,7 @@ function moves(report: StatusReport, name: string): News[] {
     if (target !== null && node === name) byTarget.set(target, [...(byTarget.get(target) ?? []), service]);
   }
   return [...byTarget].map(([to, services]) => {
-    const key = `${list(services.map(({ sid }) => sid))} ${services.length === 1 ? 'is' : 'are'} moving to ${to}`;
+    const key = `${list(services.map(({ sid }) => sid))} ${plural(services.length, 'is', 'are')} moving to ${to}`;
     const detail = services.length === 1 ? services[0]?.detail : null;
     return { key, line: detail == null ? key : `${key} (${detail})` };
   });

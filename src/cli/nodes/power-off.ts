@@ -1,8 +1,8 @@
 /** Answers the question whether a node may be switched off now, from the status of the cluster. */
 
 import { type StayingService, sentenceOn } from '../../core/explain/blocked.js';
-import { list } from '../../core/names.js';
 import { mayRun, serviceStates } from '../../core/state/service-states.js';
+import { list, plural } from '../../core/text.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { isKept } from '../../status/running.js';
 import { isReported, olderAgentSentence } from '../kit/older-agent.js';
@@ -124,7 +124,7 @@ function judgePresent(report: StatusReport, node: NodeStatus, remaining: readonl
     return refuses(`${refusal}${list(remaining)} cannot leave it: 'holdfast status' says why`);
   }
   if (remaining.length > 0)
-    return waits(`${list(remaining)} ${remaining.length === 1 ? 'is' : 'are'} still on ${name}`);
+    return waits(`${list(remaining)} ${plural(remaining.length, 'is', 'are')} still on ${name}`);
   if (node.empty !== true) return waits(`${name} has not confirmed yet that nothing runs there`);
   const { otherGuests } = node;
   if (otherGuests === null || otherGuests === 0) return judgeQuorum(report, node, `${name} runs nothing any more`);

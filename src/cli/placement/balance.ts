@@ -1,6 +1,7 @@
 /** `holdfast balance`: moves services so that the nodes have about equally much to do again. */
 
 import type { Spread } from '../../core/explain/spreading.js';
+import { plural } from '../../core/text.js';
 import { AgentClient, type Change, resourcePath } from '../kit/agent-client.js';
 import {
   type ExitCode,
@@ -53,7 +54,7 @@ export function renderPlan({ moves, stays, nodes }: Spread, paint: Paint): reado
     }),
     ...reasons.map((reason) => {
       const sids = stays.filter((each) => each.reason === reason).map(({ sid }) => sid);
-      return `${printable(sids.join(', '))}: ${sids.length === 1 ? 'stays' : 'stay'}, because ${printable(reason)}`;
+      return `${printable(sids.join(', '))}: ${plural(sids.length, 'stays', 'stay')}, because ${printable(reason)}`;
     }),
     ...(moves.length === 0 ? [] : [`services: ${counts.join(', ')}`]),
   ];

@@ -2,6 +2,7 @@
 
 import { Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../core/errors.js';
+import { counted } from '../../core/text.js';
 import { addSums, type Counts, emptySum, type FuzzFinding, type FuzzSum } from '../../sim/fuzz/sum.js';
 import type { FuzzMix } from '../../sim/fuzz/swarm.js';
 import { excuses } from '../../sim/invariants/excuses.js';
@@ -131,10 +132,6 @@ export function fuzzSummary(sum: FuzzSum, total: number, interrupted: boolean): 
     `${(simulatedMs / msPerHour).toFixed(1)} cluster hours, ${counted(commits, 'commit')}, ${fenced}, ${counted(resets, 'reset')}`,
     `${(cpuMs / Math.max(1, seeds)).toFixed(1)} ms a seed`,
   ].join('\n');
-}
-
-function counted(count: number, one: string): string {
-  return `${count} ${one}${count === 1 ? '' : 's'}`;
 }
 
 interface Course {

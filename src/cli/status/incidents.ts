@@ -1,6 +1,7 @@
 /** `holdfast incidents`: tells what has happened, such as during the last night, and who has changed something. */
 
 import { HoldfastError } from '../../core/errors.js';
+import { counted } from '../../core/text.js';
 import { localTime } from '../../host/os/local-time.js';
 import type { Incident } from '../../incidents/story.js';
 import type { StatusReport } from '../../status/report.js';
@@ -49,7 +50,7 @@ export async function acknowledge({ socket, json }: CommonOptions, ids: readonly
   const { acknowledged } = answer;
   if (json) await printJson(answer);
   else if (acknowledged === 0) await print('there was nothing to acknowledge');
-  else await print(`acknowledged ${acknowledged} ${acknowledged === 1 ? 'incident' : 'incidents'}`);
+  else await print(`acknowledged ${counted(acknowledged, 'incident')}`);
   return exitCodes.done;
 }
 

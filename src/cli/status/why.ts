@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
+import { counted } from '../../core/text.js';
 import { loadConfig, loadConfigOrDefaults, type UsableConfig } from '../../host/config.js';
 import { readNumberAttribute } from '../../host/os/files.js';
 import { localTime } from '../../host/os/local-time.js';
@@ -60,7 +61,7 @@ export async function acknowledge({ json, ...where }: WhyOptions): Promise<ExitC
   const { acknowledged } = answer;
   if (json) await printJson(answer);
   else if (acknowledged === 0) await print('there was nothing to acknowledge');
-  else await print(`acknowledged ${acknowledged} ${acknowledged === 1 ? 'reset' : 'resets'}`);
+  else await print(`acknowledged ${counted(acknowledged, 'reset')}`);
   return exitCodes.done;
 }
 

@@ -4,12 +4,13 @@ import { HoldfastError } from '../../core/errors.js';
 import { participants } from '../../core/log/compatibility.js';
 import { isSuperseded } from '../../core/log/forced-quorum.js';
 import { livePeers } from '../../core/log/membership.js';
-import { list, sortedUnique } from '../../core/names.js';
+import { sortedUnique } from '../../core/names.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
 import { isMentioned } from '../../core/state/apply/nodes.js';
 import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
+import { list } from '../../core/text.js';
 import type { ForcedQuorumPlan } from '../control.js';
 import { type PlannedChange, planned } from './planned-change.js';
 

@@ -4,13 +4,13 @@
  */
 
 import type { Checks } from '../../agent/checks.js';
-import { list } from '../../core/names.js';
 import type { QuorumLeft } from '../../core/node/risks.js';
 import { problemsOfChange } from '../../core/placement/compiled-rules.js';
 import type { RuleInput } from '../../core/placement/rules.js';
 import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import { list } from '../../core/text.js';
 import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 

@@ -4,10 +4,11 @@
  */
 
 import { HoldfastError } from '../../core/errors.js';
-import { identifierRule, isIdentifier, list } from '../../core/names.js';
+import { identifierRule, isIdentifier } from '../../core/names.js';
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { levelInStack } from '../../core/state/dependencies.js';
 import type { ResourceSettings } from '../../core/state/settings.js';
+import { list } from '../../core/text.js';
 
 const prefix = 'stack:';
 

@@ -1,10 +1,10 @@
 /** Checks a request to finish a rolling upgrade, and turns it into a command. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { list } from '../../core/names.js';
 import { unheardVoters } from '../../core/node/cluster-version.js';
 import type { ClusterPart } from '../../core/node/local-node.js';
 import { nodeName } from '../../core/state/electorate.js';
+import { list } from '../../core/text.js';
 import { releaseOf } from '../../core/versions.js';
 import { type PlannedChange, planned } from './planned-change.js';
 

@@ -20,13 +20,13 @@ import { hasLookedFor } from '../manager/services/probes.js';
 import { whyStartWaits } from '../manager/services/requirements.js';
 import { selectStart } from '../manager/services/starts.js';
 import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
-import { list } from '../names.js';
 import { type NodeSelection, selectNode } from '../placement/placement.js';
 import type { ConsideredNode } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
+import { list } from '../text.js';
 import { sentenceOn, whyStaying } from './blocked.js';
 
 export interface Explanation {

@@ -6,8 +6,8 @@
  * however, corosync begins anew with small packets, on all nodes. So one node restarts its corosync (§2.5).
  */
 
-import { list } from '../names.js';
 import { type Electorate, isQuorum, nodeName } from '../state/electorate.js';
+import { list } from '../text.js';
 import type { LinkReport } from './links.js';
 import type { LostSize } from './paths.js';
 

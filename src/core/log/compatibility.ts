@@ -5,11 +5,11 @@
  * `isTooOld` keeps an agent out that cannot read what is there.
  */
 
-import { list } from '../names.js';
 import type { Heartbeat, Versioned } from '../protocol/messages.js';
 import { type Command, holdersOf, provedDead } from '../state/cluster-state.js';
 import { nodeName } from '../state/electorate.js';
 import { needOf } from '../state/needed-version.js';
+import { list } from '../text.js';
 import { firstRecordedVersion, releaseOf } from '../versions.js';
 import type { Peers } from './membership.js';
 import type { Replica } from './replica.js';

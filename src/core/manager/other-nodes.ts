@@ -1,11 +1,11 @@
 /** Says why no other node can take a service that has to leave its node. */
 
-import { list } from '../names.js';
 import { headingFor, type PlacementNode } from '../placement/context.js';
 import { whyTooSmall } from '../placement/reasons.js';
 import type { Bundle } from '../placement/rules.js';
 import { barredBy, situationOf } from '../placement/situation.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
+import { list } from '../text.js';
 import { nodeOf, type Round } from './round.js';
 
 export interface Cause {

@@ -30,10 +30,10 @@ import { lostHere } from '../links/paths.js';
 import { isTooOld } from '../log/compatibility.js';
 import { noteForcedIndex } from '../log/forced-quorum.js';
 import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
-import { list } from '../names.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
+import { list } from '../text.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 
 /**

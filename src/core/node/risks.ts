@@ -6,7 +6,6 @@
 import { isTooOld } from '../log/compatibility.js';
 import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
-import { list } from '../names.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import {
@@ -20,6 +19,7 @@ import {
   votesOf,
 } from '../state/electorate.js';
 import { mayRun } from '../state/service-states.js';
+import { list } from '../text.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { memberIds, reportOf } from './members.js';
 

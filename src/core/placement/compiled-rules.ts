@@ -3,8 +3,9 @@
  * tells an operator beforehand what a change of the rules would break.
  */
 
-import { compareText, list, nodeNameInLog } from '../names.js';
+import { compareText, nodeNameInLog } from '../names.js';
 import type { NodeAffinityRule, ResourceAffinityRule, Rule } from '../state/cluster-state.js';
+import { list } from '../text.js';
 import {
   checkOneNodeRuleEach,
   checkOneNodeRulePerSet,

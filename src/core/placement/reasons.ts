@@ -1,6 +1,6 @@
 /** Explains to people what speaks for and against each node, or why no node can take a service. */
 
-import { list } from '../names.js';
+import { capitalized, counted, list } from '../text.js';
 import { headingFor, type PlacedService, type PlacementContext, type PlacementNode } from './context.js';
 import type { Separation } from './rules.js';
 import {
@@ -84,10 +84,6 @@ function heads(service: PlacedService | null, node: PlacementNode): boolean {
 /** The beginning of a clause: `rule a keeps`, `rules a and b keep`. */
 export function rulesKeep(ruleIds: readonly string[]): string {
   return ruleIds.length === 1 ? `rule ${ruleIds[0]} keeps` : `rules ${list(ruleIds)} keep`;
-}
-
-function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Returns what else matters about the node but does not rule it out. */
@@ -179,7 +175,7 @@ function names(nodes: readonly PlacementNode[]): string {
 }
 
 function services(count: number): string {
-  return count === 1 ? '1 service' : `${count} services`;
+  return counted(count, 'service');
 }
 
 function gibibytes(bytes: number): string {

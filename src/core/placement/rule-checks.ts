@@ -3,8 +3,9 @@
  * does not depend on the order of the rules.
  */
 
-import { list, sortedUnique } from '../names.js';
+import { sortedUnique } from '../names.js';
 import type { NodeAffinityRule, ResourceAffinityRule } from '../state/cluster-state.js';
+import { list } from '../text.js';
 import type { Bundle, RuleNote, Separation, TogetherSet } from './rules.js';
 
 /** A resource may be in one node-affinity rule only. */

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { deflateSync, inflateSync } from 'node:zlib';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { list } from '../../core/names.js';
+import { list } from '../../core/text.js';
 import { storeError, writeDurably } from '../os/files.js';
 import { NewerFormat, parseStored } from '../store/stored-format.js';
 import { type ConfNode, type CorosyncConf, isDebianDefault, parseConf, withIds } from './conf.js';

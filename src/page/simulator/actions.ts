@@ -1,6 +1,6 @@
 /** Says what the person at the page has done to the simulated cluster, for the log. */
 
-import { list } from '../../core/names.js';
+import { list } from '../../core/text.js';
 import type { Fault } from '../../sim/faults.js';
 
 /** Returns null for changes of the cluster. It writes those into the log itself. */

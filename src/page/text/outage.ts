@@ -1,6 +1,6 @@
 /** Tells of nodes that hear no other over the network, and of what the pulse disk does for them. */
 
-import { list } from '../../core/names.js';
+import { list, plural } from '../../core/text.js';
 import type { CutOff } from '../../status/report.js';
 import type { NodeView, Story } from '../view.js';
 import { seconds } from './times.js';
@@ -47,7 +47,7 @@ export function aboutOutage(nodes: readonly NodeView[]): Story | null {
     return { headline: `${headline}. All that run services reset themselves in ${inS}`, more, offer };
   }
   const who = list(doomed.map(({ name }) => name));
-  const resets = doomed.length === 1 ? 'resets itself' : 'reset themselves';
+  const resets = plural(doomed.length, 'resets itself', 'reset themselves');
   return { headline: `${headline}. ${who} ${resets} in ${inS}`, more: 'The others go on.', offer };
 }
 

@@ -1,7 +1,7 @@
 /** Says in a few words what a rule or a group wants. */
 
-import { list } from '../../core/names.js';
 import type { Group, Rule } from '../../core/state/cluster-state.js';
+import { list } from '../../core/text.js';
 
 export function ruleText(rule: Rule): string {
   const who = list(rule.resources);

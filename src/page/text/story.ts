@@ -1,6 +1,6 @@
 /** Tells in one sentence what happens in the cluster, and what comes next. */
 
-import { list } from '../../core/names.js';
+import { counted, list, plural } from '../../core/text.js';
 import {
   isMissing,
   type NodeView,
@@ -116,7 +116,7 @@ function aboutSilence({ ageMs, why }: Silence): Story {
 function aboutFull({ name, staying }: NodeView): Story {
   const [first] = staying;
   const others = staying.length - 1;
-  const rest = others === 0 ? '' : `, nor can ${others} ${others === 1 ? 'other' : 'others'}`;
+  const rest = others === 0 ? '' : `, nor can ${counted(others, 'other')}`;
   return plainStory(
     `${name} does not get empty: ${first?.sid} cannot leave, because ${first?.reason}${rest}`,
     others === 0 ? '' : `Choose ${name} to see all of them.`,
@@ -141,7 +141,7 @@ function aboutTrouble({ nodes, services, problems }: Told): Story | null {
   if (first !== undefined) {
     const reason = waitPattern.exec(first.detail ?? '')?.[1] ?? first.detail;
     const why = missing.length === 1 && reason !== null ? `: ${reason}` : '';
-    return plainStory(`${names(missing)} should run, but ${missing.length === 1 ? 'does' : 'do'} not${why}`);
+    return plainStory(`${names(missing)} should run, but ${plural(missing.length, 'does', 'do')} not${why}`);
   }
   for (const node of nodes.filter(({ maintenance }) => maintenance)) {
     const here = services.filter(({ runsOn, requested }) => runsOn === node.name && requested === 'started');
@@ -155,7 +155,7 @@ function aboutTrouble({ nodes, services, problems }: Told): Story | null {
       'nodes',
     );
     const more = 'Nothing is certain to reset such a node when it is lost.';
-    return plainStory(`${countOf(services)}, but ${who} ${exposed.length === 1 ? 'is' : 'are'} not protected`, more);
+    return plainStory(`${countOf(services)}, but ${who} ${plural(exposed.length, 'is', 'are')} not protected`, more);
   }
   if (problems === 0) return null;
   return plainStory(`${countOf(services)}, but there ${problems === 1 ? 'is a problem' : `are ${problems} problems`}`);
@@ -392,8 +392,8 @@ function isWaiting({ state, requested, runsOn }: ServiceView): boolean {
   return ['request_start', 'request_start_balance', 'started', 'recovery', 'fence'].includes(state);
 }
 
-function verb(subjects: readonly unknown[], plural: string): string {
-  return subjects.length === 1 ? `${plural}s` : plural;
+function verb(subjects: readonly unknown[], infinitive: string): string {
+  return plural(subjects.length, `${infinitive}s`, infinitive);
 }
 
 /** Returns the parts of a node's life since it stopped renewing its lease, or was switched off. */

@@ -1,12 +1,13 @@
 /** Shows people the pulse disk, and the storage that could be one. For that, each node tells the others what it sees. */
 
 import type { DiskHearing } from '../../core/links/heartbeat-disk.js';
-import { compareText, list, sortedUnique } from '../../core/names.js';
+import { compareText, sortedUnique } from '../../core/names.js';
 import { forcedStopMs, patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { heartbeatMs } from '../../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
+import { list } from '../../core/text.js';
 import type { DiskCondition } from '../../ports/heartbeat-disk.js';
 import { storageLimits } from '../../wire/codec.js';
 import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from '../report.js';

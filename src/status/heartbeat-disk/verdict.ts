@@ -5,11 +5,11 @@
 
 import type { DiskHearing, DiskLinks } from '../../core/links/heartbeat-disk.js';
 import { isLive } from '../../core/log/membership.js';
-import { list } from '../../core/names.js';
 import type { ClusterPart, Configuration } from '../../core/node/local-node.js';
 import { isWitness } from '../../core/node/members.js';
 import type { LoadReport } from '../../core/protocol/messages.js';
 import { isQuorum, nodeName } from '../../core/state/electorate.js';
+import { list } from '../../core/text.js';
 import type { NodePulseDisk, PulseDiskStatus } from '../report.js';
 
 /** The part of the cluster that knows the reports of all nodes. */

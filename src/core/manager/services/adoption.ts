@@ -6,9 +6,9 @@
  * that it has vanished, because its old node may fail meanwhile.
  */
 
-import { list } from '../../names.js';
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
 import { tracksOwnership } from '../../state/needed-version.js';
+import { list } from '../../text.js';
 import { ageMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from '../round.js';
 
 /** The target of a migration reports within this time that the service has arrived. Older agents never do. */

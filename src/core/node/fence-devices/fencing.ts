@@ -4,11 +4,11 @@
  */
 
 import { type Presence, presenceOf, shotLimitMs } from '../../manager/fence-devices.js';
-import { list } from '../../names.js';
 import { notice } from '../../protocol/effects.js';
 import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
+import { list } from '../../text.js';
 import { managerInput } from '../manager-turn.js';
 import { describe, retryPauseMs, type Turn } from './calls.js';
 import { noteFailures } from './checks.js';

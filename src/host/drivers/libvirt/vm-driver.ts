@@ -9,9 +9,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
-import { list } from '../../../core/names.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { settingDefaults } from '../../../core/state/settings.js';
+import { list } from '../../../core/text.js';
 import type {
   Finding,
   Flaw,

@@ -6,7 +6,7 @@
  */
 
 import { open } from 'node:fs/promises';
-import { list } from '../../../core/names.js';
+import { list } from '../../../core/text.js';
 import { type AgentMetaData, findAction } from './metadata.js';
 
 /** Ten times the size of Debian's longest agent. */

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { list } from '../../../core/names.js';
+import { list } from '../../../core/text.js';
 import { isBeingShot } from '../../text/fence-devices.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';

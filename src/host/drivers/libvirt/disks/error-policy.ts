@@ -8,7 +8,7 @@
  * flush, QEMU fails all later ones on such a disk (block/file-posix.c), and the VM can never resume.
  */
 
-import { list } from '../../../../core/names.js';
+import { list, plural } from '../../../../core/text.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { edited } from '../definitions/definition.js';
 import { childOf, devicesOf, isWritableDisk } from '../domain.js';
@@ -34,7 +34,7 @@ export function disksWithoutPolicy(definition: string): string[] {
 
 /** Says what a storage failure would do to the VM that `withPolicy` prevents; null if there is nothing to fix. */
 export function policyFlawOf(definition: string): string | null {
-  const named = (disks: readonly string[]) => `${disks.length === 1 ? 'its disk' : 'its disks'} ${list(disks)}`;
+  const named = (disks: readonly string[]) => `${plural(disks.length, 'its disk')} ${list(disks)}`;
   const unprotected = disksWithoutPolicy(definition);
   const cached = disksIn(definition).filter((disk) => !lacksPolicy(disk) && directModeFor(disk) !== undefined);
   const effects = [
