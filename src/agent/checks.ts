@@ -136,11 +136,18 @@ export class Checks {
     for (const [sid, findings] of this.#found) {
       const service = services[sid];
       if (service === undefined) continue;
-      for (const { text, prevents, isFinal } of findings) {
+      for (const finding of findings) {
+        const { text, remedy, prevents, isFinal } = finding;
         if (prevents && !isFinal && dependsOnOthers(service)) continue;
         // It may have arrived since the check.
-        if (runsHere(service) && (prevents || text === runsTwice.text)) continue;
-        obstacles.push({ sid, text: text.slice(0, limits.obstacleText), prevents });
+        if (runsHere(service) && (prevents || finding === runsTwice)) continue;
+        const isMarked = remedy !== undefined && text.length <= limits.obstacleText;
+        obstacles.push({
+          sid,
+          text: text.slice(0, limits.obstacleText),
+          prevents,
+          ...(isMarked && { remedyAt: text.length - remedy.length }),
+        });
       }
     }
     return obstacles.slice(0, limits.obstacles);

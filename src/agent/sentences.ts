@@ -1,5 +1,6 @@
 /** Puts the committed commands of the log into sentences, for log lines and for `holdfast decisions`. */
 
+import { proofWords } from '../core/fencing/proofs.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { Votes } from '../core/state/electorate.js';
 import type { ServiceState } from '../core/state/service-states.js';
@@ -151,7 +152,7 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
     case 'node-state':
       return `${name(command.nodeId)} ${nodeStates[command.state]}`;
     case 'node-fenced':
-      return `${name(command.nodeId)} ${proofs[command.proof]}`;
+      return `${name(command.nodeId)} ${proofWords[command.proof].event}`;
     case 'node-released':
       return `${name(command.nodeId)} runs nothing any more`;
     case 'node-protected':
@@ -179,13 +180,6 @@ const nodeStates = {
   unknown: 'is out of reach: its services wait until it is back or has lost its lease',
   fence: 'has lost its lease: its services are recovered as soon as it is fenced',
   gone: "is no longer in corosync's list of nodes",
-} as const;
-
-const proofs = {
-  takeover: 'is fenced: its watchdog must have reset it by now',
-  reboot: 'has rebooted: nothing of its previous boot runs any more',
-  operator: 'is switched off, as the operator has confirmed: nothing runs there',
-  device: 'is fenced: its fence devices have switched it off',
 } as const;
 
 /** Returns the scalar fields of a command, for the structured part of a log line. */

@@ -6,7 +6,7 @@
 import type { AgentControl, ResourceConfig } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
-import { publicProbe } from '../core/state/settings.js';
+import { probeLabel, probeNamed, publicProbe } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { StatusReport } from '../status/report.js';
 
@@ -20,7 +20,7 @@ export function revealed(text: string, { parameters, probe }: Secrets): string {
   const shown = publicProbe(probe);
   const [, ...words] = probe.startsWith('command:') ? probe.split(/\s+/) : [];
   const values = Object.entries({ ...parameters, ...(words.length === 0 ? {} : { argument: words.join(' ') }) });
-  let full = shown === probe ? text : text.replaceAll(`its probe ${shown} `, () => `its probe ${probe} `);
+  let full = shown === probe ? text : text.replaceAll(probeNamed(shown), () => probeNamed(probe));
   for (const [name, value] of values) {
     if (!full.includes(`(${name})`) || value.length > maxLength) continue;
     // The message may have named only a part of any other value.
@@ -69,5 +69,5 @@ export function revealedMessage(message: string, sid: string, control: AgentCont
 }
 
 function hidesAny(text: string | null): text is string {
-  return text !== null && /\(\w+\)|its probe /.test(text);
+  return text !== null && (/\(\w+\)/.test(text) || text.includes(probeLabel));
 }

@@ -399,7 +399,7 @@ function previewLines(preview: Preview, paint: Paint): readonly string[] {
     ...(moves.length === 0 ? ['no service would move'] : ['this would happen:', ...moves.map(moveLine)]),
     ...(changed.length === 0 ? [] : ['before and after:', ...changed]),
     ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
-    ...staying.map((each) => `${paint('bad', 'STAYS:')} ${printable(sentenceOn(each, each.node))}`),
+    ...staying.map((each) => `${paint('bad', 'STAYS:')} ${printable(sentenceOn(each, each.node).text)}`),
     ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
   ];
 }

@@ -1,6 +1,7 @@
 /** Mends on this node what would harm a resource, if a client wants that, and says so. */
 
 import { HoldfastError } from '../core/errors.js';
+import { withoutRemedy } from '../core/problem.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 
 export interface Wish {
@@ -13,11 +14,11 @@ export interface Wish {
 /** Mends what a check has found, as far as that is possible. Returns a sentence for each thing. */
 export async function mendFindings(findings: readonly Finding[], { fix, isReal }: Wish): Promise<string[]> {
   const mended: string[] = [];
-  for (const { text, mend } of findings) {
+  for (const finding of findings) {
+    const { mend } = finding;
     if (mend === undefined || !fix) continue;
     if (isReal) await mend().catch(unanswered);
-    // The command at the end is what has just been done.
-    mended.push(`${isReal ? 'mended' : 'to be mended'}: ${text.replace(/: run '[^']*'$/, '')}`);
+    mended.push(`${isReal ? 'mended' : 'to be mended'}: ${withoutRemedy(finding)}`);
   }
   return mended;
 }

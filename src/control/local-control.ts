@@ -199,7 +199,7 @@ export class LocalControl implements AgentControl {
     const cutOff = node.cluster && cutOffOf(node, node.cluster, input.nowMs);
     if (cutOff === null) return explanation;
     // The log only tells what was decided before.
-    const sentence = cutOffWarning(cutOff);
+    const sentence = cutOffWarning(cutOff).text;
     const first = `${sentence.charAt(0).toUpperCase()}${sentence.slice(1)}.`;
     return { ...explanation, sentences: [first, ...explanation.sentences] };
   }

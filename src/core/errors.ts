@@ -1,12 +1,19 @@
+/** The errors that Holdfast throws, and their stable codes. */
+
+import type { Problem } from './problem.js';
+
 /**
  * The base class of every error that Holdfast throws on purpose. The message is one sentence that names the thing, the
  * cause and the remedy. The code is stable, so scripts may rely on it.
  */
 export class HoldfastError extends Error {
   readonly code: ErrorCode;
+  readonly problem: Problem;
 
-  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: ErrorCode, message: string | Problem, options?: ErrorOptions) {
+    const problem = typeof message === 'string' ? { text: message } : message;
+    super(problem.text, options);
+    this.problem = problem;
     this.name = 'HoldfastError';
     this.code = code;
   }

@@ -19,18 +19,18 @@ export function capitalized(text: string): string {
 export function wholeSeconds(ms: number): number {
   return Math.round(ms / 1_000);
 }
-/** Joins names for a sentence: `a, b and c`. Of a long list only the first four are named: `a, b, c, d and 5 more`. */
 
+/** Joins names for a sentence: `a, b and c`. Of a long list only the first four are named: `a, b, c, d and 5 more`. */
 export function list(names: readonly string[]): string {
   const more = names.length - maxListed;
   if (more > 0) return `${names.slice(0, maxListed).join(', ')} and ${more} more`;
   const last = names.at(-1) ?? '';
   return names.length > 1 ? `${names.slice(0, -1).join(', ')} and ${last}` : last;
 }
-/** Returns a duration such as `62 s`, `14 min` or `3 h`. */
 
+/** Returns a duration such as `62 s`, `14 min` or `3 h`. */
 export function durationText(ms: number): string {
-  const s = Math.max(0, Math.round(ms / 1000));
+  const s = Math.max(0, Math.round(ms / 1_000));
   if (s < 120) return `${s} s`;
-  return s < 7200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3600)} h`;
+  return s < 7_200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3_600)} h`;
 }

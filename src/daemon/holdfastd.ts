@@ -17,6 +17,7 @@ import { blankRecord } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
+import { prefixed, textsOf } from '../core/problem.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
 import { protocolVersion } from '../core/versions.js';
 import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '../host/config.js';
@@ -110,7 +111,7 @@ async function main(argv: readonly string[]): Promise<void> {
   }
   const log = createLogger(config.logLevel, process.env.JOURNAL_STREAM !== undefined);
   ignoreHangup(log);
-  if (configProblem !== null) log.error({}, configProblem);
+  if (configProblem !== null) log.error({}, configProblem.text);
 
   // The ports.
   const native = loadNative();
@@ -254,7 +255,10 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
     return { config, problem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError) || !existsSync(copy)) throw error;
-    const problem = `this agent goes by the last good configuration, because the present one has a fault: ${error.message}`;
+    const problem = prefixed(
+      'this agent is using the last good configuration, because the current one is invalid: ',
+      error.problem,
+    );
     return { config: loadConfig(copy), problem };
   }
 }
@@ -309,11 +313,11 @@ function createPulseDisk(config: Config, clock: Clock, log: Logger): HostPulseDi
 
 function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog, hypervisor: string | null): string[] {
   const warning = protectionWarning(protection, info?.device ?? null, problem);
-  return [
+  return textsOf([
     ...(warning === null ? [] : [warning]),
     ...(keeper === null ? [] : keeperWeaknesses(keeper.stats())),
     ...(info?.kind === 'kernel' && hypervisor !== null ? [pauseWarning(hypervisor)] : []),
-  ];
+  ]);
 }
 
 /** Returns the configuration file if one is named. */
@@ -348,7 +352,7 @@ function ignoreHangup(log: Logger): void {
 
 async function loadRecord(store: Store, stateDir: string, log: Logger): Promise<DurableRecord> {
   const warning = await volatileWarning(stateDir);
-  if (warning !== null) log.warn({}, warning);
+  if (warning !== null) log.warn({}, warning.text);
   const loaded = await store.load();
   if (loaded.outcome === 'loaded') return loaded.record;
   const isDamaged = loaded.outcome === 'damaged';
@@ -389,7 +393,7 @@ function nodeOptions(
       active: info.active,
     },
     protectionLabel: protection,
-    refusal: problem,
+    refusal: problem?.text ?? null,
     migratesLive: [...drivers.values()].filter(({ migrate }) => migrate !== undefined).map(({ type }) => type),
     aside,
     pulseDisk: config.pulseDisk === null ? null : { lastView },

@@ -2,6 +2,7 @@
 
 import type { Agent } from '../agent/agent.js';
 import type { Reports } from '../control/local-control.js';
+import type { Problem } from '../core/problem.js';
 import type { HostNotifier } from '../host/notifier.js';
 import type { IncidentBook, OwnReset } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -15,16 +16,16 @@ import type { LocalWatchdog } from './watchdog.js';
 /** Returns what this node knows about its resets, for the incidents of the cluster. */
 export function ownResets(history: ResetHistory): OwnReset[] {
   return history.report().resets.flatMap((reset) => {
-    const { endedBootId: bootId, summary } = reset;
+    const { endedBootId: bootId, summary, reason = summary } = reset;
     if (bootId === null) return [];
-    return [{ bootId, cause: isIntended(reset) ? null : summary.replace('the node fenced itself because ', '') }];
+    return [{ bootId, cause: isIntended(reset) ? null : reason }];
   });
 }
 
 export interface ReportSources {
   readonly agent: Agent;
   /** The reason why the agent does not go by the present configuration; null if it does. */
-  readonly configProblem: string | null;
+  readonly configProblem: Problem | null;
   readonly watchdog: LocalWatchdog;
   readonly history: ResetHistory;
   readonly notifier: HostNotifier;
@@ -60,8 +61,8 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     incidents,
   });
   const complete = <Report extends StatusSummary>(report: Report): Report => {
-    const about = (check: Warning['about'], texts: readonly string[]): Warning[] =>
-      texts.map((text) => ({ about: check, level: 'warning', text }));
+    const about = (check: Warning['about'], problems: readonly Problem[]): Warning[] =>
+      problems.map((found) => ({ about: check, level: 'warning', ...found }));
     const more = [
       ...about('agent', configProblem === null ? [] : [configProblem]),
       ...about('notifications', notifier.problems()),

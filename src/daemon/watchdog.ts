@@ -4,6 +4,7 @@ import type { Logger } from 'pino';
 import type { Agent } from '../agent/agent.js';
 import { HoldfastError } from '../core/errors.js';
 import { armedTimeoutS, parkedTimeoutS } from '../core/fencing/budget.js';
+import type { Problem } from '../core/problem.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Config, WatchdogConfig } from '../host/config.js';
 import type { Native } from '../host/os/native.js';
@@ -21,7 +22,7 @@ export interface LocalWatchdog {
   readonly keeper: KeeperWatchdog | null;
   readonly info: WatchdogInfo | null;
   /** The reason why there is no usable watchdog, or why it is not trusted; null if all is well. */
-  readonly problem: string | null;
+  readonly problem: Problem | null;
   readonly protection: Protection;
   /** Notices validations that are made while the daemon runs. */
   readonly changes: ValidationChanges;
@@ -82,8 +83,8 @@ async function completeLastValidation(stateDir: string, clock: Clock, log: Logge
 
 type Found = Omit<LocalWatchdog, 'changes'>;
 
-function unprotected(problem: string): Found {
-  return { keeper: null, info: null, problem, protection: 'UNPROTECTED (no watchdog)' };
+function unprotected(text: string): Found {
+  return { keeper: null, info: null, problem: { text }, protection: 'UNPROTECTED (no watchdog)' };
 }
 
 async function findEmulator(

@@ -5,6 +5,8 @@ import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
+import type { Problem } from '../core/problem.js';
+import { prefixed, problem } from '../core/problem.js';
 import { limits } from '../core/state/cluster-state.js';
 
 export const defaultConfigFile = '/etc/holdfast/holdfast.conf';
@@ -185,7 +187,10 @@ export function loadConfig(named: string | undefined): Config {
   const path = named ?? defaultConfigFile;
   const bytes = readBounded(path);
   if (bytes === undefined && named !== undefined) {
-    throw refuse(path, `does not exist: correct the path, or omit it to use ${defaultConfigFile} or the defaults`);
+    throw refuse(
+      path,
+      problem('does not exist', `correct the path, or omit it to use ${defaultConfigFile} or the defaults`),
+    );
   }
   return parseConfig(bytes === undefined ? '' : decode(bytes, path), path);
 }
@@ -193,8 +198,8 @@ export function loadConfig(named: string | undefined): Config {
 /** A configuration to go by, whatever is in the file. */
 export interface UsableConfig {
   readonly config: Config;
-  /** A sentence that says why this is not what the file says; null if it is. */
-  readonly problem: string | null;
+  /** Why this is not what the file says; null if it is. */
+  readonly problem: Problem | null;
 }
 
 /** Returns the defaults if the file cannot be used, for commands that have to work all the same. */
@@ -203,7 +208,7 @@ export function loadConfigOrDefaults(named: string | undefined): UsableConfig {
     return { config: loadConfig(named), problem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    return { config: parseConfig('', defaultConfigFile), problem: error.message };
+    return { config: parseConfig('', defaultConfigFile), problem: error.problem };
   }
 }
 
@@ -214,14 +219,14 @@ function readBounded(path: string): Uint8Array | undefined {
     // Without O_NONBLOCK, opening a FIFO would wait for a writer.
     fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const stat = fstatSync(fd);
-    if (stat.isDirectory()) throw refuse(path, 'is a directory: give the path of a file');
-    if (!stat.isFile()) throw refuse(path, 'is not a regular file: give the path of one');
+    if (stat.isDirectory()) throw refuse(path, problem('is a directory', 'give the path of a file'));
+    if (!stat.isFile()) throw refuse(path, problem('is not a regular file', 'give the path of one'));
     return readUpTo(fd, maxFileBytes, path);
   } catch (error) {
     if (error instanceof HoldfastError) throw error;
     const code = (error as NodeJS.ErrnoException).code ?? String(error);
     if (code === 'ENOENT') return undefined;
-    throw refuse(path, `cannot be read (${code}): correct its path or its permissions`, error);
+    throw refuse(path, problem(`cannot be read (${code})`, 'correct its path or its permissions'), error);
   } finally {
     if (fd !== undefined) closeSync(fd);
   }
@@ -233,21 +238,23 @@ function readUpTo(fd: number, limit: number, path: string): Uint8Array {
   for (let read = -1; read !== 0 && length < buffer.length; length += read) {
     read = readSync(fd, buffer, length, buffer.length - length, null);
   }
-  if (length > limit) throw refuse(path, `is larger than ${limit} bytes: give the path of a configuration file`);
+  if (length > limit)
+    throw refuse(path, problem(`is larger than ${limit} bytes`, 'give the path of a configuration file'));
   return buffer.subarray(0, length);
 }
 
 function decode(bytes: Uint8Array, path: string): string {
-  if (bytes.includes(0)) throw refuse(path, 'contains binary data instead of TOML text: restore it or remove it');
+  if (bytes.includes(0))
+    throw refuse(path, problem('contains binary data instead of TOML text', 'restore it or remove it'));
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (error) {
-    throw refuse(path, 'is not UTF-8 text: save it as UTF-8', error);
+    throw refuse(path, problem('is not UTF-8 text', 'save it as UTF-8'), error);
   }
 }
 
-function refuse(path: string, sentence: string, cause?: unknown): HoldfastError {
-  return new HoldfastError('HF_CONFIG', `the configuration file ${path} ${sentence}`, { cause });
+function refuse(path: string, fault: Problem, cause?: unknown): HoldfastError {
+  return new HoldfastError('HF_CONFIG', prefixed(`the configuration file ${path} `, fault), { cause });
 }
 
 /**
@@ -275,7 +282,10 @@ function watchdogConfig(table: z.infer<typeof watchdogTable>, file: string): Wat
   if (table.device !== undefined) {
     throw new HoldfastError(
       'HF_CONFIG',
-      `${file}: watchdog.device and watchdog.emulator are both set, but a node has only one watchdog: remove one of them`,
+      problem(
+        `${file}: watchdog.device and watchdog.emulator are both set, but a node has only one watchdog`,
+        'remove one of them',
+      ),
     );
   }
   return { kind: 'emulated', emulator: table.emulator, ...common };

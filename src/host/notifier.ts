@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Problem } from '../core/problem.js';
 import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
 import type { NotifyConfig } from './config.js';
 import { Attempts, httpStatus } from './os/attempts.js';
@@ -69,9 +70,9 @@ export class HostNotifier implements Notifier {
   }
 
   /** Returns which channels do not work, as sentences for the status. */
-  problems(): readonly string[] {
+  problems(): readonly Problem[] {
     return this.#channels.flatMap(({ name, problem }) =>
-      problem === null ? [] : [`notifications cannot be sent (${name}): ${problem}`],
+      problem === null ? [] : [{ text: `notifications cannot be sent (${name}): ${problem}` }],
     );
   }
 }

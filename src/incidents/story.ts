@@ -1,5 +1,6 @@
 /** Tells incidents in sentences: what has happened, why, and what followed from it. */
 
+import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { durationText, list } from '../core/text.js';
 import { type Fate, type IncidentRecord, isFailure } from './record.js';
@@ -118,14 +119,6 @@ function lastOf(services: readonly [string, Fate][]): number {
   return Math.max(...services.map(([, { atMs }]) => atMs));
 }
 
-const proofs: Readonly<Record<string, string>> = {
-  takeover: 'must have been reset by now, so its services may start elsewhere',
-  reboot: 'has booted again',
-  operator: 'is confirmed to be off',
-  device: 'was switched off by its fence devices, so its services may start elsewhere',
-  withdrawal: 'has stopped its services, so they may start elsewhere',
-};
-
 function stepsOf(record: IncidentRecord): Incident['steps'] {
   const { kind, node, atMs, proved, back, isPlanned } = record;
   if (kind === 'change') return [];
@@ -139,7 +132,10 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
   if (kind === 'node') {
     steps.push({ atMs, text: `${node} ${isPlanned ? 'left in order' : 'was lost'}` });
     if (proved !== undefined)
-      steps.push({ atMs: proved.atMs, text: `${node} ${proofs[proved.proof] ?? 'runs nothing'}` });
+      steps.push({
+        atMs: proved.atMs,
+        text: `${node} ${isProof(proved.proof) ? proofWords[proved.proof].event : 'runs nothing'}`,
+      });
     if (back !== undefined) steps.push({ atMs: back.atMs, text: `${node} is back` });
   }
   return steps.sort((a, b) => a.atMs - b.atMs);

@@ -6,6 +6,8 @@
  * loss of a node with 200 resources leads to two or three messages and not to 600.
  */
 
+import type { Proof } from '../core/fencing/proofs.js';
+import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { isInquorate } from '../core/log/membership.js';
@@ -18,6 +20,7 @@ import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
+import { textsOf } from '../core/problem.js';
 import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
 import { list, plural } from '../core/text.js';
@@ -82,7 +85,8 @@ const maxSupplies = 3;
 export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof }: AgentEvent['detail']) {
   const record = known.node.log.committed.nodes[Number(nodeId)];
   if (command === 'service-state' && state === 'error') return resourceError(known, String(sid));
-  if (command === 'node-fenced' && record !== undefined) return nodeFenced(known, record, String(proof));
+  if (command === 'node-fenced' && record !== undefined && typeof proof === 'string' && isProof(proof))
+    return nodeFenced(known, record, proof);
   // A node that goes down in order is still in the view when it says that it runs nothing.
   const { cluster } = known.node;
   const isCutOff = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
@@ -131,16 +135,8 @@ function fateOf(node: NodeStatus, sids: readonly string[], isKept: boolean): str
   return `Other nodes start its resources ${when}: ${list(sids)}.`;
 }
 
-const proofs: Readonly<Record<string, string>> = {
-  takeover: 'must have been reset by now',
-  reboot: 'has rebooted without a shutdown',
-  operator: 'is confirmed to be off',
-  withdrawal: 'is cut off from the others',
-  device: 'was lost, and its fence devices have switched it off',
-};
-
 /** Returns null if the node ran nothing that has to start again. */
-function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: string): Alert | null {
+function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: Proof): Alert | null {
   const { services } = known.node.log.committed;
   const sids = Object.values(services)
     .filter((service) => service.nodeId === nodeId && (service.state === 'fence' || service.state === 'recovery'))
@@ -156,7 +152,7 @@ function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: strin
       if (ageMs < recoveryMs && left.some((sid) => known.node.log.committed.services[sid]?.state !== 'error'))
         return null;
       down = left;
-      const head = `${name} ${proofs[proof]}`;
+      const head = `${name} ${proofWords[proof].title}`;
       if (left.length === 0) {
         const title = `${head}, and its resources run again`;
         return { title, more: `They are ${list(sids)}.`, resources: sids, isProblem: false };
@@ -250,7 +246,7 @@ function noDecisions({ decisions, node, status }: Knowledge): Alert {
       const { cutOff } = status();
       if (cutOff?.kind === 'no-network') {
         const title = 'No node reaches another over the network';
-        return { title, more: `${cutOffWarning(cutOff)}.`, ageMs: cutOff.ms };
+        return { title, more: `${cutOffWarning(cutOff).text}.`, ageMs: cutOff.ms };
       }
       const causes = ['links', 'corosync', 'quorum'].flatMap((about) =>
         status().warnings.filter((warning) => warning.about === about && warning.level !== 'note'),
@@ -270,7 +266,9 @@ function noDecisions({ decisions, node, status }: Knowledge): Alert {
 function largePacketsLost({ node, decisions }: Knowledge): Alert {
   const problems = (): readonly string[] => {
     const { cluster } = node;
-    return cluster === null ? [] : largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
+    return cluster === null
+      ? []
+      : textsOf(largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate));
   };
   return {
     event: 'mtu-mismatch',
@@ -332,12 +330,13 @@ function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
     begin: (ageMs) => {
       if (ageMs < devicePatienceMs || !decisions.isTeller) return null;
       const devices = failing();
-      const nodes = list(sortedUnique(devices.map((device) => device.node)));
+      const names = sortedUnique(devices.map((device) => device.node));
+      const nodes = list(names);
       return {
         title: `the fence devices of ${nodes} do not work`,
         more: [
-          `If ${nodes.includes(' ') ? 'one of these nodes' : nodes} is lost now, its resources start elsewhere only after a minute.`,
-          ...fenceWarnings(devices).map(oneLine),
+          `If ${plural(names.length, nodes, 'one of these nodes')} is lost now, its resources start elsewhere only after a minute.`,
+          ...textsOf(fenceWarnings(devices)).map(oneLine),
         ].join('\n'),
       };
     },
@@ -361,7 +360,7 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
       const names = lost.slice(0, maxSupplies).map((each) => `the ${each.kind} ${each.name}`);
       return {
         title: oneLine(`${name} cannot use ${list(lost.length > maxSupplies ? [...names, 'more'] : names)}`),
-        more: supplyWarnings(lost).slice(0, maxLines).map(oneLine).join('\n'),
+        more: textsOf(supplyWarnings(lost)).slice(0, maxLines).map(oneLine).join('\n'),
         resources: sortedUnique(lost.flatMap(({ sids }) => sids)),
         ageMs: lastingS * 1_000,
       };
@@ -449,7 +448,8 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
         const { cutOff, lease } = status();
         // All nodes have this trouble, and one of them tells that nothing can be decided.
         if (cutOff?.kind === 'no-network') return null;
-        if (cutOff !== null) return { title: `${name} has no quorum`, more: `The reason: ${cutOffWarning(cutOff)}.` };
+        if (cutOff !== null)
+          return { title: `${name} has no quorum`, more: `The reason: ${cutOffWarning(cutOff).text}.` };
         const inS = Math.round(lease.remainingMs / 1_000);
         const next = isDoomed
           ? `Unless it hears enough of them again, it is reset in ${inS} s, so that they can run its resources.`

@@ -2,10 +2,13 @@
 
 import type { RuleReport, ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
+import type { Proof } from '../core/fencing/proofs.js';
+import { isProof } from '../core/fencing/proofs.js';
 import type { Group } from '../core/state/cluster-state.js';
 import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
 import { markOf, shot } from './text/fence-devices.js';
+import { label } from './text/labels.js';
 import { cutOffStates, withdrawn } from './text/outage.js';
 import { groupText, ruleText } from './text/policies.js';
 import { fenced, tellStory } from './text/story.js';
@@ -82,6 +85,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     nodeId,
     name,
     state: stateOf(node, status),
+    isUnreachable: (node.state === 'unknown' || node.state === 'fence') && cutOffOf(node, status) === null,
     phase,
     // Only its own agent knows the lease of a node.
     lease: isOwn && held && phase !== 'idle' && phase !== 'proved' ? { leftMs: remainingMs, lengthMs: leaseMs } : null,
@@ -179,10 +183,10 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
 }
 
 function serviceView(service: ServiceStatus): ServiceView {
-  const { sid, state, requested, group, node, running, target, order, detail } = service;
+  const { sid, state, requested, group, node, running, target, order, detail, waitsFor } = service;
   // It may still run on a node that is out of reach.
   const runsOn = running || state === 'fence' ? node : null;
-  const shown = { sid, requested, node, runsOn, detail, group, isBroken: false };
+  const shown = { sid, requested, node, runsOn, detail, waitsFor, group, isBroken: false };
   return { ...shown, state: state as ServiceView['state'], target: target ?? order?.node ?? null };
 }
 
@@ -250,7 +254,14 @@ const before: Readonly<Record<string, Span['phase']>> = {
   'node-released': 'held',
 };
 
-const proofs: Readonly<Record<string, string>> = { takeover: fenced, device: shot };
+const provedOff = label('provedOff');
+const causes: Readonly<Record<Proof, string>> = {
+  takeover: fenced,
+  device: shot,
+  reboot: provedOff,
+  operator: provedOff,
+  withdrawal: provedOff,
+};
 
 /** Returns the phase that a command of the log begins for its node, and the cause in a few words. */
 function changeOf({
@@ -259,8 +270,9 @@ function changeOf({
   proof,
 }: AgentEvent['detail']): readonly [Span['phase'] | null, string] | undefined {
   if (command === 'node-up') return ['held', ''];
-  if (command === 'node-released') return ['proved', 'shut down'];
-  if (command === 'node-fenced') return ['proved', proofs[String(proof)] ?? 'proved to be off'];
+  if (command === 'node-released') return ['proved', label('shutDown')];
+  if (command === 'node-fenced')
+    return ['proved', typeof proof === 'string' && isProof(proof) ? causes[proof] : provedOff];
   if (command !== 'node-state') return undefined;
-  return state === 'gone' ? [null, ''] : ['lost', 'out of reach'];
+  return state === 'gone' ? [null, ''] : ['lost', label('unreachable')];
 }

@@ -73,6 +73,8 @@ export interface NodeView {
   readonly name: string;
   /** In words, such as `Online, leads`. */
   readonly state: string;
+  /** In a live cluster: the manager does not hear it, and has not fenced it yet. */
+  readonly isUnreachable?: boolean;
   readonly phase: Phase;
   readonly lease: { readonly leftMs: number; readonly lengthMs: number } | null;
   /** Milliseconds until the others may take over its services; null if they need not, or cannot tell. */
@@ -114,6 +116,8 @@ export interface ServiceView {
   readonly runsOn: string | null;
   /** The node to which it moves, or is about to. */
   readonly target: string | null;
+  /** Why it is not being started yet, as a clause. */
+  readonly waitsFor?: string | undefined;
   /** Adds to the state, for instance why it failed. */
   readonly detail: string | null;
   readonly group: string | null;

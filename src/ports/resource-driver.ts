@@ -1,6 +1,8 @@
 /** Starts, stops and monitors the resources of one type, such as `ocf` or `vm`. */
 
 import type { Outcome } from '../core/lrm/outcome.js';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
@@ -105,7 +107,7 @@ export interface AgentDescription {
 }
 
 /** Something that speaks against running a resource on this node. */
-export interface Finding extends Omit<Obstacle, 'sid'> {
+export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
   /** Mends it. Absent if a person has to do that. */
   readonly mend?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
@@ -122,7 +124,7 @@ export interface Flaw {
 
 /** Finding for a resource that runs on this node although `isElsewhere`. */
 export const runsTwice: Finding = {
-  text: 'it runs there too, and so twice: somebody has started it without Holdfast, so stop it there',
+  ...problem('it runs there too, and so twice', 'somebody has started it without Holdfast, so stop it there'),
   prevents: false,
 };
 

@@ -10,7 +10,7 @@ import type { Evidence, ResetReport } from './report.js';
 const slackMs = 10_000;
 
 /** The first rule that fits gives the cause. What does not fit any of them is called unknown. */
-export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 'summary'> {
+export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 'summary' | 'reason'> {
   const { notes, watchdogs, validation, log, panic } = evidence;
 
   // The kernel writes this only as it dies, and a panic stops the agent and its pets as well.
@@ -28,7 +28,11 @@ export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 's
   const trouble = notes?.trouble ?? null;
   if (notes !== null && trouble !== null && endedAt(trouble.dueMs, notes, evidence)) {
     const who = trouble.cause === 'self-fenced' ? 'the node fenced itself' : 'the watchdog reset the machine';
-    return { cause: trouble.cause, summary: `${who} because ${trouble.reason}` };
+    return {
+      cause: trouble.cause,
+      summary: `${who} because ${trouble.reason}`,
+      ...(trouble.cause === 'self-fenced' && { reason: trouble.reason }),
+    };
   }
 
   // Nothing petted the watchdog after the agent had been stopped. A reboot without systemd stops the agent in the same
@@ -48,7 +52,11 @@ export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 's
 
   // The lease of an agent that hangs runs out without a note, and the reset at its end leaves no trace in the watchdog.
   if (fellSilent(evidence))
-    return { cause: 'self-fenced', summary: 'the node fenced itself because the agent had hung' };
+    return {
+      cause: 'self-fenced',
+      summary: 'the node fenced itself because the agent had hung',
+      reason: 'the agent had hung',
+    };
 
   // An agent that was running would have noted a shutdown, and so would the journal.
   const isWatched = (notes !== null && notes.ended === null) || log !== null;

@@ -3,6 +3,7 @@
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
+import { proofWords } from '../core/fencing/proofs.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { readPart } from '../host/os/files.js';
 import { localTime } from '../host/os/local-time.js';
@@ -152,13 +153,6 @@ export async function findPanic({ root }: Machine, lastSeenMs: number | null): P
 
 // ---- the cluster
 
-const proofs = {
-  takeover: 'its takeover time had passed',
-  reboot: 'it had come back with another boot id',
-  operator: 'an operator had confirmed that it was off',
-  device: 'its fence devices had switched it off',
-} as const;
-
 /**
  * Tells what the other nodes decided about this node's boot `bootId`, by the replicated log. Times are by the clock of
  * the leader. Null as long as this node has not caught up with the log.
@@ -183,7 +177,7 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
     else if (command.type === 'node-released' && command.bootId === bootId)
       said.push(`this node told them at ${at} that it was shutting down and ran nothing any more`);
     else if (command.type === 'node-fenced' && command.bootId === bootId)
-      said.push(`they declared this node fenced at ${at}, because ${proofs[command.proof]}`);
+      said.push(`they declared this node fenced at ${at}, because ${proofWords[command.proof].evidence}`);
   }
   if (said.length === 0) said.push('the replicated log does not go back to this reset');
   return said.map((text) => ({ source: 'peers', text }));

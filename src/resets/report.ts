@@ -1,6 +1,8 @@
 /** A reset of this machine, as it is stored on disk and as GET /v1/resets returns it. */
 
 import { z } from 'zod';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import { localTime } from '../host/os/local-time.js';
 
 export const resetLimits = {
@@ -49,6 +51,8 @@ export const resetSchema = z
     cause: causeSchema,
     /** The cause as a clause, with its details. */
     summary: z.string(),
+    /** Why the node fenced itself, as a clause. Released versions stored only the summary. */
+    reason: z.exactOptional(z.string()),
     evidence: z.array(evidenceSchema).readonly(),
     /** End of the log of the boot that ended. */
     lastLines: z.array(logLineSchema).readonly(),
@@ -81,12 +85,15 @@ export function isIntended({ cause }: ResetReport): boolean {
 }
 
 /** Warnings for the status, from the resets that nobody has acknowledged, newest first. */
-export function resetWarnings([newest, ...earlier]: readonly ResetReport[]): readonly string[] {
+export function resetWarnings([newest, ...earlier]: readonly ResetReport[]): readonly Problem[] {
   if (newest === undefined) return [];
   const when = newest.lastSeenMs === null ? '' : ` after ${localTime(newest.lastSeenMs)}`;
   const more = earlier.length === 0 ? '' : ` (and ${earlier.length} more before that)`;
   return [
-    `this node was reset${when}${more}: ${newest.summary}: 'holdfast why' shows the evidence, and 'holdfast why --ack' dismisses this warning`,
+    problem(
+      `this node was reset${when}${more}: ${newest.summary}`,
+      "'holdfast why' shows the evidence, and 'holdfast why --ack' dismisses this warning",
+    ),
   ];
 }
 

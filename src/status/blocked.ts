@@ -5,6 +5,8 @@ import { type ManagerInput, newRound, type Round } from '../core/manager/round.j
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { modeByPolicy } from '../core/node/shutdown/shutdown.js';
+import type { Problem } from '../core/problem.js';
+import { problem, textsOf } from '../core/problem.js';
 import type { Heartbeat } from '../core/protocol/messages.js';
 import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
@@ -28,7 +30,7 @@ export function stayingIn(
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
   const staying = stayingServices(newRound({ ...input, state: after })).get(command.nodeId) ?? [];
-  return stayingSentences(after.nodes[command.nodeId]?.name ?? '', staying);
+  return textsOf(stayingSentences(after.nodes[command.nodeId]?.name ?? '', staying));
 }
 
 /** Returns the services that would stop with a node if its machine went down now, because no other node can take them. */
@@ -48,15 +50,15 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
 const maxNamed = 5;
 
 /** Returns a sentence for each service, up to a limit. */
-export function stayingWarnings({ cluster }: LocalNode, staying: Staying): string[] {
+export function stayingWarnings({ cluster }: LocalNode, staying: Staying): Problem[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
     return stayingSentences(name, services);
   });
 }
 
-function stayingSentences(node: string, services: readonly StayingService[]): string[] {
+function stayingSentences(node: string, services: readonly StayingService[]): Problem[] {
   const rest = services.length - maxNamed;
   const named = services.slice(0, maxNamed).map((service) => sentenceOn(service, node));
-  return rest > 0 ? [...named, `${rest} more services cannot leave ${node}: see 'holdfast status'`] : named;
+  return rest > 0 ? [...named, problem(`${rest} more services cannot leave ${node}`, "see 'holdfast status'")] : named;
 }

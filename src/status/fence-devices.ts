@@ -4,6 +4,8 @@ import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import { hasDevice, nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
 import { list } from '../core/text.js';
@@ -53,7 +55,7 @@ function failuresOf(cluster: ClusterPart): { readonly id: string; readonly node:
   return [...own, ...others].map(({ nodeId, ...each }) => ({ ...each, node: nodeName(electorate, nodeId) }));
 }
 
-export function fenceWarnings(devices: readonly FenceDeviceStatus[]): string[] {
+export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] {
   const nodes = [...new Set(devices.map(({ node }) => node))];
   const untried = nodes.filter((node) => devices.some((each) => each.node === node && each.state === 'new'));
   const whose = `the fence devices of ${list(untried)}`;
@@ -61,19 +63,24 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): string[] {
   return [
     ...(untried.length === 0
       ? []
-      : [`${whose} are not used, because they were not validated: run 'holdfast fence validate ${name}'`]),
-    ...devices.flatMap(({ id, node, problem }) =>
-      problem === null
+      : [problem(`${whose} are not used, because they were not validated`, `run 'holdfast fence validate ${name}'`)]),
+    ...devices.flatMap(({ id, node, problem: cause }) =>
+      cause === null
         ? []
         : [
-            `the fence device ${id} is not used, because ${problem}: correct that, and run 'holdfast fence validate ${node}'`,
+            problem(
+              `the fence device ${id} is not used, because ${cause}`,
+              `correct that, and run 'holdfast fence validate ${node}'`,
+            ),
           ],
     ),
     ...devices.flatMap(({ id, failures }) => {
       const [first] = failures;
       if (first === undefined) return [];
       return [
-        `${list(failures.map(({ node }) => node))} cannot use the fence device ${id}, because it ${first.problem}`,
+        problem(
+          `${list(failures.map(({ node }) => node))} cannot use the fence device ${id}, because it ${first.problem}`,
+        ),
       ];
     }),
   ];

@@ -9,6 +9,8 @@ import {
   wordsForLack,
 } from '../core/manager/health/faults.js';
 import type { ClusterPart } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
+import { problem, withoutRemedy } from '../core/problem.js';
 import type { LoadReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -28,12 +30,12 @@ export function lostSupplies({ services }: ClusterState, { electorate, peers }: 
       node: nodeName(electorate, nodeId),
       isElsewhere: better.length > 0,
       sids: sids.filter((sid) => services[sid]?.nodeId === nodeId && services[sid]?.bootId !== null),
-      text: sentenceOn(trouble, (id) => nodeName(electorate, id)),
+      ...problemOf(trouble, (id) => nodeName(electorate, id)),
     };
   });
 }
 
-function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string): string {
+function problemOf(trouble: SupplyTrouble, nameOf: (nodeId: number) => string): Problem {
   const { kind, name, lastsS, error, isShared } = trouble;
   const node = nameOf(trouble.nodeId);
   const better = list(trouble.better.map(nameOf));
@@ -43,26 +45,35 @@ function sentenceOn(trouble: SupplyTrouble, nameOf: (nodeId: number) => string):
   switch (kind) {
     case 'storage':
       if (error === readOnlyError)
-        return `${node} cannot write to ${name}${time}, which is read-only there: see the kernel's log, and mount it again`;
+        return problem(
+          `${node} cannot write to ${name}${time}, which is read-only there`,
+          "see the kernel's log, and mount it again",
+        );
       if (better !== '')
-        return `${node} cannot read ${name}${time}, while ${better} can: check the way from ${node} to it`;
-      return `${node} cannot read ${name}${time}${isShared ? ', and no other node can either' : ''}: repair the storage`;
+        return problem(`${node} cannot read ${name}${time}, while ${better} can`, `check the way from ${node} to it`);
+      return problem(
+        `${node} cannot read ${name}${time}${isShared ? ', and no other node can either' : ''}`,
+        'repair the storage',
+      );
     case 'uplink':
-      return `${network} of ${node} has no uplink${time}: check its cable and its port on the switch`;
+      return problem(`${network} of ${node} has no uplink${time}`, 'check its cable and its port on the switch');
     case 'silence':
-      if (better === '') return `${node} hears no other node on ${network}${time}: check the switch`;
-      return `${node} hears no other node on ${network}${time}, while ${better} hear each other: check its port on the switch`;
+      if (better === '') return problem(`${node} hears no other node on ${network}${time}`, 'check the switch');
+      return problem(
+        `${node} hears no other node on ${network}${time}, while ${better} hear each other`,
+        'check its port on the switch',
+      );
   }
 }
 
 /** Returns them as warnings, with the resources that suffer from them. */
-export function supplyWarnings(lost: readonly LostSupply[]): string[] {
-  return lost.map(({ text, sids }) => {
-    if (sids.length === 0) return text;
+export function supplyWarnings(lost: readonly LostSupply[]): Problem[] {
+  return lost.map((each) => {
+    const { sids, remedy } = each;
+    if (sids.length === 0) return problem(withoutRemedy(each), remedy);
     const [first = ''] = sids;
     const who = sids.length === 1 ? `${first} suffers` : `${sids.length} resources there suffer`;
-    const at = text.lastIndexOf(': ');
-    return `${text.slice(0, at)}; ${who} from it${text.slice(at)}`;
+    return problem(`${withoutRemedy(each)}; ${who} from it`, remedy);
   });
 }
 
@@ -70,7 +81,7 @@ export function supplyWarnings(lost: readonly LostSupply[]): string[] {
  * A full disk pauses VMs although it can be read, so no other warning tells of that. After a failed flush, QEMU may neither
  * migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
  */
-export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): string[] {
+export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Problem[] {
   return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
     const halted = supplies?.halted ?? [];
     const stranded = halted.find((sid) => (services[sid]?.failedMoves ?? 0) > 0);
@@ -80,9 +91,12 @@ export function haltWarnings({ services }: ClusterState, { electorate, peers }: 
     const what = `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}`;
     if (stranded === undefined) {
       const restart = `if ${sid} stays paused after that, it needs 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
-      return `${what}: repair the storage, or make room on it; ${restart}`;
+      return problem(what, `repair the storage, or make room on it; ${restart}`);
     }
-    return `${what}, and its live migration has failed: repair the storage, or restart it elsewhere with 'holdfast relocate ${sid} NODE'`;
+    return problem(
+      `${what}, and its live migration has failed`,
+      `repair the storage, or restart it elsewhere with 'holdfast relocate ${sid} NODE'`,
+    );
   });
 }
 

@@ -6,6 +6,8 @@ import { slotLifeMs, withoutNetworkMs } from '../core/node/heartbeat-disk/exchan
 import { isKeptByOption } from '../core/node/heartbeat-disk/grants.js';
 import { hasCurrentView, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText } from '../core/text.js';
@@ -30,10 +32,13 @@ export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   return withoutMs === null || withoutMs < budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
 }
 
-export function cutOffWarning({ kind, ms }: CutOff): string {
+export function cutOffWarning({ kind, ms }: CutOff): Problem {
   const duration = durationText(ms ?? 0);
   if (kind === 'no-network') {
-    return `NO NETWORK between the nodes for ${duration}. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over: check the switches`;
+    return problem(
+      `NO NETWORK between the nodes for ${duration}. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over`,
+      'check the switches',
+    );
   }
   const fates = {
     empty: 'It runs nothing',
@@ -42,7 +47,7 @@ export function cutOffWarning({ kind, ms }: CutOff): string {
     stopping: 'It stops its services now, so that they can start elsewhere',
     withdrawn: 'It has stopped its services, so that they can start elsewhere',
   };
-  return `this node is cut off from the others, which go on without it. ${fates[kind]}: check its network`;
+  return problem(`this node is cut off from the others, which go on without it. ${fates[kind]}`, 'check its network');
 }
 
 /** A node that dies falls silent on both ways at once. One that is cut off goes on over the disk for longer than this. */
@@ -56,7 +61,7 @@ export function isHeardOnDiskOnly({ disk, links, heardMs }: ClusterPart, nodeId:
 }
 
 /** Tells those that go on without a node that it lives, and what becomes of its services. */
-export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: number): string[] {
+export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
   const { nodes, services } = node.log.committed;
   if (cluster.replica.view === null) return [];
   const lost = Object.values(nodes).filter(({ state }) => state === 'unknown' || state === 'fence');
@@ -70,6 +75,6 @@ export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: numbe
         ? 'Its services run on there, and nobody can move or stop them'
         : 'It stops its services, and they start elsewhere soon';
     const name = nodeName(cluster.electorate, nodeId);
-    return [`${name} is cut off, and is heard over the pulse disk only. ${fate}: check its network`];
+    return [problem(`${name} is cut off, and is heard over the pulse disk only. ${fate}`, 'check its network')];
   });
 }

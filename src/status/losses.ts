@@ -10,6 +10,8 @@ import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { memberIds } from '../core/node/members.js';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { plural } from '../core/text.js';
 import type { LossReport, NodeLoss } from './report.js';
@@ -82,17 +84,19 @@ function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node
 const maxNamed = 3;
 
 /** Returns what would be missing after the loss of each node, as sentences. */
-export function lossWarnings({ cluster }: LocalNode, losses: Losses): string[] {
+export function lossWarnings({ cluster }: LocalNode, losses: Losses): Problem[] {
   if (cluster === null) return [];
   return [...losses].flatMap(([nodeId, { nowhere, lackingMemory }]) => {
     const name = nodeName(cluster.electorate, nodeId);
     const details = `see 'holdfast explain --without ${name}'`;
     const find = plural(lackingMemory.length, 'finds', 'find');
     return [
-      ...(nowhere.length === 0 ? [] : [`if ${name} fails, ${resources(nowhere)} can run nowhere else: ${details}`]),
+      ...(nowhere.length === 0
+        ? []
+        : [problem(`if ${name} fails, ${resources(nowhere)} can run nowhere else`, details)]),
       ...(lackingMemory.length === 0
         ? []
-        : [`if ${name} fails, ${resources(lackingMemory)} ${find} too little memory elsewhere: ${details}`]),
+        : [problem(`if ${name} fails, ${resources(lackingMemory)} ${find} too little memory elsewhere`, details)]),
     ];
   });
 }

@@ -3,6 +3,7 @@
 import type { StayingService } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import type { RuleNote } from '../core/placement/rules.js';
+import type { Problem } from '../core/problem.js';
 import type { LrmMode } from '../core/protocol/messages.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
@@ -71,6 +72,10 @@ export interface ServiceStatus {
   readonly running: boolean;
   /** That node cannot tell whether it runs, or it may run on a node that cannot be asked. Absent if not. */
   readonly isUnknown?: true;
+  /** It is being removed from the cluster. Absent if not. */
+  readonly isRemoving?: true;
+  /** Why it is not being started or stopped yet, as a clause. Absent if nothing holds it up. */
+  readonly waitsFor?: string;
   /** The node to which it is being moved. */
   readonly target: string | null;
   /** A requested move that has not begun. */
@@ -110,7 +115,7 @@ export interface WatchdogStatus {
 }
 
 /** Storage or a network of guests that a node has lost for more than half a minute. */
-export interface LostSupply {
+export interface LostSupply extends Problem {
   readonly kind: 'storage' | 'bridge';
   /** A device, the point where a file system is mounted, or a bridge. */
   readonly name: string;
@@ -119,8 +124,6 @@ export interface LostSupply {
   readonly isElsewhere: boolean;
   /** The resources of the node that need it. */
   readonly sids: readonly string[];
-  /** A sentence with the remedy after the last colon. */
-  readonly text: string;
 }
 
 /** The resources that could not run as they should if the node failed now. */
@@ -152,7 +155,7 @@ export interface LossReport {
 }
 
 /** Something that is wrong, for instance that this node is not protected. */
-export interface Warning {
+export interface Warning extends Problem {
   /** The check of `holdfast doctor` that it belongs to. */
   readonly about:
     | 'agent'
@@ -171,8 +174,6 @@ export interface Warning {
     | 'watchdog';
   /** `problem`: services do not run, or are not protected. `warning`: that may happen. `note`: nothing has to be mended. */
   readonly level: 'problem' | 'warning' | 'note';
-  /** One sentence. If there is a remedy, it follows the last colon. */
-  readonly text: string;
 }
 
 /** How far a rolling upgrade is. */

@@ -17,8 +17,8 @@ export function runningOf(report: Known): Running {
 }
 
 /** False for a service that is being removed. */
-function shouldRun({ requested, detail }: ServiceStatus): boolean {
-  return requested === 'started' && detail !== 'being removed';
+function shouldRun({ requested, isRemoving }: ServiceStatus): boolean {
+  return requested === 'started' && !isRemoving;
 }
 
 /** A service that moves live runs meanwhile. */

@@ -16,6 +16,7 @@ import { managerInput } from '../core/node/manager-turn.js';
 import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { quorumWithout, risksOf } from '../core/node/risks.js';
+import { textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
@@ -150,7 +151,7 @@ function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: Repo
     wakeups: keeper?.wakeups ?? 0,
     realtime: keeper?.realtime ?? false,
     memoryLocked: keeper?.memoryLocked ?? false,
-    detail: node.cluster?.watchdog.detail ?? watchdogProblem ?? refusal,
+    detail: node.cluster?.watchdog.detail ?? watchdogProblem?.text ?? refusal,
   };
 }
 
@@ -234,7 +235,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     failedNodes: [...new Set(service.failedNodeIds.map((nodeId) => name(nodeId) ?? ''))],
     origin: name(service.maintenanceNodeId),
     restarts: localServiceOf(cluster, service)?.restarts ?? null,
-    detail: service.removing ? 'being removed' : serviceDetail(cluster, service, details),
+    ...(service.removing ? { isRemoving: true, detail: 'being removed' } : detailOf(cluster, service, details)),
   };
 }
 
@@ -252,7 +253,22 @@ function reported(
   return cluster?.peers.get(nodeId ?? 0)?.heartbeat?.lrm[list]?.find((each) => each.sid === sid)?.detail;
 }
 
-function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, details: Details): string | null {
+function detailOf(
+  cluster: ClusterPart | null,
+  service: ServiceRecord,
+  details: Details,
+): Pick<ServiceStatus, 'detail' | 'waitsFor'> {
+  const detail = serviceDetail(cluster, service, details);
+  return detail === null || typeof detail === 'string'
+    ? { detail }
+    : { ...detail, detail: `waiting: ${detail.waitsFor}` };
+}
+
+function serviceDetail(
+  cluster: ClusterPart | null,
+  service: ServiceRecord,
+  details: Details,
+): string | { readonly waitsFor: string } | null {
   const { whyWaits, staying } = details;
   const host = cluster?.peers.get(service.nodeId ?? 0);
   const { lrm } = host?.heartbeat ?? {};
@@ -262,7 +278,7 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
     return `it is not clear whether it runs: ${why ?? hidden}`;
   }
   const held = mayRun(service.state) ? lrm?.held?.find(({ sid }) => sid === service.sid) : undefined;
-  if (held !== undefined) return `waiting: ${whyHeld(held)}`;
+  if (held !== undefined) return { waitsFor: whyHeld(held) };
   switch (service.state) {
     case 'error':
       return [service.reason, whyWaits(service) ?? []].flat().join('; ');
@@ -285,7 +301,7 @@ function serviceDetail(cluster: ClusterPart | null, service: ServiceRecord, deta
       return null;
     default: {
       const why = whyWaits(service);
-      if (why !== null) return `waiting: ${why}`;
+      if (why !== null) return { waitsFor: why };
       return service.state === 'stopped' ? null : service.reason;
     }
   }
@@ -327,7 +343,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
       problems: ['corosync has not reported its timeouts yet: check that it is running'],
     };
   const large = largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
-  const problems = [...cluster.budget.problems, ...risksOf(node, cluster), ...large];
+  const problems = textsOf([...cluster.budget.problems, ...risksOf(node, cluster), ...large]);
   return {
     lines: [
       ...withDeviceTimes(budgetLines(cluster.budgetInput, cluster.budget, kappaSource), cluster),

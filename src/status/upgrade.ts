@@ -3,9 +3,11 @@
 import { isTooOld, protocolOf, requiredVersion } from '../core/log/compatibility.js';
 import { downgradeWindowMs } from '../core/node/cluster-version.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
+import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { releaseOf } from '../core/versions.js';
-import type { VersionStatus, Warning } from './report.js';
+import type { VersionStatus } from './report.js';
 
 export function versionStatus({ log, options, cluster }: LocalNode, nowMs: number): VersionStatus {
   const version = cluster === null ? log.version : requiredVersion(cluster.replica, cluster.peers);
@@ -30,11 +32,12 @@ function leftOut({ replica, peers, electorate }: ClusterPart): { readonly name: 
   });
 }
 
-export function versionWarnings(cluster: ClusterPart): Warning[] {
+export function versionWarnings(cluster: ClusterPart): Problem[] {
   const required = requiredVersion(cluster.replica, cluster.peers);
-  return leftOut(cluster).map(({ name, protocol }) => ({
-    about: 'versions',
-    level: 'problem',
-    text: `${name} is left out of the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}: upgrade ${name} to ${releaseOf(required)} or later`,
-  }));
+  return leftOut(cluster).map(({ name, protocol }) =>
+    problem(
+      `${name} is left out of the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`,
+      `upgrade ${name} to ${releaseOf(required)} or later`,
+    ),
+  );
 }

@@ -13,6 +13,8 @@ import { type Stall, stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
 import { reportsNoDeviceVote } from '../core/node/quorum-device/vote.js';
 import { risksOf } from '../core/node/risks.js';
+import type { Problem } from '../core/problem.js';
+import { prefixed, problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
@@ -40,7 +42,7 @@ export interface ReportInput {
   readonly protection: Protection;
   readonly watchdog: WatchdogInfo | null;
   /** The reason why there is no usable watchdog, or why it is not trusted. */
-  readonly watchdogProblem: string | null;
+  readonly watchdogProblem: Problem | null;
   readonly keeper: KeeperStats | null;
   readonly storeProblem: string | null;
   /** The hypervisor, if this machine is a virtual one; else null. */
@@ -49,25 +51,27 @@ export interface ReportInput {
   readonly counts: EventCounts;
   /** Absent if nobody foresees them. */
   readonly losses?: Losses;
-  /** A sentence about what nobody watches for guests; null or absent if all is watched. */
-  readonly unwatched?: string | null;
+  /** The storage of VMs that is not monitored; null or absent if all of it is. */
+  readonly unwatched?: Problem | null;
   /** Absent if nobody keeps incidents. */
   readonly incidents?: Pick<IncidentBook, 'unseen'>;
 }
 
-type Line = readonly [Warning['about'], Warning['level'], string | null | false | undefined];
+type Line = readonly [Warning['about'], Warning['level'], Problem | null | false | undefined];
 
 export function warnings(input: ReportInput, staying: Staying): Warning[] {
   const { node, keeper, watchdog } = input;
   const { cluster } = node;
   const protection = presentProtection(input);
-  const watchdogProblem = cluster?.watchdog.detail ?? input.watchdogProblem;
+  const failure = cluster?.watchdog.detail ?? null;
+  const watchdogProblem = failure === null ? input.watchdogProblem : problem(failure);
   const needsWatchdog = protection !== 'not needed (witness)';
   const lines: readonly Line[] = [
     [
       'agent',
       'problem',
-      input.failed !== null && `this agent has failed and has stopped working (${input.failed.message}): restart it`,
+      input.failed !== null &&
+        problem(`this agent has failed and has stopped working (${input.failed.message})`, 'restart it'),
     ],
     ['watchdog', protectionLevel(protection), protectionWarning(protection, watchdog?.device ?? null, watchdogProblem)],
     [
@@ -77,29 +81,39 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
     ],
     ['corosync', 'problem', !input.connected && notConnected(cluster)],
     ...(cluster === null ? [] : clusterWarnings(input, cluster)),
-    ...stayingWarnings(node, staying).map((text): Line => ['services', 'warning', text]),
-    ['store', 'problem', input.storeProblem !== null && `this node cannot store the log: ${input.storeProblem}`],
-    ...(keeper?.state === 'armed' ? keeperWeaknesses(keeper) : []).map((text): Line => ['watchdog', 'warning', text]),
-    ['quorum', 'problem', keeper?.state === 'expired' && 'the lease has run out, and this node is about to be reset'],
+    ...stayingWarnings(node, staying).map((found): Line => ['services', 'warning', found]),
+    [
+      'store',
+      'problem',
+      input.storeProblem !== null && problem(`this node cannot store the log: ${input.storeProblem}`),
+    ],
+    ...(keeper?.state === 'armed' ? keeperWeaknesses(keeper) : []).map((found): Line => ['watchdog', 'warning', found]),
+    [
+      'quorum',
+      'problem',
+      keeper?.state === 'expired' && problem('the lease has run out, and this node is about to be reset'),
+    ],
   ];
-  return lines.flatMap(([about, level, text]) => (text ? [{ about, level, text }] : []));
+  return lines.flatMap(([about, level, found]) => (found ? [{ about, level, ...found }] : []));
 }
 
 function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
   const { node, nowMs } = input;
   const { refusal, electorate } = cluster;
   const cutOff = cutOffOf(node, cluster, nowMs);
-  const each = (about: Warning['about'], level: Warning['level'], texts: readonly string[]): Line[] =>
-    texts.map((text) => [about, level, text]);
+  const each = (about: Warning['about'], level: Warning['level'], problems: readonly Problem[]): Line[] =>
+    problems.map((found) => [about, level, found]);
   return [
     ['corosync', 'problem', input.connected && deliversNothing(input, cluster)],
     // The watchdog has a warning of its own.
     [
       'quorum',
       'problem',
-      refusal !== null && refusal !== input.watchdogProblem && `nothing is started on this node: ${refusal}`,
+      refusal !== null &&
+        refusal !== input.watchdogProblem?.text &&
+        problem(`nothing is started on this node: ${refusal}`),
     ],
-    ...versionWarnings(cluster).map(({ about, level, text }): Line => [about, level, text]),
+    ...each('versions', 'problem', versionWarnings(cluster)),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),
     ...each('nodes', 'warning', outOfRing(cluster, nowMs)),
@@ -125,100 +139,131 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
         roleOf(node, cluster, nodeId) === 'newcomer' ? heldByOther(nodeName(electorate, nodeId)) : [],
       ),
     ),
-    ['quorum', 'problem', cluster.watchdog.declaredFenced && 'this node was declared fenced, and is about to be reset'],
+    [
+      'quorum',
+      'problem',
+      cluster.watchdog.declaredFenced && problem('this node was declared fenced, and is about to be reset'),
+    ],
     ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
   ];
 }
 
-function overdueWarnings(cluster: ClusterPart): string[] {
+function overdueWarnings(cluster: ClusterPart): Problem[] {
   return memberIds(cluster).flatMap((nodeId) => {
     const overdue = reportOf(cluster, nodeId)?.lrm.overdue;
     if (overdue === undefined) return [];
     const what = counted(overdue, 'monitor is', 'monitors are');
-    return `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late: raise the option max_workers, or the resources' --monitor-interval`;
+    return problem(
+      `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late`,
+      "raise the option max_workers, or the resources' --monitor-interval",
+    );
   });
 }
 
-function crashWarnings({ log }: LocalNode): string[] {
+function crashWarnings({ log }: LocalNode): Problem[] {
   return Object.values(log.committed.nodes).flatMap((record) => {
     const why = record.state === 'online' ? instabilityOf(record) : null;
     return why === null
       ? []
-      : `${why}, so nothing fails back to it: run 'holdfast why' there, and repair it in a maintenance`;
+      : problem(`${why}, so nothing fails back to it`, "run 'holdfast why' there, and repair it in a maintenance");
   });
 }
 
-function deviceVoteWarnings(cluster: ClusterPart): string[] {
+function deviceVoteWarnings(cluster: ClusterPart): Problem[] {
   const nodeIds = memberIds(cluster).filter((nodeId) => reportsNoDeviceVote(cluster, nodeId));
-  return nodeIds.map(
-    (nodeId) =>
-      `${nodeName(cluster.electorate, nodeId)} does not reach the quorum device, so it can run no resources and may hold up a failover: check corosync-qdevice there`,
+  return nodeIds.map((nodeId) =>
+    problem(
+      `${nodeName(cluster.electorate, nodeId)} does not reach the quorum device, so it can run no resources and may hold up a failover`,
+      'check corosync-qdevice there',
+    ),
   );
 }
 
-function linkWarnings(cluster: ClusterPart, nowMs: number): string[] {
-  return badLinkStatus(cluster, nowMs).map(
-    ({ nodes, lost }) =>
-      `${Math.round(lost * 100)} % of the messages between ${nodes.join(' and ')} are lost: check the network between them`,
+function linkWarnings(cluster: ClusterPart, nowMs: number): Problem[] {
+  return badLinkStatus(cluster, nowMs).map(({ nodes, lost }) =>
+    problem(
+      `${Math.round(lost * 100)} % of the messages between ${nodes.join(' and ')} are lost`,
+      'check the network between them',
+    ),
   );
 }
 
 /** Names the other nodes that are not in corosync's ring, although their agents are heard. */
-function outOfRing(cluster: ClusterPart, nowMs: number): string[] {
+function outOfRing(cluster: ClusterPart, nowMs: number): Problem[] {
   return linkReports(cluster, nowMs)
     .filter(({ nodeId, inRing }) => !inRing && nodeId !== cluster.selfId)
     .map(({ nodeId }) => nodeName(cluster.electorate, nodeId))
-    .map((name) => `corosync does not run on ${name}, but its agent does: run 'holdfast doctor' there`);
+    .map((name) => problem(`corosync does not run on ${name}, but its agent does`, "run 'holdfast doctor' there"));
 }
 
-function notConnected(cluster: ClusterPart | null): string {
+function notConnected(cluster: ClusterPart | null): Problem {
   return (cluster?.aside.state ?? 'in') === 'in'
-    ? 'corosync does not answer, so this status may be out of date: start it, or look in its journal'
-    : 'corosync is stopped here because of bad links, and is started again when they are good: check the network';
+    ? problem('corosync does not answer, so this status may be out of date', 'start it, or look in its journal')
+    : problem(
+        'corosync is stopped here because of bad links, and is started again when they are good',
+        'check the network',
+      );
 }
 
 /** Returns the permissions that the watchdog thread lacks, as sentences that say what may happen. */
-export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): string[] {
+export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): Problem[] {
   const lacks = [
     !realtime &&
-      'the watchdog thread has no real-time priority, so a busy machine may pet too late: raise LimitRTPRIO=',
+      problem(
+        'the watchdog thread has no real-time priority, so a busy machine may pet too late',
+        'raise LimitRTPRIO=',
+      ),
     !memoryLocked &&
-      'the memory of the watchdog thread is not locked, so a machine that is short of memory may pet too late: raise LimitMEMLOCK=',
+      problem(
+        'the memory of the watchdog thread is not locked, so a machine that is short of memory may pet too late',
+        'raise LimitMEMLOCK=',
+      ),
   ];
   return lacks.filter((line) => line !== false);
 }
 
-export function pauseWarning(hypervisor: string): string {
-  return `this node is a virtual machine (${hypervisor}): never pause it, because neither its watchdog nor its clocks notice a pause, and its services would run twice after it`;
+export function pauseWarning(hypervisor: string): Problem {
+  return problem(
+    `this node is a virtual machine (${hypervisor})`,
+    'never pause it, because neither its watchdog nor its clocks notice a pause, and its services would run twice after it',
+  );
 }
 
 /** More warnings than this would hide the others. */
 const maxFindings = 5;
 
 /** Returns the findings of all nodes that prevent no start, such as a resource that runs twice or starts at boot. */
-function findingsOfChecks({ peers, electorate }: ClusterPart): string[] {
+function findingsOfChecks({ peers, electorate }: ClusterPart): Problem[] {
   const found = [...peers.values()].flatMap(({ nodeId, load }) =>
-    (load?.obstacles ?? []).flatMap(({ sid, text, prevents }) =>
-      prevents ? [] : [`${sid} on ${nodeName(electorate, nodeId)}: ${text}`],
+    (load?.obstacles ?? []).flatMap(({ sid, text, prevents, remedyAt }) =>
+      prevents
+        ? []
+        : prefixed(`${sid} on ${nodeName(electorate, nodeId)}: `, {
+            text,
+            ...(remedyAt && { remedy: text.slice(remedyAt) }),
+          }),
     ),
   );
   const rest = found.length - maxFindings;
-  return [...found.slice(0, maxFindings), ...(rest > 0 ? [`${rest} more of this kind: see 'holdfast check SID'`] : [])];
+  return [
+    ...found.slice(0, maxFindings),
+    ...(rest > 0 ? [problem(`${rest} more of this kind`, "see 'holdfast check SID'")] : []),
+  ];
 }
 
-function heldByOther(name: string): string {
-  return (
-    `${name} is a new machine, and gets no services until the one that had its node id before is fenced: ` +
-    `if the old machine is off, run 'holdfast confirm-off ${name}'`
+function heldByOther(name: string): Problem {
+  return problem(
+    `${name} is a new machine, and gets no services until the one that had its node id before is fenced`,
+    `if the old machine is off, run 'holdfast confirm-off ${name}'`,
   );
 }
 
-function runsOut({ lease, watchdog }: ClusterPart, nowMs: number): string | false {
+function runsOut({ lease, watchdog }: ClusterPart, nowMs: number): Problem | false {
   const leftS = Math.max(0, Math.round((lease.deadlineMs - nowMs) / 1_000));
   return (
     isEnforced(watchdog) &&
-    `this node is reset in ${leftS} s unless enough other nodes hear it again: check its network`
+    problem(`this node is reset in ${leftS} s unless enough other nodes hear it again`, 'check its network')
   );
 }
 
@@ -230,25 +275,34 @@ export function protectionLevel(protection: Protection): Warning['level'] {
 export function protectionWarning(
   protection: Protection,
   device: string | null,
-  problem: string | null,
-): string | null {
+  cause: Problem | null,
+): Problem | null {
   switch (protection) {
     case 'protected':
     case 'not needed (witness)':
       return null;
     case 'protected (not by hardware)':
-      return `protected, but ${device} is not hardware, and cannot reset a kernel that hangs: load the driver of this board's watchdog`;
+      return problem(
+        `protected, but ${device} is not hardware, and cannot reset a kernel that hangs`,
+        "load the driver of this board's watchdog",
+      );
     case 'UNPROTECTED (emulated)':
-      return 'UNPROTECTED, because an emulated watchdog cannot reset a real machine: take watchdog.emulator out of holdfast.conf';
+      return problem(
+        'UNPROTECTED, because an emulated watchdog cannot reset a real machine',
+        'take watchdog.emulator out of holdfast.conf',
+      );
     case 'UNPROTECTED (unvalidated)':
     case 'UNPROTECTED (no watchdog)':
-      if (problem !== null) return `UNPROTECTED, so this node gets no new services: ${problem}`;
-      return `UNPROTECTED, because ${device} was never seen to reset this machine: run 'holdfast watchdog validate'`;
+      if (cause !== null) return prefixed('UNPROTECTED, so this node gets no new services: ', cause);
+      return problem(
+        `UNPROTECTED, because ${device} was never seen to reset this machine`,
+        "run 'holdfast watchdog validate'",
+      );
   }
 }
 
 /** Corosync delivers every message to its sender too, so silence means that it hangs. */
-function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string | false {
+function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): Problem | false {
   const silentMs = nowMs - (cluster.heardMs.get(cluster.selfId) ?? nowMs);
   if (silentMs < 3 * heartbeatMs) return false;
   const silence = `corosync has delivered nothing for ${Math.round(silentMs / 1_000)} s`;
@@ -256,26 +310,32 @@ function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): string |
   const isHeard = (nodeId: number): boolean => nowMs - (links.heard.get(nodeId)?.atMs ?? 0) < 3 * heartbeatMs;
   // Its ring needs some seconds to form anew if the network has failed.
   if (otherIds.length > 0 && !otherIds.some(isHeard)) {
-    return `${silence}, and no other node is heard over the network: check the network, and then the journal of corosync`;
+    return problem(
+      `${silence}, and no other node is heard over the network`,
+      'check the network, and then the journal of corosync',
+    );
   }
-  return `${silence}, so this status may be out of date: look in its journal`;
+  return problem(`${silence}, so this status may be out of date`, 'look in its journal');
 }
 
 /** A cluster that is merely forming has a view by then. */
 const unexplainedMs = 30_000;
 
-function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): string | null {
+function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): Problem | null {
   if (stall?.cause === 'no-quorum')
-    return `there is no quorum, so nothing is decided and this status may be out of date: bring back the missing nodes, or ${forceQuorum} if they are off for good`;
+    return problem(
+      'there is no quorum, so nothing is decided and this status may be out of date',
+      `bring back the missing nodes, or ${forceQuorum} if they are off for good`,
+    );
   if (stall === null || stall.cause === 'no-device-vote') return null;
   // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
   const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
   const hint = isUnexplained
-    ? `: see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
-    : '';
+    ? `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
+    : undefined;
   if (stall.cause === 'no-view' && replica.waitingFor !== null)
-    return `the cluster cannot decide anything yet: ${replica.waitingFor}`;
-  return `the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})${hint}`;
+    return problem('the cluster cannot decide anything yet', replica.waitingFor);
+  return problem(`the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`, hint);
 }
 
 export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {

@@ -149,7 +149,14 @@ const loadReport = z.object({
     .array(z.object({ sid, maxCpus: amount, maxMemoryBytes: amount, cpus: amount, memoryBytes: amount }))
     .max(limits.services),
   obstacles: z
-    .array(z.object({ sid, text: z.string().max(limits.obstacleText), prevents: z.boolean() }))
+    .array(
+      z.object({
+        sid,
+        text: z.string().max(limits.obstacleText),
+        remedyAt: z.exactOptional(z.int().min(0).max(limits.obstacleText)),
+        prevents: z.boolean(),
+      }),
+    )
     .max(limits.obstacles),
   incidents: z.exactOptional(
     z.object({ digest: shortText, records: z.array(z.string().max(maxRecordCharacters)).max(maxRecords) }),

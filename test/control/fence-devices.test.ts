@@ -10,6 +10,7 @@ import {
 import type { ChangeContext } from '../../src/control/changes/planned-change.js';
 import { blankRecord } from '../../src/core/log/log.js';
 import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
+import { textsOf } from '../../src/core/problem.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
@@ -194,7 +195,7 @@ t.test('people see which devices help, and nobody sees a password', async (t) =>
     ],
   );
   t.notMatch(JSON.stringify(devices), password);
-  t.strictSame(fenceWarnings(devices), [
+  t.strictSame(textsOf(fenceWarnings(devices)), [
     "the fence devices of node1 are not used, because they were not validated: run 'holdfast fence validate node1'",
     "the fence device node3/1 is not used, because node2 vanished when they switched off node3: correct that, and run 'holdfast fence validate node3'",
   ]);
@@ -206,5 +207,7 @@ t.test('people see which devices help, and nobody sees a password', async (t) =>
     state: 'validated',
     failures: [{ node: 'node2', problem: 'is silent: check it' }],
   } as const;
-  t.strictSame(fenceWarnings([failing]), ['node2 cannot use the fence device node1/1, because it is silent: check it']);
+  t.strictSame(textsOf(fenceWarnings([failing])), [
+    'node2 cannot use the fence device node1/1, because it is silent: check it',
+  ]);
 });

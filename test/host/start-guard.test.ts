@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { startGuardProblems } from '../../src/cli/doctor/start-guard.js';
+import { textsOf } from '../../src/core/problem.js';
 import { Libvirt, offBy } from '../../src/host/drivers/libvirt/libvirt.js';
 import { HostStartGuard } from '../../src/host/start-guard.js';
 import type { StartRuling } from '../../src/ports/start-guard.js';
@@ -234,7 +235,7 @@ t.test('the guard fails open, and ends with the package or the cluster', async (
 
 t.test('the override expires by itself, and doctor reports it until then', async (t) => {
   const host = new Host(t);
-  const doctor = () => startGuardProblems(['vm'], host.root, async () => 0);
+  const doctor = () => startGuardProblems(['vm'], host.root, async () => 0).then(textsOf);
   await host.enforce(web('refuse'));
   host.write('run/holdfast-override', '', 500);
   t.equal(host.start(), null);
@@ -258,7 +259,7 @@ t.test('a container is refused by its name', async (t) => {
 t.test('doctor knows whether the hook is there, and whether libvirt has loaded it', async (t) => {
   const host = new Host(t);
   const doctor = (pid: number, types = ['vm']) =>
-    startGuardProblems(types, host.root, async (daemon) => (daemon === 'libvirtd' ? pid : 0));
+    startGuardProblems(types, host.root, async (daemon) => (daemon === 'libvirtd' ? pid : 0)).then(textsOf);
   cpSync('/bin/sh', host.path('libvirtd'));
   const notify = (args: string) =>
     Number(host.run(host.path('libvirtd'), ['-c', `"$0" ${args}; echo $$`, host.path(daemonHook)]).stdout);

@@ -99,7 +99,7 @@ t.test('a node that was cut off has handed its services over, and was not shut d
       outcome: /^vm:\d runs again on node[13] after [12]\d s$/,
       steps: [
         { text: 'node2 was lost' },
-        { text: 'node2 has stopped its services, so they may start elsewhere' },
+        { text: 'node2 has released its resources, so they can start elsewhere' },
         { text: /^vm:\d runs again on node[13]$/ },
       ],
     },

@@ -276,7 +276,7 @@ t.test('a node that is cut off is not confused with one that was shut down', asy
   await world.runFor(50_000);
   t.strictSame(sent.map(inShort), [
     'problem node-lost: node3 is lost',
-    'info node-fenced: node3 is cut off from the others, and its resources run again',
+    'info node-fenced: node3 is isolated, and its resources run again',
   ]);
   t.match(sent[0]?.text, /It is cut off from them, and has stopped its resources, so that they start elsewhere now\.$/);
   t.strictSame([...(sent[1]?.resources ?? [])].sort(), there);

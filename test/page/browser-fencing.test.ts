@@ -48,7 +48,7 @@ t.test('the machines get BMCs, and one of them falls silent, all with the keyboa
   await page.keyboard.press('Escape');
   await headline(page, /^vm:103 and vm:106 run again, \d+ s after node3 failed$/);
   const steps = (await page.locator('.steps').textContent()) ?? '';
-  t.match(steps, /network cut.*being switched off.*fenced by its device.*being switched on.*runs again/);
+  t.match(steps, /network cut.*powering off.*fenced by its device.*powering on.*runs again/);
   t.match(await page.locator('.line svg').textContent(), /off, .*fenced.*, .*on/);
   t.equal(await page.getByRole('switch', { name: 'Power of node3' }).getAttribute('aria-checked'), 'true');
   const said = await page.evaluate(() => Reflect.get(globalThis, 'said') as string[]);

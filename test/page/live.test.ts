@@ -199,10 +199,10 @@ t.test('a shot is told from the events of the agent, also once the node is back'
   });
   const [, , shot] = gone.nodes;
   t.same(shot && lifeOf(shot, gone).map(({ atMs, text }) => [atMs, text]), [
-    [80_000, 'out of reach'],
-    [83_000, 'being switched off'],
+    [80_000, 'unreachable'],
+    [83_000, 'powering off'],
     [85_000, 'fenced by its device'],
-    [85_000, 'being switched on'],
+    [85_000, 'powering on'],
   ]);
   // A small machine boots faster than the service starts.
   const up = [87_000, { command: 'node-up', nodeId: 3 }] as const;

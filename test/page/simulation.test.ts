@@ -125,7 +125,7 @@ t.test('a node that is cut off and has the pulse disk hands its services over', 
   });
   t.strictSame(phasesOf(simulation, 3, cutMs - 2_000), [
     ['ending', 'network cut'],
-    ['proved', 'services stopped'],
+    ['proved', 'resources stopped'],
   ]);
   t.equal(simulation.view().starts.length, 2);
   simulation.act({ kind: 'cable', node: 3, plugged: true });
@@ -161,7 +161,7 @@ t.test('a node with a BMC is switched off, and on again, and people see why', as
   // It is on again, and still cut off.
   t.match(over.nodes[2], { phase: 'proved', works: { power: true, network: false } });
   t.match(over.story, { more: 'Its fence device had switched it off.', offer: { part: 'network' } });
-  const events = ['network cut', 'being switched off', 'fenced by its device', 'being switched on'];
+  const events = ['network cut', 'powering off', 'fenced by its device', 'powering on'];
   t.strictSame(eventsOf(simulation, 3, cutMs - 2_000), events);
   t.equal(over.log.filter(({ text }) => text === 'is switched off by its fence device').length, 1);
   simulation.act({ kind: 'cable', node: 3, plugged: true });
@@ -199,7 +199,7 @@ t.test('while its BMC is silent, a node is waited for, and people see why', asyn
   // The others try it again every 20 s.
   await simulation.advance(25_000);
   t.match(simulation.view().nodes[2], { works: { power: true } }, 'it is switched on as soon as that is possible');
-  t.equal(eventsOf(simulation, 3, cutMs).at(-1), 'being switched on');
+  t.equal(eventsOf(simulation, 3, cutMs).at(-1), 'powering on');
   t.same(simulation.violations, []);
 });
 

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, rmdir, stat, symlink, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { textsOf } from '../../src/core/problem.js';
 import { type Validation, ValidationFiles } from '../../src/host/watchdog/validation-record.js';
 import type { Machine } from '../../src/resets/evidence.js';
 import { ResetFiles, ResetHistory } from '../../src/resets/history.js';
@@ -105,7 +106,7 @@ t.test('resets are acknowledged durably; a shutdown needs none', async (t) => {
   t.strictSame((await node.boot('two')).unexplained(), []);
   await node.boot('three');
   const history = await node.boot('four');
-  t.match(resetWarnings(history.unexplained()), [
+  t.match(textsOf(resetWarnings(history.unexplained())), [
     /^this node was reset after 2026-11-22 20:00:00 UTC \(and 1 more before that\): the machine stopped without a trace/,
   ]);
   t.equal(await history.acknowledge(5), 2);

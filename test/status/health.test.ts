@@ -1,4 +1,5 @@
 import t from 'tap';
+import { textsOf } from '../../src/core/problem.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../src/core/protocol/messages.js';
 import { lostSupplies, supplyObstacles, supplyWarnings } from '../../src/status/health.js';
 import { add } from '../fixtures/core/add-resource.js';
@@ -25,7 +26,7 @@ function told(...reports: readonly (Partial<SupplyReport> | null)[]): string[] {
   for (const sid of ['vm:1', 'vm:2', 'vm:3']) world.run({ ...add(sid), nodeId: sid === 'vm:3' ? 1 : 2 });
   world.settle();
   const cluster = { electorate: { nodes, expectedVotes: reports.length }, peers };
-  return supplyWarnings(lostSupplies(world.state, cluster, 0));
+  return textsOf(supplyWarnings(lostSupplies(world.state, cluster, 0)));
 }
 
 const storage = (change: Partial<StorageSupply> = {}) => ({

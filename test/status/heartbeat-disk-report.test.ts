@@ -1,4 +1,5 @@
 import t from 'tap';
+import { textsOf } from '../../src/core/problem.js';
 import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
 import { News } from '../../src/notify/notifications.js';
 import type { DiskCondition, PulseDisk } from '../../src/ports/heartbeat-disk.js';
@@ -50,7 +51,7 @@ function clusterOf(...reports: Reports) {
 const withDisk = (condition: DiskCondition | null, ...shared: readonly SharedStorage[]) =>
   storageReport(condition, hearsAll, shared);
 const states = (...reports: Reports) => pulseDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
-const warnings = (...reports: Reports) => pulseDiskWarnings(pulseDiskStatus(clusterOf(...reports)));
+const warnings = (...reports: Reports) => textsOf(pulseDiskWarnings(pulseDiskStatus(clusterOf(...reports))));
 
 t.test('the times of the pulse disk are true', async (t) => {
   const untilMs = 60_000;

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { textsOf } from '../../src/core/problem.js';
 import type { World } from '../../src/sim/world/world.js';
 import { pulseDiskWarnings } from '../../src/status/heartbeat-disk/report.js';
 import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
@@ -61,7 +62,7 @@ t.test('a node whose writes reach nobody has failed, on every node', async (t) =
   world.setPulseDisk([3], { fails: true });
   await world.runFor(25_000);
   t.strictSame(statesOnAll(world), ['ok ok failed']);
-  t.match(pulseDiskWarnings(statusOn(world, 3)), [
+  t.match(textsOf(pulseDiskWarnings(statusOn(world, 3))), [
     /^node3 does not reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
   ]);
   world.setPulseDisk([3], null);
@@ -83,7 +84,7 @@ t.test('a node that is off is unknown, and neither its loss nor its boot raises 
     for (let i = 0; i < 4 * seconds; i++) {
       await world.runFor(250);
       for (const { nodeId } of world.nodes)
-        for (const text of pulseDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
+        for (const { text } of pulseDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
     }
   };
   world.node(3).powerOff();

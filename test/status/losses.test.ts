@@ -3,6 +3,7 @@
 import t from 'tap';
 import { renderLoss } from '../../src/cli/render.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
+import { textsOf } from '../../src/core/problem.js';
 import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/status/losses.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { clusterWithService } from '../fixtures/sim/simulated-cluster.js';
@@ -25,7 +26,7 @@ t.test('each node knows which loss would leave a service without a node', async 
   const { world, host, node, cluster, forecast } = await forecastWith(['node1']);
   t.equal(host.name, 'node1');
   forecast.goOn(node, world.nowMs);
-  t.same(lossWarnings(node, forecast.losses), [
+  t.same(textsOf(lossWarnings(node, forecast.losses)), [
     "if node1 fails, vm:1 can run nowhere else: see 'holdfast explain --without node1'",
   ]);
   t.same(lossStatus(node, forecast.losses), [
@@ -47,7 +48,7 @@ t.test('each node knows which loss would leave a service without a node', async 
 t.test('nothing is told while all is well, and before the next look is due', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1', 'node2']);
   forecast.goOn(node, world.nowMs);
-  t.same(lossWarnings(node, forecast.losses), []);
+  t.same(textsOf(lossWarnings(node, forecast.losses)), []);
   await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(5_000)]);
   const before = [...forecast.losses.values()];
   forecast.goOn(node, world.nowMs);
@@ -61,7 +62,7 @@ t.test('nothing is told while all is well, and before the next look is due', asy
 t.test('many resources are counted, and a few of them named', async (t) => {
   const { node } = await forecastWith(['node1', 'node2']);
   const lackingMemory = ['vm:1', 'vm:2', 'vm:3', 'vm:4'];
-  t.same(lossWarnings(node, new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]])), [
+  t.same(textsOf(lossWarnings(node, new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]]))), [
     "if node2 fails, 2 resources (vm:7, vm:8) can run nowhere else: see 'holdfast explain --without node2'",
     "if node2 fails, 4 resources (vm:1, vm:2, vm:3, …) find too little memory elsewhere: see 'holdfast explain --without node2'",
   ]);

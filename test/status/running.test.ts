@@ -8,7 +8,7 @@ t.test('services count that should run, and as running only if that is known', a
     [{}, 1, 1],
     [{ requested: 'stopped' }, 0, 0],
     [{ requested: 'stopped', state: 'stopped', running: false }, 0, 0],
-    [{ detail: 'being removed' }, 0, 0],
+    [{ isRemoving: true }, 0, 0],
     [{ running: false }, 1, 0],
     [{ state: 'error', running: false }, 1, 0],
     [{ state: 'migrate', running: false, target: 'node2' }, 1, 1],

@@ -1,5 +1,6 @@
 /** Keeps the record of where a VM's disks are (core/state/disk-locations.ts), and tells people which disks are not shared. */
 
+import { problem } from '../../core/problem.js';
 import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import {
   compareLocations,
@@ -31,13 +32,13 @@ function findingOn(mismatch: DiskMismatch, owner: DiskOwner): Finding | null {
   if (dependsOnOthers(owner) && mismatch.recorded.kind !== 'root') return null;
   if (mismatch.sameness === 'unknown') {
     const remedy = `if it is shared or replicated, run 'holdfast set ${sid} --unshared-disks replicated'`;
-    return { text: `${what}, and it would start here all the same: ${remedy}`, prevents: false };
+    return { ...problem(`${what}, and it would start here all the same`, remedy), prevents: false };
   }
-  if (unsharedDisks === 'refuse') return { text: `${what}: ${remedyForUnshared(sid)}`, prevents: true, isFinal: true };
+  if (unsharedDisks === 'refuse') return { ...problem(what, remedyForUnshared(sid)), prevents: true, isFinal: true };
   // The driver reports a disk that is missing.
   if (mismatch.found === null) return null;
   const remedy = `run 'holdfast set ${sid} --unshared-disks refuse', or 'replicated' if the copies are kept in sync`;
-  return { text: `${what}, so it would start here from another file: ${remedy}`, prevents: false };
+  return { ...problem(`${what}, so it would start here from another file`, remedy), prevents: false };
 }
 
 /** Says what this node alone can tell about the disks of a VM that is being added. */

@@ -7,6 +7,7 @@ import { loadsOf, type Peers } from '../../core/log/membership.js';
 import { lastingS } from '../../core/manager/health/faults.js';
 import { compareText, typeOf } from '../../core/names.js';
 import type { CompiledRules } from '../../core/placement/rules.js';
+import { type Problem, problem } from '../../core/problem.js';
 import type { BridgeSupply, StorageSupply, SupplyReport } from '../../core/protocol/messages.js';
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { wholeSeconds } from '../../core/text.js';
@@ -337,13 +338,16 @@ export class SupplyWatch {
     return sids.every((sid) => this.#forbidden.has(sid)) ? { sids, isUnused: true } : { sids };
   }
 
-  /** Says as a sentence what is not watched; null if all is. */
-  get problem(): string | null {
+  /** Says what is not monitored; null if everything is. */
+  get problem(): Problem | null {
     const { storageWatch } = this.#ports;
     if (storageWatch === undefined) return null;
     const conditions = [...storageWatch.conditions()];
     if (conditions.some(([, { error }]) => error?.startsWith('connect '))) {
-      return "nobody sees whether the storage of guests hangs, because holdfast-probe does not run: run 'systemctl enable --now holdfast-probe.socket'";
+      return problem(
+        'nobody sees whether the storage of guests hangs, because holdfast-probe does not run',
+        "run 'systemctl enable --now holdfast-probe.socket'",
+      );
     }
     const users = this.#usersBy('disks');
     const isNeeded = (disk: string): boolean =>
@@ -352,14 +356,23 @@ export class SupplyWatch {
     for (const [disk, { place, refusal, watchedMs, error }] of conditions) {
       if (!isNeeded(disk)) continue;
       if (watchedMs === null && error !== null) {
-        return `the storage ${place} is not monitored on this node (${error}): install the package qemu-utils`;
+        return problem(
+          `the storage ${place} is not monitored on this node (${error})`,
+          'install the package qemu-utils',
+        );
       }
       if (refusal === undefined || this.#readable.has(place)) continue;
-      return `the storage ${place} is not monitored, because no node has been able to read it (${refusal}): check the storage and its permissions`;
+      return problem(
+        `the storage ${place} is not monitored, because no node has been able to read it (${refusal})`,
+        'check the storage and its permissions',
+      );
     }
     const { length } = storageWatch.leftOut.filter(isNeeded);
     if (length === 0) return null;
-    return `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages: put disks together in volume groups or file systems`;
+    return problem(
+      `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages`,
+      'put disks together in volume groups or file systems',
+    );
   }
 
   close(): void {

@@ -3,6 +3,8 @@
  * not checked again. Each of them names the check that it belongs to.
  */
 
+import type { Problem } from '../../core/problem.js';
+import { prefixed, problem, withoutRemedy } from '../../core/problem.js';
 import { list, plural } from '../../core/text.js';
 import { type CorosyncConf, isDebianDefault } from '../../host/corosync/conf.js';
 import type { StatusReport, Warning } from '../../status/report.js';
@@ -17,15 +19,15 @@ export interface Facts extends CorosyncFacts {
   readonly status: StatusReport | null;
   /** By corosync.conf, this machine is a witness. */
   readonly isWitness: boolean;
-  /** Sentences that say why the agent does not answer, or would not start again. */
-  readonly agentProblems: readonly string[];
+  /** Why the agent does not answer, or would not start again. */
+  readonly agentProblems: readonly Problem[];
   /** The state of the agent's unit, such as `enabled`; empty if there is none, null if systemd does not run here. */
   readonly unitState: string | null;
   readonly watchdogs: WatchdogList;
   /** The programs that are configured to take the watchdog of the agent when they start. */
   readonly rivals: readonly ('corosync' | 'systemd')[];
   /** A warning if the state of this node does not survive a reset; else null. */
-  readonly volatileWarning: string | null;
+  readonly volatileWarning: Problem | null;
   readonly files: readonly FileFacts[];
   /** Null if it is not known. */
   readonly isClockSynchronized: boolean | null;
@@ -33,10 +35,10 @@ export interface Facts extends CorosyncFacts {
   readonly sleepModes: readonly string[] | null;
   /** See host/drivers/libvirt/checks/moves.ts. */
   readonly moveProblems: readonly Line[];
-  /** Sentences about the pulse disk of this node, see host/heartbeat-disk/storage-problems.ts. */
-  readonly diskProblems: readonly string[];
+  /** Problems with the heartbeat disk of this node, see host/heartbeat-disk/storage-problems.ts. */
+  readonly diskProblems: readonly Problem[];
   /** See start-guard.ts. Null if there are no VMs or containers to guard. */
-  readonly startGuardProblems: readonly string[] | null;
+  readonly startGuardProblems: readonly Problem[] | null;
 }
 
 export interface FileFacts {
@@ -55,8 +57,7 @@ export interface Finding {
   readonly remedy: string | null;
 }
 
-/** A level, and a sentence in the form that `Warning` describes. */
-type Line = readonly [Warning['level'], string];
+type Line = readonly [Warning['level'], Problem];
 
 interface Check {
   readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'start-guard';
@@ -86,7 +87,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'agent',
       good: ({ status }) => `holdfastd ${status?.version} runs`,
-      look: ({ agentProblems }) => agentProblems.map((text) => ['problem', text]),
+      look: ({ agentProblems }) => agentProblems.map((found) => ['problem', found]),
     },
     { name: 'corosync', good: () => 'corosync runs', look: lookAtCorosync },
     {
@@ -96,7 +97,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       look: ({ unitState }) => {
         if (unitState === null || unitState === 'enabled') return [];
         const state = unitState === '' ? 'there is no holdfast.service' : `holdfast.service is ${unitState}`;
-        return [['warning', `nothing starts the agent at boot (${state}): run 'systemctl enable holdfast'`]];
+        return [['warning', problem(`nothing starts the agent at boot (${state})`, "run 'systemctl enable holdfast'")]];
       },
     },
   ],
@@ -138,7 +139,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
         const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
         return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
       },
-      look: ({ diskProblems }) => diskProblems.map((text) => ['warning', text]),
+      look: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
     },
     {
       name: 'fence-devices',
@@ -175,7 +176,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'this node refuses to start the VMs and containers that it does not own',
-      look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((text) => ['warning', text]),
+      look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
     },
     {
       name: 'moves',
@@ -207,8 +208,11 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: () => 'it is synchronized',
       unknown: ({ isClockSynchronized }) => (isClockSynchronized === null ? 'timedatectl does not answer' : null),
       look: ({ isClockSynchronized }) => {
-        const text = "it is not synchronized, so the logs of the nodes do not match: run 'timedatectl set-ntp true'";
-        return isClockSynchronized === false ? [['warning', text]] : [];
+        const drift = problem(
+          'it is not synchronized, so the logs of the nodes do not match',
+          "run 'timedatectl set-ntp true'",
+        );
+        return isClockSynchronized === false ? [['warning', drift]] : [];
       },
     },
   ],
@@ -220,16 +224,15 @@ export function diagnose(facts: Facts): readonly Finding[] {
     .filter(({ isNeeded }) => isNeeded?.(facts) ?? true)
     .flatMap((check) => {
       const told = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
-      const lines = [...told.map(({ level, text }): Line => [level, text]), ...(check.look?.(facts) ?? [])];
-      const found = lines.map(([level, sentence]) => ({ check: check.name, level, ...inParts(sentence) }));
+      const lines = [...told.map((warning): Line => [warning.level, warning]), ...(check.look?.(facts) ?? [])];
+      const found = lines.map(([level, each]) => ({
+        check: check.name,
+        level,
+        text: withoutRemedy(each),
+        remedy: each.remedy ?? null,
+      }));
       return found.some(({ level }) => level !== 'note') ? found : [verdict(check, facts), ...found];
     });
-}
-
-/** Separates the remedy, which follows the last colon of a sentence. */
-function inParts(sentence: string): Pick<Finding, 'text' | 'remedy'> {
-  const at = sentence.lastIndexOf(': ');
-  return at < 0 ? { text: sentence, remedy: null } : { text: sentence.slice(0, at), remedy: sentence.slice(at + 2) };
 }
 
 /** Returns the finding of a check that has found nothing wrong. */
@@ -244,13 +247,20 @@ function verdict({ name, good, unknown }: Check, facts: Facts): Finding {
 function lookAtCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
   if (confProblem !== null) return [['problem', confProblem]];
   if (corosyncConf !== null && isDebianDefault(corosyncConf)) {
-    return [['problem', "this machine is in no cluster: run 'holdfast cluster create', or 'holdfast cluster join'"]];
+    return [
+      [
+        'problem',
+        problem('this machine is in no cluster', "run 'holdfast cluster create', or 'holdfast cluster join'"),
+      ],
+    ];
   }
   if (status !== null || neighbours !== null) return [];
   if (corosyncConf === null) {
-    return [['problem', 'corosync has no configuration: make a cluster, or copy corosync.conf from another node']];
+    return [
+      ['problem', problem('corosync has no configuration', 'make a cluster, or copy corosync.conf from another node')],
+    ];
   }
-  return [['problem', "corosync does not answer: run 'systemctl start corosync', or look in its journal"]];
+  return [['problem', problem('corosync does not answer', "run 'systemctl start corosync', or look in its journal")]];
 }
 
 function linksIn({ nodes }: CorosyncConf): number {
@@ -267,16 +277,17 @@ function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
   const lines: Line[] = [];
   const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
   if (isolated.length > 0) {
-    lines.push(['problem', `all links to ${list(isolated)} are down: check the cables and switches`]);
+    lines.push(['problem', problem(`all links to ${list(isolated)} are down`, 'check the cables and switches')]);
   }
   if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksIn(corosyncConf) < 2) {
     const text = 'corosync has a single link, so one cable or switch can cut off a node';
-    lines.push(['warning', `${text}: add a second network (ring1_addr in corosync.conf)`]);
+    lines.push(['warning', problem(text, 'add a second network (ring1_addr in corosync.conf)')]);
   }
   // Corosync lists only the nodes that it reaches. So these links are broken, and another one works.
   const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
   const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
-  if (pairs.length > 0) lines.push(['warning', `corosync has no connection ${list(pairs)}: check that network`]);
+  if (pairs.length > 0)
+    lines.push(['warning', problem(`corosync has no connection ${list(pairs)}`, 'check that network')]);
   return lines;
 }
 
@@ -294,11 +305,11 @@ function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
   const lines: Line[] = [];
   if (without.length > 0) {
     const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so services start elsewhere only a minute after a loss`;
-    lines.push(['note', `${text}: run 'holdfast fence add'`]);
+    lines.push(['note', problem(text, "run 'holdfast fence add'")]);
   }
   if (shared.length > 0) {
     const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
-    lines.push(['note', `${text}: connect the devices to another switch if you can`]);
+    lines.push(['note', problem(text, 'connect the devices to another switch if you can')]);
   }
   return lines;
 }
@@ -308,34 +319,35 @@ function lookAtEncryption({ status, corosyncConf }: Facts): Line[] {
   const remedy =
     'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key of corosync-keygen to all nodes';
   const secrets = status?.fenceDevices.length ? ', and read the passwords of the fence devices' : '';
-  return [['warning', `anybody on the network of corosync can make services run twice${secrets}: ${remedy}`]];
+  return [['warning', problem(`anybody on the network of corosync can make services run twice${secrets}`, remedy)]];
 }
 
 // ---- the watchdog ----
 
 const rivalTexts = {
-  corosync: 'corosync takes it at its next start: set watchdog_device to off in corosync.conf',
-  systemd: 'systemd takes it at the next boot: set RuntimeWatchdogSec=0 in system.conf',
+  corosync: problem('corosync takes it at its next start', 'set watchdog_device to off in corosync.conf'),
+  systemd: problem('systemd takes it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
 } as const;
 
 function lookAtWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
-  const lines: Line[] = notes.map((note) => ['warning', note]);
+  const lines: Line[] = notes.map((note) => ['warning', problem(note)]);
   if (status?.disarm) {
     lines.push([
       'warning',
-      "the cluster is disarmed, so lost services stay lost: run 'holdfast arm' when you are done",
+      problem('the cluster is disarmed, so lost services stay lost', "run 'holdfast arm' when you are done"),
     ]);
   }
   if (choice === null) return lines;
-  const { device, protection, problem, holder } = choice;
+  const { device, protection, remedy, holder, holderRemedy } = choice;
+  const cause = choice.problem === null ? null : { text: choice.problem, ...(remedy && { remedy }) };
   // A running agent has its own warning about this.
-  const warning = status === null ? protectionWarning(protection, device, problem) : null;
+  const warning = status === null ? protectionWarning(protection, device, cause) : null;
   if (warning !== null) lines.push([protectionLevel(protection), warning]);
-  if (holder !== null) lines.push(['problem', holder]);
-  else lines.push(...rivals.map((rival): Line => ['warning', `${device} is free, but ${rivalTexts[rival]}`]));
+  if (holder !== null) lines.push(['problem', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }]);
+  else lines.push(...rivals.map((rival): Line => ['warning', prefixed(`${device} is free, but `, rivalTexts[rival])]));
   if (watchdogs.some((each) => each.device === device && each.nowayout)) {
     const text = `${device} cannot be stopped, so this node is reset if its agent stops for more than 10 minutes`;
-    lines.push(['note', `${text}: if you do not want that, load the driver with nowayout=0`]);
+    lines.push(['note', problem(text, 'if you do not want that, load the driver with nowayout=0')]);
   }
   return lines;
 }
@@ -345,7 +357,7 @@ function lookAtSleep({ sleepModes }: Facts): Line[] {
   if (sleepModes === null || sleepModes.length === 0) return [];
   const text = `systemd allows ${list(sleepModes)} here, and on resume this node's resources would briefly run twice`;
   const settings = 'AllowSuspend, AllowHibernation, AllowHybridSleep and AllowSuspendThenHibernate';
-  return [['warning', `${text}: set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`]];
+  return [['warning', problem(text, `set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`)]];
 }
 
 // ---- nodes and files ----
@@ -358,7 +370,7 @@ function lookAtNodes({ status }: Facts): Line[] {
     if (protection?.startsWith('UNPROTECTED')) return [`${name} is ${protection}`];
     return storeOk === false ? [`${name} cannot write to its disk`] : [];
   });
-  return faults.length === 0 ? [] : [['warning', `${list(faults)}: run 'holdfast doctor' there`]];
+  return faults.length === 0 ? [] : [['warning', problem(list(faults), "run 'holdfast doctor' there")]];
 }
 
 /** More lines than this would hide the others. */
@@ -373,11 +385,11 @@ function lookAtServices({ status }: Facts): Line[] {
     const { sid, state, node } = service;
     const where = node === null ? '' : ` on ${node}`;
     const text = `${sid} should run and does not (${state}${where})`;
-    return [isUnderWay(service, status) ? 'warning' : 'problem', `${text}: run 'holdfast explain ${sid}'`];
+    return [isUnderWay(service, status) ? 'warning' : 'problem', problem(text, `run 'holdfast explain ${sid}'`)];
   });
   const more = missing.length - maxServices;
   return more > 0
-    ? [...lines, ['problem', `${more} more services should run and do not: see 'holdfast status'`]]
+    ? [...lines, ['problem', problem(`${more} more services should run and do not`, "see 'holdfast status'")]]
     : lines;
 }
 
@@ -390,7 +402,9 @@ function lookAtVersions({ status }: Facts): Line[] {
   if (labels.length < 2) return [];
   const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);
   const texts = labels.map((label) => `${label} on ${list(nodesWith(label))}`);
-  return [['warning', `the agents have different versions (${texts.join('; ')}): upgrade all nodes to the newest`]];
+  return [
+    ['warning', problem(`the agents have different versions (${texts.join('; ')})`, 'upgrade all nodes to the newest')],
+  ];
 }
 
 const writableByOthers = 0o022;
@@ -398,8 +412,14 @@ const openToOthers = 0o077;
 
 function lookAtFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
   const excess = mode & (isSecret ? openToOthers : writableByOthers);
-  if (userId !== 0) return [['problem', `${path} belongs to another user than root: run 'chown root ${path}'`]];
+  if (userId !== 0)
+    return [['problem', problem(`${path} belongs to another user than root`, `run 'chown root ${path}'`)]];
   if (excess === 0) return [];
   const verb = (excess & writableByOthers) === 0 ? 'read' : 'change';
-  return [['problem', `users other than root can ${verb} ${path}: run 'chmod ${isSecret ? 'go=' : 'go-w'} ${path}'`]];
+  return [
+    [
+      'problem',
+      problem(`users other than root can ${verb} ${path}`, `run 'chmod ${isSecret ? 'go=' : 'go-w'} ${path}'`),
+    ],
+  ];
 }

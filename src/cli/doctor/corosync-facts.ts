@@ -2,6 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import type { Problem } from '../../core/problem.js';
 import { type CorosyncConf, parseConf } from '../../host/corosync/conf.js';
 import { readPart } from '../../host/os/files.js';
 import { runProcess } from '../../host/os/process.js';
@@ -9,8 +10,8 @@ import { runProcess } from '../../host/os/process.js';
 export interface CorosyncFacts {
   /** Null if there is no corosync.conf, or a faulty one. */
   readonly corosyncConf: CorosyncConf | null;
-  /** A sentence that says why corosync would not start again; null if there is a good corosync.conf or none at all. */
-  readonly confProblem: string | null;
+  /** Why corosync would not start again; null if there is a good corosync.conf or none at all. */
+  readonly confProblem: Problem | null;
   /** The output of `corosync-cfgtool -n`; null if corosync does not answer. */
   readonly neighbours: string | null;
 }
@@ -36,7 +37,7 @@ function corosyncConfiguration(text: string): Pick<CorosyncFacts, 'corosyncConf'
     return { corosyncConf: parseConf(text), confProblem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    return { corosyncConf: null, confProblem: error.message };
+    return { corosyncConf: null, confProblem: error.problem };
   }
 }
 

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
+import type { Problem } from '../../core/problem.js';
 import { counted } from '../../core/text.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { findSelf } from '../../host/corosync/setup.js';
@@ -107,19 +108,19 @@ async function guardProblems(status: StatusReport | null): Promise<Facts['startG
   return types.length === 0 ? null : startGuardProblems(types);
 }
 
-async function diskProblems(status: StatusReport | null, corosync: CorosyncFacts): Promise<readonly string[]> {
+async function diskProblems(status: StatusReport | null, corosync: CorosyncFacts): Promise<readonly Problem[]> {
   const own = status?.pulseDisk?.nodes.find(({ node }) => node === status.local.name);
   return own?.path == null ? [] : storageProblems(own.path, linkAddresses(corosync));
 }
 
 async function statusFrom(
   socket: string,
-): Promise<{ readonly status: StatusReport | null; readonly problem: string | null }> {
+): Promise<{ readonly status: StatusReport | null; readonly problem: Problem | null }> {
   try {
     return { status: await new AgentClient(socket).get('/v1/status'), problem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    return { status: null, problem: error.message };
+    return { status: null, problem: error.problem };
   }
 }
 

@@ -3,6 +3,8 @@
 import { constants, existsSync } from 'node:fs';
 import { access, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import { outputOf } from './corosync-facts.js';
 
 const script = '/usr/lib/holdfast/src/package/start-guard';
@@ -19,11 +21,11 @@ const mainPid: PidOf = async (daemon) =>
   Number(await outputOf('systemctl', 'show', '--property=MainPID', '--value', `${daemon}.service`));
 
 /**
- * Returns a sentence with a remedy for each reason why a second start would not be refused.
+ * Returns each reason why a second start would not be refused.
  * @param types the types of the resources in the cluster
  * @param root the prefix of all paths, for tests
  */
-export async function startGuardProblems(types: readonly string[], root = '/', pidOf = mainPid): Promise<string[]> {
+export async function startGuardProblems(types: readonly string[], root = '/', pidOf = mainPid): Promise<Problem[]> {
   const has = (path: string) => existsSync(join(root, path));
   const missing = has(script) ? [] : [script];
   const hasLibvirt = types.includes('vm') && daemons.some((daemon) => has(`/usr/sbin/${daemon}`));
@@ -31,22 +33,24 @@ export async function startGuardProblems(types: readonly string[], root = '/', p
     await access(join(root, hook), constants.X_OK).catch(() => missing.push(hook));
   }
   if (types.includes('ct') && !dropIns.some(has)) missing.push(...dropIns.slice(0, 1));
-  const problems: string[] = [];
+  const problems: Problem[] = [];
   if (missing.length > 0) {
     const text = `nothing refuses a second start on this node, because these are missing or not executable (${missing.join(', ')})`;
-    problems.push(`${text}: restore them as 'The start guard' in holdfast(8) describes`);
+    problems.push(problem(text, "restore them as 'The start guard' in holdfast(8) describes"));
   }
   for (const daemon of hasLibvirt && missing.length === 0 ? daemons : []) {
     const pid = await pidOf(daemon);
     const loaded = await readFile(join(root, 'run/holdfast/start-guard/loaded', daemon), 'utf8').catch(() => '');
     if (pid === 0 || Number(loaded) === pid) continue;
-    problems.push(`${daemon} has not loaded the hook that refuses a second start: run 'systemctl reload ${daemon}'`);
+    problems.push(
+      problem(`${daemon} has not loaded the hook that refuses a second start`, `run 'systemctl reload ${daemon}'`),
+    );
   }
   const sinceMs = Date.now() - ((await stat(join(root, override)).catch(() => null))?.mtimeMs ?? 0);
   if (Math.abs(sinceMs) < overrideMs) {
     const leftMin = Math.ceil((overrideMs - sinceMs) / 60_000);
     problems.push(
-      `it is overridden for another ${leftMin} min, so anything can be started twice: run 'rm ${override}'`,
+      problem(`it is overridden for another ${leftMin} min, so anything can be started twice`, `run 'rm ${override}'`),
     );
   }
   return problems;

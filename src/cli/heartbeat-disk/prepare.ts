@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import { textsOf } from '../../core/problem.js';
 import { defaultConfigFile } from '../../host/config.js';
 import { readClusterFiles } from '../../host/corosync/setup.js';
 import { pulseDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
@@ -41,7 +42,7 @@ export async function prepareDisk(
   const unchanged = result === 'ready';
   // Laboratories may use storage that is of no use elsewhere.
   const links = conf.nodes.flatMap(({ addresses }) => addresses);
-  const warnings = await storageProblems(path, links, root);
+  const warnings = textsOf(await storageProblems(path, links, root));
   if (json) await printJson({ path, cluster: conf.clusterName, unchanged, warnings });
   else {
     const done = unchanged ? 'is prepared already' : 'is prepared';

@@ -1,5 +1,6 @@
 /** `holdfast disk`: shows the pulse disk, and which storage could be one. */
 
+import { textsOf } from '../../core/problem.js';
 import { list } from '../../core/text.js';
 import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
@@ -46,7 +47,7 @@ async function examine(candidates: readonly DiskCandidate[]): Promise<ExaminedCa
     candidates.map(async (candidate) => {
       const { path, against, missingOn } = candidate;
       if (against.length > 0 || missingOn.length > 0) return { ...candidate, problems: [], writeMs: null };
-      const problems = await storageProblems(path, links);
+      const problems = textsOf(await storageProblems(path, links));
       // Writing to a device would damage the data on it.
       const took = path.startsWith('/dev/') ? null : await measureWrite(path);
       if (took !== 'late') return { ...candidate, problems, writeMs: took };

@@ -8,6 +8,8 @@ import { matchPath } from '../../api/paths.js';
 import { versionHeader } from '../../api/version.js';
 import { type ErrorCode, errorCodes, HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
+import type { Problem } from '../../core/problem.js';
+import { prefixed, problem } from '../../core/problem.js';
 import type { AgentEvent } from '../../status/report.js';
 import {
   actCompletions,
@@ -50,17 +52,19 @@ interface Reply {
   readonly isOlder: boolean;
 }
 
-const causes: Readonly<Record<string, string>> = {
-  ENOENT: 'there is no such socket: start holdfastd, or name its socket with --socket',
-  EACCES: 'you may not open it: run this as root, or check the permissions of its directory',
-  ECONNREFUSED: 'no process listens on it: start holdfastd, and look in its journal for why it ended',
-  ENOTSOCK: 'it is not a socket: check --socket and HOLDFAST_SOCKET',
-  ENOTDIR: 'a part of the path is not a directory: check --socket and HOLDFAST_SOCKET',
-  EAGAIN: 'it accepts no connections at the moment: check whether holdfastd is stopped or overloaded',
+const causes: Readonly<Record<string, Problem>> = {
+  ENOENT: problem('there is no such socket', 'start holdfastd, or name its socket with --socket'),
+  EACCES: problem('you may not open it', 'run this as root, or check the permissions of its directory'),
+  ECONNREFUSED: problem('no process listens on it', 'start holdfastd, and look in its journal for why it ended'),
+  ENOTSOCK: problem('it is not a socket', 'check --socket and HOLDFAST_SOCKET'),
+  ENOTDIR: problem('a part of the path is not a directory', 'check --socket and HOLDFAST_SOCKET'),
+  EAGAIN: problem('it accepts no connections at the moment', 'check whether holdfastd is stopped or overloaded'),
 };
 
-function unreachable(socketPath: string, cause: string, error?: Error): HoldfastError {
-  return new HoldfastError('HF_UNREACHABLE', `cannot reach holdfastd on ${socketPath}: ${cause}`, { cause: error });
+function unreachable(socketPath: string, cause: Problem, error?: Error): HoldfastError {
+  return new HoldfastError('HF_UNREACHABLE', prefixed(`cannot reach holdfastd on ${socketPath}: `, cause), {
+    cause: error,
+  });
 }
 
 function systemCode(error: Error): string {
@@ -175,7 +179,7 @@ export class AgentClient {
   #silent(cause: string): HoldfastError {
     return unreachable(
       this.#socketPath,
-      `${cause}: look in the journal of holdfastd, and check that this is its socket`,
+      problem(cause, 'look in the journal of holdfastd, and check that this is its socket'),
     );
   }
 
@@ -272,7 +276,7 @@ export class AgentClient {
         return;
       }
       const code = connectionCode(error, this.#socketPath);
-      reject(unreachable(this.#socketPath, causes[code] ?? `it cannot be opened (${code})`, error));
+      reject(unreachable(this.#socketPath, causes[code] ?? problem(`it cannot be opened (${code})`), error));
     });
     request.end(payload);
     return request;
@@ -295,7 +299,7 @@ export class AgentClient {
       const cause = error instanceof Error ? systemCode(error) : String(error);
       throw this.#silent(`the stream of events broke off (${cause})`);
     }
-    const cause = 'it has ended the stream of events, probably to stop or restart: repeat the command later';
+    const cause = problem('it has ended the stream of events, probably to stop or restart', 'repeat the command later');
     throw unreachable(this.#socketPath, cause);
   }
 

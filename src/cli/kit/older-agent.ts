@@ -8,6 +8,8 @@ import { packageVersion } from '../../api/version.js';
 import type { CheckReport, DecisionAnswer } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import type { NodeStatus, StatusReport, Warning } from '../../status/report.js';
 
 /** @param announced the value of the version header */
@@ -16,8 +18,15 @@ export function isOlderVersion(announced: unknown): boolean {
 }
 
 /** @param consequence continues the sentence after "and" */
+function olderAgentProblem(consequence: string): Problem {
+  return problem(
+    `the running agent is older than this command, and ${consequence}`,
+    "restart it with 'systemctl restart holdfast'",
+  );
+}
+
 export function olderAgentSentence(consequence: string): string {
-  return `the running agent is older than this command, and ${consequence}: restart it with 'systemctl restart holdfast'`;
+  return olderAgentProblem(consequence).text;
 }
 
 export function unsupportedByAgent(): HoldfastError {
@@ -66,14 +75,21 @@ const nodeDefaults = {
   quorumLeft: null,
 } satisfies Partial<NodeStatus>;
 
-const restartWarning: Warning = { about: 'agent', level: 'warning', text: olderAgentSentence('may report less') };
+const restartWarning: Warning = { about: 'agent', level: 'warning', ...olderAgentProblem('may report less') };
+
+/** The texts of released agents no longer change, and their remedy follows the last colon. */
+function withRemedy(warning: Warning): Warning {
+  const at = warning.text.lastIndexOf(': ');
+  return at < 0 ? warning : { remedy: warning.text.slice(at + 2), ...warning };
+}
 
 function completeStatus(report: StatusReport): StatusReport {
   return {
     ...statusDefaults,
     ...report,
     nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
-    warnings: [...report.warnings, restartWarning],
+    services: report.services.map((each) => (each.detail === 'being removed' ? { ...each, isRemoving: true } : each)),
+    warnings: [...report.warnings.map(withRemedy), restartWarning],
   };
 }
 

@@ -174,7 +174,7 @@ class Progress {
 
 /** Time that passes is no news. */
 function stay(service: StayingService, name: string): News {
-  return { key: service.sid + service.reason.replaceAll(/\d+ s\b/g, ''), line: sentenceOn(service, name) };
+  return { key: service.sid + service.reason, line: sentenceOn(service, name).text };
 }
 
 /** Returns a line for each node to which services are moving. */

@@ -120,7 +120,7 @@ function judgePresent(report: StatusReport, node: NodeStatus, remaining: readonl
   const [first] = stuck;
   if (first !== undefined && stuck.length === remaining.length) {
     const refusal = `do not switch ${name} off: `;
-    if (stuck.length === 1) return refuses(refusal + sentenceOn(first, 'it'));
+    if (stuck.length === 1) return refuses(refusal + sentenceOn(first, 'it').text);
     return refuses(`${refusal}${list(remaining)} cannot leave it: 'holdfast status' says why`);
   }
   if (remaining.length > 0)

@@ -65,8 +65,8 @@ function lrmState({ state, lrm, maintenance, mode }: NodeStatus): string {
   return mode === null || mode === 'active' ? lrm : `${mode} mode`;
 }
 
-function serviceState({ state, requested, running, detail }: ServiceStatus): string {
-  if (detail === 'being removed') return 'deleting';
+function serviceState({ state, requested, running, isRemoving }: ServiceStatus): string {
+  if (isRemoving) return 'deleting';
   if (requested === 'ignored') return 'ignored';
   if (state === 'stopped' && requested === 'started') return 'starting';
   if (state === 'stopped' && requested === 'disabled') return 'disabled';

@@ -94,7 +94,7 @@ async function reportFrom(socket: string, config: string | undefined): Promise<R
 /** Examines the machine as the agent would, and leaves it to the agent to store the result. */
 async function reportFromFiles(config: string | undefined): Promise<ResetsReport> {
   const { config: used, problem: fault } = settingsFrom(config);
-  if (fault !== null) warn(fault);
+  if (fault !== null) warn(fault.text);
   const files = new ResetFiles(used.stateDir);
   let known: readonly ResetReport[] = [];
   let problem: string | null = null;

@@ -3,6 +3,8 @@
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import type { Problem } from '../../core/problem.js';
+import { prefixed } from '../../core/problem.js';
 import { type Config, loadConfig, type WatchdogConfig } from '../../host/config.js';
 import { localTime } from '../../host/os/local-time.js';
 import { readBootId } from '../../host/os/machine.js';
@@ -96,7 +98,16 @@ export async function choiceOf(
   const missing = await whyMissing(device, root);
   if (missing !== null) return { device: named, reason, problem: missing, ...none };
   const { protection, problem } = trustIn(named, known, configured);
-  return { device: named, reason, protection, problem, holder: known && heldByAnother(known) };
+  const held = known && heldByAnother(known);
+  return {
+    device: named,
+    reason,
+    protection,
+    problem: problem?.text ?? null,
+    remedy: problem?.remedy,
+    holder: held?.text ?? null,
+    holderRemedy: held?.remedy,
+  };
 }
 
 /** Returns why there is no such watchdog, or null if there is one. */
@@ -110,9 +121,9 @@ async function whyMissing(device: string, root: string): Promise<string | null> 
   }
 }
 
-function heldByAnother({ device, holder }: KnownWatchdog): string | null {
+function heldByAnother({ device, holder }: KnownWatchdog): Problem | null {
   if (holder === null || holder.program === agentProgram) return null;
-  return `${device} is ${heldBy(holder)}`;
+  return prefixed(`${device} is `, heldBy(holder));
 }
 
 // ---- watchdogs that an interrupted validation has left armed ----

@@ -19,7 +19,7 @@ function howToEmpty(node: string): string {
 export function refusalOfDevice(watchdog: KnownWatchdog): string | null {
   const { device, holder, problem } = watchdog;
   if (problem !== null) return problem;
-  if (holder !== null) return `cannot validate ${device}: ${heldBy(holder)}`;
+  if (holder !== null) return `cannot validate ${device}: ${heldBy(holder).text}`;
   return refusalToArm(device, watchdog);
 }
 

@@ -21,8 +21,12 @@ export interface AgentChoice {
   readonly protection: StatusReport['protection'];
   /** The reason why the agent does not trust this device, and the remedy; else null. */
   readonly problem: string | null;
+  /** The end of `problem` that says what to do. Absent if it is not marked. */
+  readonly remedy?: string | undefined;
   /** Names another program that has the device open, with the remedy; else null. */
   readonly holder: string | null;
+  /** The end of `holder` that says what to do. */
+  readonly holderRemedy?: string | undefined;
 }
 
 export function renderWatchdogs(list: WatchdogList, paint: Paint): readonly string[] {

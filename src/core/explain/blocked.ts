@@ -6,6 +6,8 @@
 import { type Cause, whyNoOtherNode } from '../manager/other-nodes.js';
 import { hostOf, isWanted, type ManagerInput, nameOf, type Round } from '../manager/round.js';
 import { pauseLeftMs } from '../manager/services/moves.js';
+import type { Problem } from '../problem.js';
+import { problem } from '../problem.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 
@@ -71,13 +73,7 @@ function whyNotMoved(service: ServiceRecord, round: Round): Cause | null {
   const isMoved = service.state === 'started' && hostOf(round, service)?.lrm.mode !== 'shutdown';
   const leftMs = isMoved ? pauseLeftMs(service, round) : 0;
   if (cause !== null || leftMs === 0) return cause;
-  return { reason: `${lastFailure(service)} and is tried again within ${Math.ceil(leftMs / 1_000)} s` };
-}
-
-/** Puts the cause into parentheses, since only a remedy may follow a colon. */
-function lastFailure({ reason }: ServiceRecord): string {
-  const [, move, cause] = /^(its move to .+? failed): (.*)$/s.exec(reason) ?? [];
-  return move === undefined ? 'its last move failed' : `${move} (${cause})`;
+  return { reason: `its next move is delayed (${service.reason})`, retryInS: Math.ceil(leftMs / 1_000) };
 }
 
 function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {
@@ -99,9 +95,11 @@ function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {
     : { reason, remedy: `run 'holdfast disable ${sid}'` };
 }
 
-/** Returns a sentence about a service that stays, with the remedy after the last colon. */
-export function sentenceOn({ sid, reason, remedy }: StayingService, node: string): string {
+export function sentenceOn({ sid, reason, remedy, retryInS }: StayingService, node: string): Problem {
   return remedy === undefined
-    ? `${sid} cannot leave ${node} yet, because ${reason}: wait`
-    : `${sid} cannot leave ${node}, because ${reason}: ${remedy}`;
+    ? problem(
+        `${sid} cannot leave ${node} yet, because ${reason}`,
+        retryInS === undefined ? 'wait' : `wait for the next attempt within ${retryInS} s`,
+      )
+    : problem(`${sid} cannot leave ${node}, because ${reason}`, remedy);
 }

@@ -3,7 +3,6 @@
 import { untilTakeoverMs } from '../fencing/takeover.js';
 import { whatItLacks } from '../manager/health/evacuation.js';
 import {
-  asRequested,
   hasJustLeft,
   hostOf,
   isHalted,
@@ -72,11 +71,11 @@ function present(service: ServiceRecord, round: Round): string[] {
   const lines = [
     `${whatHappens(service, round)}.`,
     isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
-    staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId))}.`,
+    staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId)).text}.`,
     `Log entry ${uid} says why: ${reason}.`,
     waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It waits because ${waiting}.`,
     lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
-    requested === 'started' || reason.includes(asRequested(service)) ? null : `The requested state is ${requested}.`,
+    requested === 'started' ? null : `The requested state is ${requested}.`,
   ];
   return lines.filter((line) => line !== null);
 }

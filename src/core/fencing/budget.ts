@@ -4,6 +4,8 @@
  * corosync. If a lease of that length could end on a healthy node, the bound is stretched.
  */
 
+import type { Problem } from '../problem.js';
+import { problem } from '../problem.js';
 import { limits } from '../state/cluster-state.js';
 
 export interface BudgetInput {
@@ -42,7 +44,7 @@ export interface Budget {
   readonly rideThroughMs: number;
   readonly takeoverMs: number;
   /** Sentences that say why a failover takes longer than configured, and what to change. Empty if it does not. */
-  readonly problems: readonly string[];
+  readonly problems: readonly Problem[];
 }
 
 /**
@@ -200,13 +202,15 @@ export function tokenForMs(fenceBoundMs: number, nodeCount: number): number | nu
   return 3_000 + 650 * Math.max(0, nodeCount - 2) <= longestMs ? null : Math.floor(longestMs / 100) * 100;
 }
 
-function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): string[] {
+function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): Problem[] {
   const { fenceBoundMs, rideThroughMs, neededLeaseMs: leaseMs } = budget;
-  const problems: string[] = [];
+  const problems: Problem[] = [];
   if (input.lacksPulses) {
     problems.push(
-      'the direct messages between some agents are blocked, so nodes can be reset when a link fails: ' +
+      problem(
+        'the direct messages between some agents are blocked, so nodes can be reset when a link fails',
         'open the UDP port pulsePort (holdfast.conf) between all nodes',
+      ),
     );
   }
   const isStretched = fenceBoundMs > input.fenceBoundMs;
@@ -223,7 +227,7 @@ function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): strin
     isStretched && !needsRing
       ? `the watchdog needs up to ${seconds(budget.effectiveMs)} s to reset this machine`
       : ring;
-  problems.push(`${late}, because ${why}: ${remedy(input, budget, isStretched && !needsRing)}`);
+  problems.push(problem(`${late}, because ${why}`, remedy(input, budget, isStretched && !needsRing)));
   return problems;
 }
 

@@ -6,6 +6,8 @@
  * however, corosync begins anew with small packets, on all nodes. So one node restarts its corosync (§2.5).
  */
 
+import type { Problem } from '../problem.js';
+import { problem } from '../problem.js';
 import { type Electorate, isQuorum, nodeName } from '../state/electorate.js';
 import { list } from '../text.js';
 import type { LinkReport } from './links.js';
@@ -56,7 +58,7 @@ function pairsOf(reports: readonly LinkReport[]): (readonly [number, number])[] 
 }
 
 /** Says between which nodes large packets are lost, and what to do about it: one sentence for each size. */
-export function largePacketProblems(reports: readonly LinkReport[], electorate: Electorate): string[] {
+export function largePacketProblems(reports: readonly LinkReport[], electorate: Electorate): Problem[] {
   const lost = reports.flatMap(({ large }) => large?.lost ?? []);
   return [...new Set(lost.map(({ bytes }) => bytes))]
     .sort((a, b) => b - a)
@@ -82,11 +84,14 @@ function placeOf(pairs: readonly (readonly [number, number])[], electorate: Elec
   return `between ${names(odd)} and the other nodes (${names(nodeIds.filter((nodeId) => !odd.includes(nodeId)))})`;
 }
 
-function sentence(bytes: number, passes: number, place: string): string {
+function sentence(bytes: number, passes: number, place: string): Problem {
   const known = passes === 0 ? 'smaller ones pass' : `those of ${passes} bytes pass`;
   const remedy =
     passes === 0
       ? 'set the same MTU on all their network cards, and on the switches between them'
       : `set the MTU of their network cards to ${passes}, or have all cards and switches take ${bytes}`;
-  return `packets of ${bytes} bytes are lost ${place} and ${known}, so corosync may fail to deliver messages: ${remedy}`;
+  return problem(
+    `packets of ${bytes} bytes are lost ${place} and ${known}, so corosync may fail to deliver messages`,
+    remedy,
+  );
 }

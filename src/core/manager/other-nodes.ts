@@ -13,6 +13,8 @@ export interface Cause {
   readonly reason: string;
   /** The things that people can do about it, as a clause. Absent if it ends by itself. */
   readonly remedy?: string;
+  /** A failed move is tried again within this time. */
+  readonly retryInS?: number;
 }
 
 /**
@@ -71,11 +73,7 @@ function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle,
   if (tooSmall !== null)
     return { reason: tooSmall, remedy: "free memory there, or run 'holdfast options overcommit=1'" };
   const barred = barredBy(situation, node);
-  if (barred !== null) {
-    const at = barred.lastIndexOf(': ');
-    if (at < 0) return { reason: `${name} cannot run it (${barred})`, remedy: `mend that on ${name}` };
-    return { reason: `${name} cannot run it (${barred.slice(0, at)})`, remedy: barred.slice(at + 2) };
-  }
+  if (barred !== null) return { reason: `${name} cannot run it (${barred})`, remedy: `fix that on ${name}` };
   for (const { ruleId, sids } of bundle.separations) {
     const rivals = sids.filter((other) => !bundle.sids.includes(other) && remainsOn(other, nodeId, round));
     if (rivals.length > 0)

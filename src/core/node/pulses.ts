@@ -30,6 +30,7 @@ import { lostHere } from '../links/paths.js';
 import { isTooOld } from '../log/compatibility.js';
 import { noteForcedIndex } from '../log/forced-quorum.js';
 import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
+import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
@@ -249,7 +250,7 @@ function tellLargePackets(
   effects: Effect[],
 ): void {
   const { largeProblem: known } = links;
-  const text = largePacketProblems(reports, electorate).join('; ');
+  const text = textsOf(largePacketProblems(reports, electorate)).join('; ');
   if (text !== known.text) Object.assign(known, { text, sinceMs: nowMs });
   if (text === known.told || nowMs - known.sinceMs < lastingMs) return;
   known.told = text;

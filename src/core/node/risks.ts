@@ -6,6 +6,8 @@
 import { isTooOld } from '../log/compatibility.js';
 import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
+import type { Problem } from '../problem.js';
+import { problem, textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import {
@@ -29,7 +31,7 @@ function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart)
 }
 
 /** Returns what is at risk and what to do about it, as sentences. Empty if any node may be lost. */
-export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
+export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
   const { membership } = node;
   const { electorate, configuration } = cluster;
   if (!isQuorate(membership)) return [];
@@ -44,42 +46,51 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): string[] {
   const deviceVotes = isDeviceGone ? 0 : (electorate.deviceVotes ?? 0);
   const spareVotes = votesOf(electorate, inReach) + deviceVotes - quorumVotes(electorate);
   const needed = present.filter(({ votes }) => votes > spareVotes);
-  const device = 'the quorum device does not vote: check corosync-qdevice on the nodes and corosync-qnetd on its host';
+  const device = problem(
+    'the quorum device does not vote',
+    'check corosync-qdevice on the nodes and corosync-qnetd on its host',
+  );
   if (needed.length === 0 || voters.length < 2) return isDeviceGone ? [device] : [];
   const absent = voters.filter(({ nodeId }) => !inReach.includes(nodeId)).map(({ name }) => name);
   const loss = needed.length === present.length ? 'any node' : needed.map(({ name }) => name).join(' or ');
   const remedy = isDeviceGone
-    ? device
+    ? device.text
     : absent.length > 0
       ? `bring back ${list(absent)}`
       : `add a witness, a quorum device or a ${voters.length === 2 ? 'third' : 'further'} node`;
-  return [`if ${loss} fails now, the others have no quorum and all services stop: ${remedy}`];
+  return [problem(`if ${loss} fails now, the others have no quorum and all services stop`, remedy)];
 }
 
-function forcedRisk({ nodes }: Electorate): string {
+function forcedRisk({ nodes }: Electorate): Problem {
   const absent = nodes.filter(({ votes }) => votes === 0).map(({ name }) => name);
-  if (absent.length === 0) return 'quorum was forced, and the votes of corosync.conf are not in force again yet';
-  return (
-    `quorum was forced without ${list(absent)}, and resources can run twice if a node boots that cannot reach this one: ` +
-    "connect each node before you power it on, or wipe it and run 'holdfast cluster remove' for it"
+  if (absent.length === 0)
+    return problem('quorum was forced, and the votes of corosync.conf are not in force again yet');
+  return problem(
+    `quorum was forced without ${list(absent)}, and resources can run twice if a node boots that cannot reach this one`,
+    "connect each node before you power it on, or wipe it and run 'holdfast cluster remove' for it",
   );
 }
 
 /** While the votes change, the nodes in reach also need a quorum of the former votes. */
-function changeRisks(former: Votes, inReach: readonly number[], deviceIsVoting: boolean): string[] {
+function changeRisks(former: Votes, inReach: readonly number[], deviceIsVoting: boolean): Problem[] {
   const deviceVotes = deviceIsVoting ? (former.deviceVotes ?? 0) : 0;
   const spareVotes = votesOf(former, inReach) + deviceVotes - quorumVotes(former);
   const voters = former.nodes.filter(({ votes }) => votes > 0);
   const absent = voters.filter(({ nodeId }) => !inReach.includes(nodeId)).map(({ name }) => name);
   if (spareVotes < 0) {
     return [
-      `nothing can be decided, because the votes were changing when ${list(absent)} was lost: bring it back, or ${forceQuorum}`,
+      problem(
+        `nothing can be decided, because the votes were changing when ${list(absent)} was lost`,
+        `bring it back, or ${forceQuorum}`,
+      ),
     ];
   }
   const needed = voters.filter(({ nodeId, votes }) => votes > spareVotes && inReach.includes(nodeId));
   if (needed.length === 0) return [];
   const names = list(needed.map(({ name }) => name));
-  return [`the votes are changing, and until then nothing can be decided without ${names}: wait about a minute`];
+  return [
+    problem(`the votes are changing, and until then nothing can be decided without ${names}`, 'wait about a minute'),
+  ];
 }
 
 /** A resource that no node has taken by then finds none. A failover waits up to 15 s for probes. */
@@ -92,7 +103,7 @@ const failoverMs = 20_000;
  * Of several nodes that go down, each counts on those that the log released after it, and on none that it released before.
  * So no two of them count on each other and both go.
  */
-export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): string | null {
+export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): Problem | null {
   const { committed } = log;
   if (shutdown?.doneSinceMs == null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
   const { electorate, peers, selfId } = cluster;
@@ -118,9 +129,9 @@ export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): 
   const absent = electorate.nodes.filter(({ nodeId }) => nodeId !== selfId && !others.includes(nodeId));
   const back = absent.length === 0 ? '' : `bring back ${list(absent.map(({ name }) => name))}, `;
   const names = list(inNeed.map((nodeId) => nodeName(electorate, nodeId)));
-  return (
-    `this node is not switched off yet, because ${names} would have no quorum without it, and be reset: ${back}` +
-    "shut down the others too, or run 'holdfast disarm' to let their services go on without protection"
+  return problem(
+    `this node is not switched off yet, because ${names} would have no quorum without it, and be reset`,
+    `${back}shut down the others too, or run 'holdfast disarm' to let their services go on without protection`,
   );
 }
 
@@ -165,9 +176,9 @@ const lastingMs = 120_000;
 /** Logs a risk that lasts, and at once what a shutdown waits for. */
 export function tellRisks(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
   const { risks } = cluster;
-  const text = risksOf(node, cluster).join('; ');
+  const text = textsOf(risksOf(node, cluster)).join('; ');
   if (text !== risks.text) Object.assign(risks, { text, sinceMs: nowMs });
-  const isUrgent = text !== '' && text === whyItStays(node, cluster);
+  const isUrgent = text !== '' && whyItStays(node, cluster) !== null;
   if (text === risks.told || (nowMs - risks.sinceMs < lastingMs && !isUrgent)) return;
   risks.told = text;
   if (text !== '') notice(effects, 'cluster', 'warn', text);

@@ -7,6 +7,7 @@ import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.
 import { badPulses, countedPulses, pulseMs } from '../links/links.js';
 import { registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
+import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterPart, Configuration, LocalNode, NodeOptions } from './local-node.js';
 import { linkReports } from './pulses.js';
@@ -36,11 +37,11 @@ export function budgetInputOf(
 
 /** Derives the budget again, and logs what has become wrong with it. */
 export function setBudget(cluster: ClusterPart, input: BudgetInput, effects: Effect[]): void {
-  const before = cluster.budget.problems;
+  const before = textsOf(cluster.budget.problems);
   cluster.budgetInput = input;
   cluster.budget = deriveBudget(input);
   const { problems } = cluster.budget;
-  for (const problem of problems) if (!before.includes(problem)) notice(effects, 'cluster', 'warn', problem);
+  for (const { text } of problems) if (!before.includes(text)) notice(effects, 'cluster', 'warn', text);
   if (before.length > 0 && problems.length === 0) {
     notice(effects, 'cluster', 'info', 'the times of corosync fit the configured fence bound again');
   }

@@ -312,6 +312,8 @@ export interface Obstacle {
   readonly sid: string;
   /** The cause and the remedy, to follow "because": `its disk /srv/a is missing: mount it`. */
   readonly text: string;
+  /** Where the remedy begins in `text`. Absent if it is not marked, as by released agents. */
+  readonly remedyAt?: number;
   /** The resource cannot start there. If false, it can, but something is wrong all the same. */
   readonly prevents: boolean;
 }

@@ -490,6 +490,13 @@ export type Probe =
   | { readonly type: 'http'; readonly url: string }
   | { readonly type: 'command'; readonly file: string; readonly args: readonly string[] };
 
+/** Marks a probe in a message, so that api/revealed.ts can replace its public form. The log has messages with this mark. */
+export const probeLabel = 'its probe ';
+
+export function probeNamed(text: string): string {
+  return `${probeLabel}${text} `;
+}
+
 /** Returns what everybody may see of a probe: arguments and queries can contain passwords. */
 export function publicProbe(text: string): string {
   return text.split(/[\s?#]/, 1)[0] ?? '';

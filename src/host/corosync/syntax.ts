@@ -5,6 +5,7 @@
  */
 
 import { HoldfastError } from '../../core/errors.js';
+import { problem } from '../../core/problem.js';
 
 /** One line, with its line break. */
 export interface Line {
@@ -104,7 +105,7 @@ function trim(text: string): string {
 }
 
 export function unreadable(why: string): HoldfastError {
-  return new HoldfastError('HF_COROSYNC', `corosync.conf cannot be read: ${why}: correct it`);
+  return new HoldfastError('HF_COROSYNC', problem(`corosync.conf cannot be read: ${why}`, 'correct it'));
 }
 
 /** Returns all sections with this path, however they are nested. */

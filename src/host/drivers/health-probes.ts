@@ -10,7 +10,14 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { monitorIntervalOf, type Probe, parseProbe, publicProbe, settingDefaults } from '../../core/state/settings.js';
+import {
+  monitorIntervalOf,
+  type Probe,
+  parseProbe,
+  probeNamed,
+  publicProbe,
+  settingDefaults,
+} from '../../core/state/settings.js';
 import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
 import type { CommandRunner } from '../os/process.js';
@@ -143,7 +150,7 @@ class Probes {
       return {
         ...result,
         outcome: 'failed',
-        detail: `its probe ${publicProbe(text)} failed ${times}: ${health.reason}`,
+        detail: `${probeNamed(publicProbe(text))}failed ${times}: ${health.reason}`,
       };
     }
     if (!this.#underWay.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {

@@ -9,6 +9,8 @@ import { readdir, readlink } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { basename, join } from 'node:path';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import { readAttribute } from '../os/files.js';
 import { type Mount, mountOf, readMounts } from '../os/mounts.js';
 import { runProcess } from '../os/process.js';
@@ -19,13 +21,16 @@ import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } fro
  * @param links the addresses of corosync's links, of any node
  * @param root prefix of /proc, /sys, /dev and /run, for tests
  */
-export async function storageProblems(path: string, links: readonly string[], root = '/'): Promise<string[]> {
+export async function storageProblems(path: string, links: readonly string[], root = '/'): Promise<Problem[]> {
   if (path.startsWith('/dev/')) {
     const { device, devices } = await deviceAt(path, root);
     if (device === undefined) return [];
     if (hasExclusiveLock(device)) return [lockProblem(path)];
     const isQueueing = device.dmUuid !== '' && (await waitsForPaths(device.name, root));
-    const waiting = `writes to ${path} wait while no path works (queue_if_no_path): set no_path_retry to fail for it in multipath.conf`;
+    const waiting = problem(
+      `writes to ${path} wait while no path works (queue_if_no_path)`,
+      'set no_path_retry to fail for it in multipath.conf',
+    );
     return [
       ...(isQueueing ? [waiting] : []),
       ...(await routeProblem(path, await targetsOf(device, devices, root), links)),
@@ -34,17 +39,21 @@ export async function storageProblems(path: string, links: readonly string[], ro
   const mount = mountOf(path, await readMounts(root));
   if (mount === undefined) return [];
   const refusal = refusedType(mount.type);
-  if (refusal !== null) return [`${path} cannot be the pulse disk, because ${refusal}: choose other storage`];
+  if (refusal !== null)
+    return [problem(`${path} cannot be the pulse disk, because ${refusal}`, 'choose other storage')];
   if (localTypes.includes(mount.type)) {
     return [
-      `${path} is on a disk of this machine (${mount.type}), which no other node reaches: mount the shared storage`,
+      problem(
+        `${path} is on a disk of this machine (${mount.type}), which no other node reaches`,
+        'mount the shared storage',
+      ),
     ];
   }
   return routeProblem(path, serversOf(mount), links);
 }
 
 /** Returns why the device at this path must not be prepared although it can be written, with a remedy; else null. */
-export async function deviceRefusal(path: string, root = '/'): Promise<string | null> {
+export async function deviceRefusal(path: string, root = '/'): Promise<Problem | null> {
   const { device } = await deviceAt(path, root);
   return device !== undefined && hasExclusiveLock(device) ? lockProblem(path) : null;
 }
@@ -55,10 +64,13 @@ async function deviceAt(path: string, root: string) {
   return { device: devices.find((each) => each.name === name), devices };
 }
 
-function lockProblem(path: string): string {
+function lockProblem(path: string): Problem {
   const cause =
     'it is an RBD image with exclusive-lock, so the nodes would take the lock from each other for every write';
-  return `${path} cannot be the heartbeat disk, because ${cause}: create an image with 'rbd create --image-shared'`;
+  return problem(
+    `${path} cannot be the heartbeat disk, because ${cause}`,
+    "create an image with 'rbd create --image-shared'",
+  );
 }
 
 const localTypes: readonly string[] = [
@@ -106,7 +118,7 @@ async function targetsOf(device: BlockDevice, devices: readonly BlockDevice[], r
 
 // ---- the routes ----
 
-async function routeProblem(path: string, servers: readonly string[], links: readonly string[]): Promise<string[]> {
+async function routeProblem(path: string, servers: readonly string[], links: readonly string[]): Promise<Problem[]> {
   const ofLinks = new Set((await Promise.all(links.map((link) => cardsOf(interfaceWith(link))))).flat());
   const routes = await Promise.all(
     servers.map(async (server) => {
@@ -119,7 +131,7 @@ async function routeProblem(path: string, servers: readonly string[], links: rea
   // One way that is not a link of corosync is enough.
   if (first === undefined || !routes.every(({ isLink }) => isLink)) return [];
   const text = `${path} does not help if all links fail, because the way to its server ${first.server} is a link of corosync (${first.name})`;
-  return [`${text}: connect the storage by a network of its own`];
+  return [problem(text, 'connect the storage by a network of its own')];
 }
 
 /** Returns null if there is no route. */

@@ -8,6 +8,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import type { Clock } from '../../ports/clock.js';
 import type { WatchdogNative } from './native.js';
 
@@ -86,9 +88,12 @@ export async function isVolatile(directory: string): Promise<boolean> {
 }
 
 /** Returns a warning if the directory for everything that must survive a reset does not survive one; else null. */
-export async function volatileWarning(stateDir: string): Promise<string | null> {
+export async function volatileWarning(stateDir: string): Promise<Problem | null> {
   if (!(await isVolatile(stateDir))) return null;
-  return `${stateDir} is in memory, so this node forgets the cluster with each reset: set stateDir to a directory on a disk`;
+  return problem(
+    `${stateDir} is in memory, so this node forgets the cluster with each reset`,
+    'set stateDir to a directory on a disk',
+  );
 }
 
 /** systemctl normally answers at once. After this time it is killed. */

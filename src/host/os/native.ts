@@ -28,7 +28,8 @@ function remedy(error: unknown): string {
   const message = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
   const library = /^(lib\S+?): cannot open shared object file/.exec(message)?.[1];
   if (library) return `${library} is not installed: install corosync's libraries (apt-get install corosync)`;
-  if (/^Cannot find module/.test(message)) return `it has not been built: run \`npm run addon\` ${placeAndNeeds()}`;
+  if ((error as NodeJS.ErrnoException).code === 'MODULE_NOT_FOUND')
+    return `it has not been built: run \`npm run addon\` ${placeAndNeeds()}`;
   return `${message}: build it again for this machine and this version of Node (remove build/, then \`npm run addon\`)`;
 }
 

@@ -6,6 +6,8 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import type { Protection } from '../../ports/watchdog.js';
 import { localTime } from '../os/local-time.js';
 import { deviceKey, type FoundWatchdog, findWatchdogs } from './devices.js';
@@ -206,8 +208,8 @@ export interface WatchdogTrust {
   /** Actual reset time divided by the timeout; null if it was neither configured nor measured. */
   readonly kappa: 1 | 2 | null;
   readonly validated: boolean;
-  /** A sentence that says why no resource may run with this watchdog; null if resources may run. */
-  readonly problem: string | null;
+  /** Why no resource may run with this watchdog; null if resources may run. */
+  readonly problem: Problem | null;
   readonly protection: Exclude<Protection, 'UNPROTECTED (emulated)'>;
 }
 
@@ -232,11 +234,19 @@ export function trustIn(
   const validation = known?.validation ?? null;
   const measured = validation?.verdict === 'resets' ? validation.kappa : null;
   if (refused !== null)
-    return { kappa: config.kappa, validated: false, problem: refused, protection: 'UNPROTECTED (no watchdog)' };
+    return {
+      kappa: config.kappa,
+      validated: false,
+      problem: problem(refused),
+      protection: 'UNPROTECTED (no watchdog)',
+    };
   if (measured === null) return unvalidated(device, known, config, insteadOf);
   if (config.kappa !== null && config.kappa < measured) {
-    const problem = `watchdog.kappa is ${config.kappa} in the configuration, but ${device} took ${measured} timeouts to reset this machine: remove kappa from the configuration, or set it to ${measured}`;
-    return { kappa: measured, validated: true, problem, protection: 'UNPROTECTED (no watchdog)' };
+    const tooLow = problem(
+      `watchdog.kappa is ${config.kappa} in the configuration, but ${device} took ${measured} timeouts to reset this machine`,
+      `remove kappa from the configuration, or set it to ${measured}`,
+    );
+    return { kappa: measured, validated: true, problem: tooLow, protection: 'UNPROTECTED (no watchdog)' };
   }
   const protection = known?.kind === 'software' ? 'protected (not by hardware)' : 'protected';
   return { kappa: config.kappa ?? measured, validated: true, problem: null, protection };
@@ -252,7 +262,7 @@ function unvalidated(
   if (allowUnvalidated) return { ...base, problem: null };
   const remedy = `run 'holdfast watchdog validate ${device}', or set watchdog.allowUnvalidated = true to run resources without a validation`;
   const instead = insteadOf === null ? '' : `${insteadOf}; until then the agent uses ${device}, but `;
-  return { ...base, problem: `${instead}${whyUnvalidated(device, known)}: ${remedy}` };
+  return { ...base, problem: problem(`${instead}${whyUnvalidated(device, known)}`, remedy) };
 }
 
 function whyUnvalidated(device: string, known: KnownWatchdog | null): string {

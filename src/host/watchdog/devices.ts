@@ -7,6 +7,8 @@ import type { Stats } from 'node:fs';
 import { readdir, readlink, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import { readAttribute, readLinkName, readNumberAttribute } from '../os/files.js';
 import {
   driversThatLog,
@@ -339,13 +341,19 @@ export async function busyCause(path: string, root: string): Promise<string> {
   const timeoutS = await readKernelWatchdog(path, root)
     .then((state) => state.timeoutS)
     .catch(() => 0);
-  return heldBy({ ...holder, setting: holderSetting(holder, timeoutS) });
+  return heldBy({ ...holder, setting: holderSetting(holder, timeoutS) }).text;
 }
 
 /** Names the program that has a device open, with the remedy. */
-export function heldBy({ pid, program, setting }: Holder & { readonly setting: string | null }): string {
+export function heldBy({ pid, program, setting }: Holder & { readonly setting: string | null }): Problem {
   if (program === agentProgram)
-    return `held by pid ${pid} (${program}), which releases it when no resource runs on this node: empty this node, and do not end that program before it has released the device, or this machine will be reset`;
-  if (setting === null) return `held by pid ${pid} (${program}): stop that program, or name another device`;
-  return `held by pid ${pid} (${program}, ${setting}): set RuntimeWatchdogSec=0 in system.conf, or name another device`;
+    return problem(
+      `held by pid ${pid} (${program}), which releases it when no resource runs on this node`,
+      'empty this node, and do not end that program before it has released the device, or this machine will be reset',
+    );
+  if (setting === null) return problem(`held by pid ${pid} (${program})`, 'stop that program, or name another device');
+  return problem(
+    `held by pid ${pid} (${program}, ${setting})`,
+    'set RuntimeWatchdogSec=0 in system.conf, or name another device',
+  );
 }

@@ -14,6 +14,7 @@ import type { World } from '../../sim/world/world.js';
 import { cutOffOf } from '../../status/isolation.js';
 import type { CutOff } from '../../status/report.js';
 import { shot } from '../text/fence-devices.js';
+import { label } from '../text/labels.js';
 import { cutOffStates, withdrawn } from '../text/outage.js';
 import { groupText, ruleText } from '../text/policies.js';
 import { fenced, tellStory } from '../text/story.js';
@@ -353,16 +354,16 @@ function renewedAtMs({ agent, clock }: SimNode, nowMs: number): number | null {
 /** The event that a phase begins with, for the time line. */
 function causeOf(phase: Phase, node: SimNode, { reset }: Seen, world: World): string {
   if (phase === 'ending' || phase === 'apart') {
-    if (!world.hasNetwork(node.nodeId)) return 'network cut';
-    if (node.corosync.state !== 'running') return 'corosync stopped';
-    return node.agent === null ? 'agent stopped' : 'not renewed';
+    if (!world.hasNetwork(node.nodeId)) return label('networkCut');
+    if (node.corosync.state !== 'running') return label('corosyncStopped');
+    return node.agent === null ? label('agentStopped') : label('notRenewed');
   }
   if (phase === 'lost') {
-    if (reset === null || reset.bootId !== node.bootId) return 'power cut';
-    return reset.why === 'watchdog' ? 'reset by its watchdog' : 'lease over: reset';
+    if (reset === null || reset.bootId !== node.bootId) return label('powerCut');
+    return reset.why === 'watchdog' ? label('watchdogReset') : label('selfFenced');
   }
   if (phase !== 'proved') return '';
   if (node.up) return withdrawn;
   const record = world.state.nodes[node.nodeId];
-  return record?.fencedBootIds.includes(record.bootId) ? fenced : 'shut down';
+  return record?.fencedBootIds.includes(record.bootId) ? fenced : label('shutDown');
 }

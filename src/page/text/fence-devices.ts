@@ -1,12 +1,13 @@
 /** Words for what fence devices do with the machine of a node. */
 
 import type { NodeView } from '../view.js';
+import { label } from './labels.js';
 
 /** The cause on the time line when a fence device has proved that a lost node is off. */
-export const shot = 'fenced by its device';
-export const switchedOff = 'being switched off';
-export const switchedOn = 'being switched on';
-export const silent = 'its device is silent';
+export const shot = label('fencedByDevice');
+export const switchedOff = label('poweringOff');
+export const switchedOn = label('poweringOn');
+export const silent = label('deviceSilent');
 
 /** True for a lost node that does not live to see the end of its lease, because its device switches it off before. */
 export function isBeingShot({ switching }: NodeView): boolean {

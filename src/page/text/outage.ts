@@ -3,10 +3,11 @@
 import { list, plural } from '../../core/text.js';
 import type { CutOff } from '../../status/report.js';
 import type { NodeView, Story } from '../view.js';
+import { label } from './labels.js';
 import { seconds } from './times.js';
 
 /** The cause on the time line when a node that is cut off has told the others that it runs nothing. */
-export const withdrawn = 'services stopped';
+export const withdrawn = label('withdrawn');
 
 /** The states of such nodes in words. */
 export const cutOffStates: Readonly<Record<CutOff['kind'], string>> = {
@@ -20,7 +21,7 @@ export const cutOffStates: Readonly<Record<CutOff['kind'], string>> = {
 
 /** Returns what happens next to a node whose lease is not renewed. */
 export function endOf({ cutOff, lease }: NodeView): { readonly inMs: number; readonly text: string } {
-  if (cutOff === null) return { inMs: lease?.leftMs ?? 0, text: 'lease over: reset' };
+  if (cutOff === null) return { inMs: lease?.leftMs ?? 0, text: label('selfFenced') };
   return { inMs: cutOff.ms ?? 0, text: withdrawn };
 }
 

@@ -1,6 +1,6 @@
 /** Tells in one sentence what happens in the cluster, and what comes next. */
 
-import { counted, list, plural } from '../../core/text.js';
+import { capitalized, counted, list, plural } from '../../core/text.js';
 import {
   isMissing,
   type NodeView,
@@ -12,11 +12,12 @@ import {
   type Story,
 } from '../view.js';
 import { isBeingShot, shot } from './fence-devices.js';
+import { label } from './labels.js';
 import { aboutCutOff, aboutOutage, withdrawn } from './outage.js';
 import { seconds } from './times.js';
 
 /** The cause on the time line when enough nodes have waited for a lost one. */
-export const fenced = 'declared fenced';
+export const fenced = label('fenced');
 
 interface Told {
   readonly isLive: boolean;
@@ -70,9 +71,7 @@ function storyOf(view: Told): Story {
   if (failed.length > 0) return aboutFailed(failed);
   if (gone !== undefined) return aboutGone(gone, view);
   const isSwitched = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
-  const absent = nodes.find(
-    (node) => isSwitched(node) || brokenPart(node) !== null || node.state.startsWith('Out of reach'),
-  );
+  const absent = nodes.find((node) => isSwitched(node) || brokenPart(node) !== null || node.isUnreachable === true);
   if (absent !== undefined) return aboutAbsent(absent);
   for (const node of nodes) {
     const damage = aboutDamage(node, services);
@@ -129,9 +128,10 @@ const longestReason = 80;
 function aboutFailed(failed: readonly ServiceView[]): Story {
   if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'Choose one of them to see the reason.');
   const reason = failed[0]?.detail ?? 'its reason is unknown';
-  const end = reason.length > longestReason ? reason.indexOf(': ') : -1;
-  const [short, rest] = end < 0 ? [reason, ''] : [reason.slice(0, end), reason.slice(end + 2)];
-  return plainStory(`${names(failed)} is in error: ${short}`, `${rest.charAt(0).toUpperCase()}${rest.slice(1)}`);
+  const headline = `${names(failed)} is in error`;
+  return reason.length > longestReason
+    ? plainStory(headline, capitalized(reason))
+    : plainStory(`${headline}: ${reason}`);
 }
 
 /** Tells of what is wrong although nothing moves, starts or fails at the moment. */
@@ -139,7 +139,7 @@ function aboutTrouble({ nodes, services, problems }: Told): Story | null {
   const missing = services.filter(isMissing);
   const [first] = missing;
   if (first !== undefined) {
-    const reason = waitPattern.exec(first.detail ?? '')?.[1] ?? first.detail;
+    const reason = first.waitsFor ?? first.detail;
     const why = missing.length === 1 && reason !== null ? `: ${reason}` : '';
     return plainStory(`${names(missing)} should run, but ${plural(missing.length, 'does', 'do')} not${why}`);
   }
@@ -313,14 +313,11 @@ function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefine
   const proof = proofs[spans.findLast(({ nodeId }) => nodeId === gone?.nodeId)?.cause ?? ''];
   const [first] = waiting;
   // Without such a reason, it is about to start.
-  const reason = waiting.length === 1 ? waitPattern.exec(first?.detail ?? '')?.[1] : undefined;
+  const reason = waiting.length === 1 ? first?.waitsFor : undefined;
   if (reason !== undefined) return plainStory(`${first?.sid} does not run: ${reason}`);
   if (gone === undefined || proof === undefined) return plainStory(start);
   return plainStory(`${gone.name} runs nothing any more, so ${start} on other nodes`, proof);
 }
-
-/** The form in which an agent says what a service waits for. */
-const waitPattern = /^waiting: (.*)/s;
 
 function aboutGone(gone: NodeView, { spans, starts }: Told): Story {
   const { name, nodeId } = gone;

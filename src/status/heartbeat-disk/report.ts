@@ -5,6 +5,8 @@ import { compareText, sortedUnique } from '../../core/names.js';
 import { forcedStopMs, patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { heartbeatMs } from '../../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import type { Problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
@@ -81,7 +83,7 @@ export function pulseDiskTimes({ options, log }: LocalNode, cluster: ClusterPart
   ];
 }
 
-export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
+export function pulseDiskWarnings(status: PulseDiskStatus | null): Problem[] {
   if (status === null) return [];
   const { nodes, isReachedByMajority } = status;
   const those = (state: NodePulseDisk['state']) => nodes.filter((each) => each.state === state);
@@ -121,13 +123,13 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): string[] {
     const fate = isReachedByMajority
       ? `so ${they} reset if all links fail`
       : 'and the disk saves no node, because no majority is known to reach it';
-    return [`${named(some)} ${fault}, ${fate}: ${remedy}`];
+    return [problem(`${named(some)} ${fault}, ${fate}`, remedy)];
   });
   const slow = those('ok').filter(({ tookMs }) => (tookMs ?? 0) >= slowMs);
   if (slow.length === 0) return warnings;
   const tookS = Math.max(...slow.map(({ tookMs }) => tookMs ?? 0)) / 1_000;
   const text = `a write to the pulse disk takes ${tookS.toFixed(1)} s on ${named(slow)}, so nodes may be reset if all links fail`;
-  return [...warnings, `${text}: find out what slows it down, or choose faster storage`];
+  return [...warnings, problem(text, 'find out what slows it down, or choose faster storage')];
 }
 
 // ---- what could be one ----

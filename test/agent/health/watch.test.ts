@@ -70,7 +70,7 @@ function world() {
     told: (nowMs: number) => troublesToTell(new Map([[1, watch.report(nowMs)]])).map(({ name }) => name),
     goOn,
     report: (nowMs: number) => watch.report(nowMs),
-    problem: () => watch.problem,
+    problem: () => watch.problem?.text ?? null,
   };
 }
 

@@ -8,6 +8,7 @@ import { exitCodeFor, renderFindings } from '../../../src/cli/doctor/doctor.js';
 import { allowedSleepModes } from '../../../src/cli/doctor/sleep-modes.js';
 import { plain } from '../../../src/cli/kit/output.js';
 import { deriveBudget } from '../../../src/core/fencing/budget.js';
+import { problem } from '../../../src/core/problem.js';
 import { parseConf } from '../../../src/host/corosync/conf.js';
 import type {
   FenceDeviceStatus,
@@ -173,7 +174,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
   ],
   [
     'a pulse disk behind a link of corosync',
-    { diskProblems: ['/mnt/ha does not help: connect it otherwise'] },
+    { diskProblems: [problem('/mnt/ha does not help', 'connect it otherwise')] },
     'disk',
     'warning',
     /^\/mnt\/ha does not help$/,
@@ -214,7 +215,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
   ['a disabled unit', { unitState: 'disabled' }, 'boot', 'warning', /is disabled/, /^run 'systemctl enable/],
   [
     'a bad configuration',
-    { agentProblems: ['unknown key x: use y'] },
+    { agentProblems: [problem('unknown key x', 'use y')] },
     'agent',
     'problem',
     /^unknown key x$/,
@@ -222,7 +223,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
   ],
   [
     'another program has the watchdog',
-    chosen({ holder: '/dev/watchdog0 is held by pid 7 (wd): stop that program' }),
+    chosen({ holder: '/dev/watchdog0 is held by pid 7 (wd): stop that program', holderRemedy: 'stop that program' }),
     'watchdog',
     'problem',
     /held by pid 7/,
@@ -305,14 +306,24 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
   [
     'a node that is left out',
     {
-      status: { ...status, warnings: [{ about: 'versions', level: 'problem', text: 'node3 is left out: upgrade it' }] },
+      status: {
+        ...status,
+        warnings: [{ about: 'versions', level: 'problem', ...problem('node3 is left out', 'upgrade it') }],
+      },
     },
     'versions',
     'problem',
     /^node3 is left out$/,
     /^upgrade/,
   ],
-  ['a state in memory', { volatileWarning: '/x is in memory: use a disk' }, 'store', 'warning', /in memory$/, /disk/],
+  [
+    'a state in memory',
+    { volatileWarning: problem('/x is in memory', 'use a disk') },
+    'store',
+    'warning',
+    /in memory$/,
+    /disk/,
+  ],
   ['a file of another user', file({ userId: 5 }), 'permissions', 'problem', /^\/f belongs/, /^run 'chown root \/f'/],
   ['a writable file', file({ mode: 0o664 }), 'permissions', 'problem', /can change \/f/, /^run 'chmod go-w \/f'/],
   ['a readable key', file({ isSecret: true }), 'permissions', 'problem', /can read \/f/, /^run 'chmod go= \/f'/],
@@ -330,8 +341,8 @@ for (const [name, facts, check, level, text, remedy] of troubles) {
 
 t.test('warnings of the agent are passed on under their check, with the remedy apart', async (t) => {
   const times = { kappa: 1, minTimeoutS: 1, maxTimeoutS: 0, tokenMs: 30_000, consensusMs: 36_000 } as const;
-  const [late = ''] = deriveBudget({ fenceBoundMs: 60_000, ...times }).problems;
-  const findings = found(warned({ about: 'times', level: 'warning', text: late }));
+  const [late = problem('')] = deriveBudget({ fenceBoundMs: 60_000, ...times }).problems;
+  const findings = found(warned({ about: 'times', level: 'warning', ...late }));
   t.match(findings, [
     { check: 'times', level: 'warning', text: /corosync may need/, remedy: /^set token to \d+, .* -R$/ },
   ]);
@@ -341,7 +352,7 @@ t.test('warnings of the agent are passed on under their check, with the remedy a
 t.test('a note leaves the check good', async (t) => {
   const findings = diagnose({
     ...healthy,
-    ...warned({ about: 'watchdog', level: 'note', text: 'this is a virtual machine: never pause it' }),
+    ...warned({ about: 'watchdog', level: 'note', ...problem('this is a virtual machine', 'never pause it') }),
   });
   t.match(
     findings.filter(({ check }) => check === 'watchdog'),
@@ -351,7 +362,7 @@ t.test('a note leaves the check good', async (t) => {
 });
 
 t.test('without the agent, the rest is checked, and the watchdog is judged as the agent would', async (t) => {
-  const off = { status: null, agentProblems: ['no agent: start it'] };
+  const off = { status: null, agentProblems: [problem('no agent', 'start it')] };
   const findings = diagnose({ ...healthy, ...off });
   t.match(findings[0], { check: 'agent', level: 'problem', text: 'no agent', remedy: 'start it' });
   const unknown = findings.filter(({ text }) => text === 'not known, because the agent does not answer');
@@ -360,7 +371,11 @@ t.test('without the agent, the rest is checked, and the watchdog is judged as th
     ['times', 'resets', 'quorum', 'nodes', 'versions', 'services', 'moves', 'store', 'notifications'],
   );
   t.equal(findings.find(({ check }) => check === 'watchdog')?.level, 'good');
-  const untested = chosen({ protection: 'UNPROTECTED (unvalidated)', problem: 'it was never tested: validate it' });
+  const untested = chosen({
+    protection: 'UNPROTECTED (unvalidated)',
+    problem: 'it was never tested: validate it',
+    remedy: 'validate it',
+  });
   t.match(
     found({ ...off, ...untested }).find(({ check }) => check === 'watchdog'),
     { level: 'problem', text: /^UNPROTECTED, .*it was never tested$/, remedy: 'validate it' },

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { prepareDisk } from '../../../src/cli/heartbeat-disk/prepare.js';
+import { textsOf } from '../../../src/core/problem.js';
 import { deviceRefusal, storageProblems } from '../../../src/host/heartbeat-disk/storage-problems.js';
 import { mountOf, readMounts } from '../../../src/host/os/mounts.js';
 import { runHoldfast, withOutput } from '../../fixtures/agent/run-holdfast.js';
@@ -177,7 +178,7 @@ t.test('an RBD image with exclusive-lock is refused, and doctor is told of it', 
   const path = '/dev/rbd/holdfast-test/pulses';
   const message = /RBD image with exclusive-lock, .*: create an image with 'rbd create --image-shared'$/;
   await t.rejects(prepareDisk(path, false, corosync, join(roots, 'locked')), { code: 'HF_CONFLICT', message });
-  t.match(await storageProblems(path, [], join(roots, 'locked')), [message]);
+  t.match(textsOf(await storageProblems(path, [], join(roots, 'locked'))), [message]);
   t.equal(await deviceRefusal(path, join(roots, 'shared')), null);
   t.strictSame(await storageProblems(path, [], join(roots, 'shared')), []);
 });

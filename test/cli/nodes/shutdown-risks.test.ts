@@ -24,7 +24,7 @@ t.test('while a shutdown is prepared, each warning about the quorum is printed o
     asked += 1;
     if (asked === 3) end(7);
     if (asked === 2) response.destroy();
-    else response.end(JSON.stringify({ warnings, nodes: [] }));
+    else response.end(JSON.stringify({ warnings, nodes: [], services: [] }));
   });
   await new Promise<void>((listening) => server.listen(socket, listening));
   t.teardown(() => server.close());

@@ -221,8 +221,9 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   const found = async () => findConfiguredWatchdog('auto', stateDir, root.root);
   const { device, known, insteadOf } = await found();
   t.match(trustIn(device, known, configured, insteadOf), {
-    problem:
-      /record of \/dev\/watchdog1 .*: validate it again; until then the agent uses \/dev\/watchdog0, but \/dev\/watchdog0 was never seen/,
+    problem: {
+      text: /record of \/dev\/watchdog1 .*: validate it again; until then the agent uses \/dev\/watchdog0, but \/dev\/watchdog0 was never seen/,
+    },
   });
   const failed = { device: '/dev/watchdog1', driver: 'iTCO_wdt', identity: 'iTCO_wdt', verdict: 'did-not-reset' };
   root.write('state/watchdog/watchdog1.json', JSON.stringify({ ...validation, ...failed }));

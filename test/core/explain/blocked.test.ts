@@ -13,7 +13,7 @@ const maintenance = (nodeId: number): Command => ({ type: 'node-maintenance', no
 
 /** Returns a sentence for each service that stays on node 2. */
 function stayingOn2(world: ManagerWorld): string[] {
-  return (stayingServices(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2'));
+  return (stayingServices(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
 }
 
 function start(world: ManagerWorld, sid: string, nodeId = 2, settings: Parameters<typeof add>[1] = {}): void {
@@ -74,7 +74,7 @@ t.test('a missing disk keeps a service where it is', async (t) => {
   t.same(stayingOn2(world), [], 'node3 has it');
   world.absent.add(3);
   t.match(stayingOn2(world), [
-    /because node1 cannot run it \(its disk \/srv\/a is missing\) and node3 is out of reach: mount it, or stop vm:1$/,
+    /because node1 cannot run it \(its disk \/srv\/a is missing: mount it\) and node3 is out of reach: fix that on node1, or stop vm:1$/,
   ]);
 });
 
@@ -121,11 +121,11 @@ t.test('a failed move is tried again, and asking when changes nothing', async (t
   world.run(maintenance(2));
   world.settle();
   const told =
-    /^vm:1 cannot leave node2 yet, because its move to node\d failed \(migrate running\) and is tried again /;
+    /^vm:1 cannot leave node2 yet, because its next move is delayed \(its move to node\d failed: migrate running\): wait for the next attempt within \d+ s$/;
   t.match(stayingOn2(world), [told]);
-  t.match(stayingOn2(world), [/within 10 s: wait$/]);
+  t.match(stayingOn2(world), [/next attempt within 10 s$/]);
   world.nowMs += 4_000;
-  t.match(stayingOn2(world), [/within 6 s: wait$/]);
+  t.match(stayingOn2(world), [/next attempt within 6 s$/]);
   world.memory.since.clear();
   stayingOn2(world);
   t.equal(world.memory.since.size, 0);

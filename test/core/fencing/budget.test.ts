@@ -1,5 +1,6 @@
 import t from 'tap';
 import { type BudgetInput, deriveBudget, handOverS, takeoverMs } from '../../../src/core/fencing/budget.js';
+import { textsOf } from '../../../src/core/problem.js';
 import { limits } from '../../../src/core/state/cluster-state.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
@@ -63,27 +64,30 @@ t.test('where the times do not fit, the bound is stretched, and the advice bring
     t.equal(budget.fenceBoundMs, boundMs, name);
     t.equal(budget.leaseMs, budget.neededLeaseMs, 'it is the shortest that works');
     const problem = budget.problems.at(-1);
-    t.match(problem, /^a lost node counts as dead only after [\d.]+ s instead of 60 s, because corosync may need/);
-    const after = deriveBudget({ ...followed(input, problem), lacksPulses: false });
+    t.match(
+      problem?.text,
+      /^a lost node counts as dead only after [\d.]+ s instead of 60 s, because corosync may need/,
+    );
+    const after = deriveBudget({ ...followed(input, problem?.text), lacksPulses: false });
     t.match(after, { fenceBoundMs: 60_000, problems: [] });
   }
   const slowLoss = { ...usual, tokenMs: 60_000, consensusMs: 72_000 };
   const { fenceBoundMs, problems } = deriveBudget(slowLoss);
   t.equal(fenceBoundMs, 60_000, 'with pulses, no lease depends on the ring');
-  t.match(problems, [/^services of a lost node start elsewhere only after about 136 s/]);
-  t.same(deriveBudget(followed(slowLoss, problems[0])).problems, []);
+  t.match(textsOf(problems), [/^services of a lost node start elsewhere only after about 136 s/]);
+  t.same(deriveBudget(followed(slowLoss, problems[0]?.text)).problems, []);
 });
 
 t.test('no bound is refused, whatever the watchdog and corosync', async (t) => {
   const slowChip = deriveBudget({ ...usual, fenceBoundMs: 15_000, minTimeoutS: 10 });
   t.match(slowChip, { timeoutS: 10, fenceBoundMs: 37_000, leaseMs: 5_000 });
-  t.match(slowChip.problems, [
+  t.match(textsOf(slowChip.problems), [
     /because the watchdog needs up to 10 s to reset this machine: .* set fenceBoundMs to 37000$/,
   ]);
   const endless = deriveBudget({ ...usual, tokenMs: 3_600_000, consensusMs: 4_320_000, lacksPulses: true });
   t.equal(endless.fenceBoundMs, 600_000, 'it is never stretched further than this');
   const slowDevice = deriveBudget({ ...defaults(2, true), deviceSyncTimeoutMs: 60_000 });
-  t.match(slowDevice.problems, [/: lower quorum.device.sync_timeout, or set fenceBoundMs to 89600$/]);
+  t.match(textsOf(slowDevice.problems), [/: lower quorum.device.sync_timeout, or set fenceBoundMs to 89600$/]);
 });
 
 t.test('a restart of the agent leaves more time than a crash, and never too much', async (t) => {
@@ -136,7 +140,7 @@ t.test('a lost node has been reset before the others stop waiting, whatever the 
 t.test('the advised token is the longest with which a lease that needs the device outlasts a bad link', async (t) => {
   const withToken = (tokenMs: number) =>
     deriveBudget({ ...usual, tokenMs, consensusMs: 1.2 * tokenMs, deviceSyncTimeoutMs: 10_000, detectLinkMs: 5_000 });
-  t.match(withToken(12_000).problems, [/set token to 6100,/]);
+  t.match(textsOf(withToken(12_000).problems), [/set token to 6100,/]);
   t.same(withToken(6_100).problems, []);
   t.equal(withToken(6_200).problems.length, 1);
 });

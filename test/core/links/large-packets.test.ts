@@ -3,6 +3,7 @@ import { considerRing, newAside } from '../../../src/core/links/aside.js';
 import { largePacketProblems, nodeToRestart } from '../../../src/core/links/large-packets.js';
 import type { LinkReport } from '../../../src/core/links/links.js';
 import type { LargePackets } from '../../../src/core/links/paths.js';
+import { textsOf } from '../../../src/core/problem.js';
 import { reportOf, voters } from '../../fixtures/core/link-reports.js';
 
 /** The reports of nodes 1 to `count`, of which these pairs lose packets of 9000 bytes. Corosync is stuck everywhere. */
@@ -103,12 +104,12 @@ t.test('a restart takes half of the time that a ring needs to settle, and is rep
 
 t.test('people read where large packets are lost, which sizes pass, and what to do', async (t) => {
   t.strictSame(largePacketProblems(reports(3, []), voters(3)), []);
-  t.strictSame(largePacketProblems(reports(3, [[1, 2]]), voters(3)), [
+  t.strictSame(textsOf(largePacketProblems(reports(3, [[1, 2]]), voters(3))), [
     'packets of 9000 bytes are lost between node1 and node2 and those of 1500 bytes pass, so corosync may fail to deliver ' +
       'messages: set the MTU of their network cards to 1500, or have all cards and switches take 9000',
   ]);
-  t.match(largePacketProblems(reports(3, ofNode2), voters(3)), [
+  t.match(textsOf(largePacketProblems(reports(3, ofNode2), voters(3))), [
     /lost between node2 and the other nodes \(node1 and node3\)/,
   ]);
-  t.match(largePacketProblems(reports(3, all), voters(3)), [/lost between node1, node2 and node3 /]);
+  t.match(textsOf(largePacketProblems(reports(3, all), voters(3))), [/lost between node1, node2 and node3 /]);
 });

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { quorumWithout, riskOfMaintenance, risksOf } from '../../../src/core/node/risks.js';
+import { textsOf } from '../../../src/core/problem.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -22,7 +23,7 @@ function partOf(world: World) {
 
 function risks(world: World): string[] {
   const { node, part } = partOf(world);
-  return risksOf(node, part);
+  return textsOf(risksOf(node, part));
 }
 
 t.test('it is said where no node may be lost, and what helps', async (t) => {

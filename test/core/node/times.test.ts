@@ -1,6 +1,7 @@
 /** Corosync's times against the fence bound, in virtual time. */
 
 import t from 'tap';
+import { textsOf } from '../../../src/core/problem.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
@@ -33,7 +34,7 @@ function boundsOf({ state }: World): number[] {
 }
 
 function problemsOf(node: SimNode): readonly string[] {
-  return node.agent?.node.cluster?.budget.problems ?? [];
+  return textsOf(node.agent?.node.cluster?.budget.problems ?? []);
 }
 
 // budget.test.ts has more sizes.

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
+import { textsOf } from '../../../src/core/problem.js';
 import { serversOf, storageProblems } from '../../../src/host/heartbeat-disk/storage-problems.js';
 import { measureWrite } from '../../../src/host/heartbeat-disk/write-time.js';
 import { mountOf, parseMounts } from '../../../src/host/os/mounts.js';
@@ -35,7 +36,7 @@ t.test('the servers of a path are those of its mount', async (t) => {
 t.test('storage behind a link of corosync fails together with the network', async (t) => {
   const [problem, ...more] = await storageProblems('/mnt/shared', ['127.0.0.1'], root);
   t.match(
-    problem,
+    problem?.text,
     /^\/mnt\/shared does not help if all links fail, .* 127\.0\.0\.1 is a link of corosync \(lo\): connect/,
   );
   t.strictSame(more, []);
@@ -50,7 +51,9 @@ t.test('the same holds for iSCSI', async (t) => {
   symlinkSync(`../../${place}`, join(root, 'sys/class/block/sdb'));
   mkdirSync(join(root, 'dev/disk/by-id'), { recursive: true });
   symlinkSync('../../sdb', join(root, 'dev/disk/by-id/wwn-0x1'));
-  t.match(await storageProblems('/dev/disk/by-id/wwn-0x1', ['127.0.0.1'], root), [/its server 127\.0\.0\.1 is a link/]);
+  t.match(textsOf(await storageProblems('/dev/disk/by-id/wwn-0x1', ['127.0.0.1'], root)), [
+    /its server 127\.0\.0\.1 is a link/,
+  ]);
   t.strictSame(await storageProblems('/dev/disk/by-id/wwn-0x1', [], root), []);
 });
 
@@ -58,7 +61,7 @@ t.test('the same holds for RBD, whose monitors are known', async (t) => {
   write('sys/devices/rbd/0/block/rbd0/dev', '252:0');
   write('sys/bus/rbd/devices/0/config_info', '127.0.0.1:6789,127.0.0.1:6790 name=ha ha pulses -');
   symlinkSync('../../devices/rbd/0/block/rbd0', join(root, 'sys/class/block/rbd0'));
-  t.match(await storageProblems('/dev/rbd0', ['127.0.0.1'], root), [/its server 127\.0\.0\.1 is a link/]);
+  t.match(textsOf(await storageProblems('/dev/rbd0', ['127.0.0.1'], root)), [/its server 127\.0\.0\.1 is a link/]);
 });
 
 t.test('multipath that queues keeps writes waiting', async (t) => {
@@ -80,13 +83,15 @@ t.test('multipath that queues keeps writes waiting', async (t) => {
     writeFileSync(join(programs, 'dmsetup'), script, { mode: 0o755 });
     const problems = await storageProblems('/dev/dm-0', [], root);
     t.equal(problems.length, found.length);
-    t.match(problems, found);
+    t.match(textsOf(problems), found);
   }
 });
 
 t.test('a local file system is not shared, and GFS2 needs the network', async (t) => {
-  t.match(await storageProblems('/srv/pulses', [], root), [/on a disk of this machine \(ext4\).*: mount the shared/]);
-  t.match(await storageProblems('/mnt/gfs', [], root), [/because it is GFS2, whose locks need the network/]);
+  t.match(textsOf(await storageProblems('/srv/pulses', [], root)), [
+    /on a disk of this machine \(ext4\).*: mount the shared/,
+  ]);
+  t.match(textsOf(await storageProblems('/mnt/gfs', [], root)), [/because it is GFS2, whose locks need the network/]);
 });
 
 t.test('the time of a write is measured, and nothing is left', async (t) => {

@@ -268,7 +268,7 @@ t.test('a verdict counts only for the same device, driver, machine and firmware'
   t.match(await trust(remember(root)), {
     validated: false,
     kappa: null,
-    problem: /never seen to reset this machine.*watchdog validate/,
+    problem: { text: /never seen to reset this machine.*watchdog validate/ },
   });
   t.match(await trust(remember(root), 1, true), {
     validated: false,
@@ -281,7 +281,7 @@ t.test('a verdict counts only for the same device, driver, machine and firmware'
   t.match(await trust(remember(root, verdict), 2), { kappa: 2, validated: true });
   t.match(await trust(remember(root, { ...verdict, kappa: 2 }), 1, true), {
     protection: 'UNPROTECTED (no watchdog)',
-    problem: /watchdog.kappa is 1 in the configuration, but .* took 2 timeouts.*set it to 2/,
+    problem: { text: /watchdog.kappa is 1 in the configuration, but .* took 2 timeouts.*set it to 2/ },
   });
   for (const [other, why] of [
     [{ driver: 'iTCO_wdt' }, /^it was done with the driver iTCO_wdt$/],
@@ -293,12 +293,16 @@ t.test('a verdict counts only for the same device, driver, machine and firmware'
     [{ firmware: '1.1' }, /^it was done with the firmware 1\.1, but this machine now has 1\.2, 01\/02\/2025$/],
   ] as const) {
     const stateDir = remember(root, { ...verdict, ...other });
-    t.match(await trust(stateDir), { validated: false, kappa: null, problem: /does not count, because it was done / });
+    t.match(await trust(stateDir), {
+      validated: false,
+      kappa: null,
+      problem: { text: /does not count, because it was done / },
+    });
     t.match((await knownWatchdogs(stateDir, root.root)).watchdogs, [{ validation: null, foreign: { why } }]);
   }
   t.match(await trust(remember(root, { ...verdict, verdict: 'unfinished' })), {
     validated: false,
-    problem: /gave no verdict/,
+    problem: { text: /gave no verdict/ },
   });
 });
 
@@ -311,7 +315,7 @@ t.test('softdog protects less than hardware', async (t) => {
   const { protection, problem } = trustIn(device, known, { kappa: null, allowUnvalidated: false });
   t.equal(protection, 'protected (not by hardware)');
   t.match(
-    protectionWarning(protection, device, problem),
+    protectionWarning(protection, device, problem)?.text,
     /watchdog0 is not hardware, and cannot reset a kernel that hangs/,
   );
 });
@@ -334,7 +338,7 @@ t.test('a watchdog that did not reset the machine is refused, whatever the confi
   t.match(known && knownProblem(known), /did not reset/);
   t.match(trustIn('/dev/watchdog0', known, { kappa: null, allowUnvalidated: true }), {
     validated: false,
-    problem: /did not reset/,
+    problem: { text: /did not reset/ },
     protection: 'UNPROTECTED (no watchdog)',
   });
   const load = async () => root.core(1, softdog, 'softdog');
@@ -355,7 +359,11 @@ t.test('a watchdog that did not reset the machine is refused under its other nam
   for (const named of ['/dev/mydog', '/dev/another-node', '/dev/watchdog']) {
     const { device, known } = await findConfiguredWatchdog(named, stateDir, root.root, noLoading);
     t.match(known, { device: '/dev/watchdog0' }, named);
-    t.match(trustIn(device, known, { kappa: null, allowUnvalidated: true }), { problem: /did not reset/ }, named);
+    t.match(
+      trustIn(device, known, { kappa: null, allowUnvalidated: true }),
+      { problem: { text: /did not reset/ } },
+      named,
+    );
   }
 });
 
@@ -370,7 +378,9 @@ t.test('a damaged record is reported and treated as a bad verdict', async (t) =>
     const [known = null] = watchdogs;
     t.match(trustIn('/dev/watchdog0', known, { kappa: null, allowUnvalidated: true }), {
       validated: false,
-      problem: /is damaged .*\(.*watchdog0\.json\), and may have said that .* does not reset .*: validate it again/,
+      problem: {
+        text: /is damaged .*\(.*watchdog0\.json\), and may have said that .* does not reset .*: validate it again/,
+      },
     });
   }
 });
@@ -390,7 +400,7 @@ t.test('an unreadable record counts as damaged and does not affect other devices
   for (const known of watchdogs)
     t.match(trustIn(known.device, known, { kappa: null, allowUnvalidated: true }), {
       validated: false,
-      problem: /did not reset|is damaged or cannot be read/,
+      problem: { text: /did not reset|is damaged or cannot be read/ },
     });
 });
 

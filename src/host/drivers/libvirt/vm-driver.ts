@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
+import { problem } from '../../../core/problem.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { settingDefaults } from '../../../core/state/settings.js';
 import { list } from '../../../core/text.js';
@@ -212,9 +213,9 @@ export class VmDriver implements ResourceDriver {
     }
     if (!(await this.#libvirt.startsAtBoot(path))) return missing;
     const why = 'libvirt would start it whenever the node boots, even if it runs elsewhere';
-    const text = `${why}: run 'virsh autostart --disable ${domain.name}'`;
+    const atBoot = problem(why, `run 'virsh autostart --disable ${domain.name}'`);
     const known = path;
-    return [...missing, { text, prevents: false, mend: () => this.#libvirt.keepOffAtBoot(known) }];
+    return [...missing, { ...atBoot, prevents: false, mend: () => this.#libvirt.keepOffAtBoot(known) }];
   }
 
   remarks(resource: ResourceDefinition): Promise<readonly string[]> {

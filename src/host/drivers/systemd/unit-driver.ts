@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
+import { problem } from '../../../core/problem.js';
 import {
   type Finding,
   type Judgement,
@@ -112,13 +113,16 @@ export class UnitDriver implements ResourceDriver {
     if (load === 'masked') return prevented(`${unit} is masked: run 'systemctl unmask ${unit}'`);
     if (load === 'not-found') return prevented(`there is no ${unit}: install the package that has it`);
     if (load !== 'loaded') return prevented(`systemd cannot read ${unit}: 'systemctl status ${unit}' says why`);
-    const problem = await this.problemOf(definition);
-    if (problem !== null) return prevented(problem);
+    const obstacle = await this.problemOf(definition);
+    if (obstacle !== null) return prevented(obstacle);
     const twice = definition.isElsewhere && runs(state) ? [runsTwice] : [];
     const start = await findBootStart(this.systemd, unit);
     if (start === null) return twice;
-    const text = `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason}): ${start.remedy}`;
-    return [...twice, { text, prevents: false, ...(start.mend === undefined ? {} : { mend: start.mend }) }];
+    const atBoot = problem(
+      `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason})`,
+      start.remedy,
+    );
+    return [...twice, { ...atBoot, prevents: false, ...(start.mend === undefined ? {} : { mend: start.mend }) }];
   }
 
   /** Holdfast does not edit units, so systemd's own limits end an operation that the resource would give more time. */

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { list } from '../../../core/text.js';
 import { isBeingShot } from '../../text/fence-devices.js';
+import { shortLabel } from '../../text/labels.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';
 import { timeText } from '../../text/times.js';
@@ -211,7 +212,7 @@ function Events({ node, view, scale: { x, y, fromMs, toMs } }: { node: NodeView;
     } else groups.push({ first: event, events: [event] });
   }
   return groups.map(({ first, events }, i) => {
-    const forms = [textOf(events), textOf(events, shortened), textOf(events.slice(-1), shortened)];
+    const forms = [textOf(events), textOf(events, shortLabel), textOf(events.slice(-1), shortLabel)];
     const endMs = groups[i + 1]?.first.atMs ?? toMs;
     return (
       <g key={first.isAhead ? first.text : first.atMs} class={first.isAhead ? 'cause ahead' : 'cause'}>
@@ -232,11 +233,6 @@ function isSoonAfter({ first, events }: Group, { atMs, isAhead }: LifeEvent): bo
 
 function textOf(events: readonly LifeEvent[], form = (text: string): string => text): string {
   return events.map(({ text }) => form(text)).join(', ');
-}
-
-/** `fenced by its device` becomes `fenced`, and everything else its last word. */
-function shortened(text: string): string {
-  return text.startsWith('fenced') ? 'fenced' : text.slice(text.lastIndexOf(' ') + 1);
 }
 
 /** A dimension line with the duration in its middle. */

@@ -1,5 +1,7 @@
 /** Finds out what would hinder the moves of virtual machines, before a maintenance or the loss of a node shows it. */
 
+import type { Problem } from '../../../../core/problem.js';
+import { problem } from '../../../../core/problem.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
@@ -16,8 +18,8 @@ export interface MoveSettings {
   readonly sids: readonly string[];
 }
 
-/** A sentence with a remedy. A note is about one machine, and often about how it was made. */
-export type MoveProblem = readonly [level: 'warning' | 'note', text: string];
+/** A note is about one machine, and often about how it was made. */
+export type MoveProblem = readonly [level: 'warning' | 'note', problem: Problem];
 
 /**
  * Returns what hinders moves, and what machines lose by them. Needs root, whose ssh keys libvirt uses. Never rejects.
@@ -33,7 +35,7 @@ export async function findMoveProblems(
   const remarksOn = async (sid: string): Promise<MoveProblem[]> => {
     const { definition } = await driver.find(sid);
     const remarks = await driver.remarks({ sid, agent: '', parameters: {}, definition });
-    return remarks.map((remark) => ['note', `${sid}: ${remark}`]);
+    return remarks.map((remark) => ['note', problem(`${sid}: ${remark}`)]);
   };
   const found = await Promise.all([
     ...nodes.map((node) => problemWithNode(node, migrateUri, run)),
@@ -58,5 +60,5 @@ async function problemWithNode(node: string, migrateUri: string, run: CommandRun
   const why = end.kind === 'timeout' ? 'no answer' : end.stderr.trim().split('\n').at(-1) || end.kind;
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and repair what it names`;
   const what = `virtual machines cannot move to ${node} while they run, because its libvirt is out of reach (${why})`;
-  return [['warning', `${what}: ${remedy}`]];
+  return [['warning', problem(what, remedy)]];
 }
