@@ -248,8 +248,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'stale-view-device-lease': {
     flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
     file: 'src/core/node/quorum-device/lease.ts',
-    code: 'deviceCounts(electorate, context) && !isStale ?',
-    replacement: 'deviceCounts(electorate, context) ?',
+    code: 'deviceCounts(electorate, turn) && !isStale ?',
+    replacement: 'deviceCounts(electorate, turn) ?',
     needs: 'two-nodes',
   },
   'new-boot-id-is-proof': {
@@ -329,7 +329,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     flaw: 'A lease counts from when the echo is heard, instead of from before the heartbeat was sent.',
     file: 'src/core/node/heartbeats.ts',
     code: 'if (echo !== undefined) noteEcho(',
-    replacement: `if (echo !== undefined) lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: context.nowMs } : one));
+    replacement: `if (echo !== undefined) lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: nowMs } : one));
   if (echo !== undefined) noteEcho(`,
   },
   'start-without-lease': {

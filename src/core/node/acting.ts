@@ -7,16 +7,16 @@ import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
 import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
-import { hasCaughtUp, type ViewContext } from '../log/replica.js';
+import { hasCaughtUp } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
 import { follow, lookForForeign, noteHalted, type Permission } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
-import { type Effect, notice } from '../protocol/effects.js';
+import { notice } from '../protocol/effects.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
 import { forcedStopMs } from './heartbeat-disk/isolation.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { ClusterPart, Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import { stalledAfterMs } from './progress.js';
 import { prepareEnd } from './shutdown/agent-end.js';
@@ -36,16 +36,17 @@ const nearEndMs = 10_000;
  * Extends the lease. If it is not renewed in time, the reason is written to disk now, since there may be no time for that
  * when the lease ends.
  */
-export function watchLease(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function watchLease(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { lease, watchdog } = cluster;
   const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
   if (!fenced && !isSuperseded(cluster.replica)) renew(lease, cluster.electorate);
   const armed = isEnforced(watchdog);
   const lateMs = node.options.pulseDisk === null ? renewalLateMs : slowRenewalMs(lease);
-  const isLate = lease.deadlineMs > 0 && context.nowMs - lease.echoedMs > lateMs;
+  const isLate = lease.deadlineMs > 0 && nowMs - lease.echoedMs > lateMs;
   if (isLate && !cluster.runningOut && armed) effects.push({ type: 'last-words' });
   cluster.runningOut = isLate;
-  const remainingMs = lease.deadlineMs - context.nowMs;
+  const remainingMs = lease.deadlineMs - nowMs;
   const isNearEnd = isLate && armed && remainingMs <= nearEndMs;
   if (isNearEnd === cluster.nearEnd) return;
   cluster.nearEnd = isNearEnd;
@@ -55,11 +56,12 @@ export function watchLease(node: LocalNode, cluster: ClusterPart, context: ViewC
     return;
   }
   const inS = Math.max(0, Math.round(remainingMs / 1_000));
-  const text = `this node will be reset in ${inS} s because ${whyNotRenewed(cluster, context)}`;
+  const text = `this node will be reset in ${inS} s because ${whyNotRenewed(turn)}`;
   notice(effects, 'lease', 'error', text, { remainingMs });
 }
 
-function whyNotRenewed({ heardMs, selfId, aside }: ClusterPart, { quorate, nowMs }: ViewContext): string {
+function whyNotRenewed({ cluster, quorate, nowMs }: Turn): string {
+  const { heardMs, selfId, aside } = cluster;
   if (aside.state !== 'in') return 'its links are bad, and it left the cluster so that the others can go on';
   if (!quorate) return 'this node has no quorum';
   const silent = nowMs - (heardMs.get(selfId) ?? 0) > renewalLateMs / 2;
@@ -67,7 +69,7 @@ function whyNotRenewed({ heardMs, selfId, aside }: ClusterPart, { quorate, nowMs
 }
 
 /** A node that was declared fenced should be dead already. If it is not, it must not live a moment longer. */
-export function resetIfFenced(node: LocalNode, cluster: ClusterPart, effects: Effect[]): void {
+export function resetIfFenced({ node, cluster, effects }: Turn): void {
   const { watchdog } = cluster;
   if (watchdog.declaredFenced || !isFenced(node.log.committed, cluster.selfId, node.options.bootId)) return;
   watchdog.declaredFenced = true;
@@ -77,12 +79,13 @@ export function resetIfFenced(node: LocalNode, cluster: ClusterPart, effects: Ef
 }
 
 /** Brings the watchdog and the services of this node in line with what is committed. It is called after every event. */
-export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function act(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { lrm, watchdog, replica } = cluster;
   const state = node.log.committed;
   const { record } = node.log;
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
-  probeAfterAbsence(node, cluster, context.nowMs);
+  probeAfterAbsence(turn);
   const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
   if (caughtUp) cluster.hasKnownAll = true;
   const hasWithdrawn = cluster.isolation.phase === 'withdrawn';
@@ -92,18 +95,18 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
       leaseDeadlineMs: cluster.lease.deadlineMs,
       needed: needsProtection(lrm) && !hasWithdrawn,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,
-      certain: caughtUp && context.quorate && hasLooked(node, cluster),
+      certain: caughtUp && turn.quorate && hasLooked(node, cluster),
       disarmed: node.log.committed.disarm?.phase === 'disarmed',
-      nowMs: context.nowMs,
+      nowMs,
     };
     controlWatchdog(watchdog, need, effects);
   }
-  noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm, cluster.isolation.areMovesOver), context.nowMs);
-  cluster.standing = standingOf(node, cluster, context.nowMs);
+  noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm, cluster.isolation.areMovesOver), nowMs);
+  cluster.standing = standingOf(node, cluster, nowMs);
   const permission: Permission = {
     standing: cluster.standing,
     forcedStopMs: forcedStopMs(cluster),
-    isAwaited: (service) => isAwaited(cluster, service, context.nowMs),
+    isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
     isOrderManaged:
       caughtUp &&
@@ -114,17 +117,17 @@ export function act(node: LocalNode, cluster: ClusterPart, context: ViewContext,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
   hearOfDuplicates(lrm, duplicateReports(cluster), permission);
-  reconcile(lrm, permission, context.nowMs, effects);
-  handleDuplicates(lrm, permission, context.nowMs, effects);
-  prepareShutdown(node, cluster, context, effects);
-  prepareEnd(node, cluster, context, effects);
+  reconcile(lrm, permission, nowMs, effects);
+  handleDuplicates(lrm, permission, nowMs, effects);
+  prepareShutdown(turn);
+  prepareEnd(turn);
 }
 
 /**
  * Outside a view, a node does not probe the resources of the others, so it may have missed one that was started here by hand. Its
  * first heartbeat in the next view already lists the probes as pending, which makes a failover wait for them.
  */
-function probeAfterAbsence(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
+function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
   if (cluster.replica.view === null) return;
   // A node that is going down must not take back its word that it runs nothing.
   if (nowMs - cluster.inViewMs > absenceMs && node.shutdown === null) lookForForeign(cluster.lrm);

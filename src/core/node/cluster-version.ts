@@ -1,10 +1,9 @@
 /** Raises the cluster version once every voter runs a newer agent (§7). From then on, no node can be downgraded. */
 
-import { isSettledLeader, type ViewContext } from '../log/replica.js';
+import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
-import type { Effect } from '../protocol/effects.js';
 import { firstRecordedVersion } from '../versions.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { ClusterPart, Turn } from './local-node.js';
 
 /** The time that an operator has to notice a bad release and to downgrade. */
 export const downgradeWindowMs = 3_600_000;
@@ -15,14 +14,10 @@ export function unheardVoters({ electorate, peers }: ClusterPart): number[] {
 }
 
 /** It is called after every event, before the manager, so that a new cluster has its version before anything else. */
-export function raiseClusterVersion(
-  { log }: LocalNode,
-  cluster: ClusterPart,
-  context: ViewContext,
-  effects: Effect[],
-): void {
+export function raiseClusterVersion(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { replica, electorate } = cluster;
-  const { clusterVersion = firstRecordedVersion - 1, configurationIndex, fenceDevices } = log.committed;
+  const { clusterVersion = firstRecordedVersion - 1, configurationIndex, fenceDevices } = node.log.committed;
   let version = replica.protocol;
   if (version > clusterVersion)
     for (const { nodeId } of electorate.nodes) version = Math.min(version, replica.protocols.get(nodeId) ?? 0);
@@ -30,9 +25,9 @@ export function raiseClusterVersion(
     cluster.upgrade = null;
     return;
   }
-  if (cluster.upgrade?.version !== version) cluster.upgrade = { version, sinceMs: context.nowMs };
+  if (cluster.upgrade?.version !== version) cluster.upgrade = { version, sinceMs: nowMs };
   const isNewCluster = configurationIndex === 0 && fenceDevices === undefined;
-  const isDue = isNewCluster || context.nowMs - cluster.upgrade.sinceMs >= downgradeWindowMs;
+  const isDue = isNewCluster || nowMs - cluster.upgrade.sinceMs >= downgradeWindowMs;
   if (!isDue || !isSettledLeader(replica) || unheardVoters(cluster).length > 0) return;
-  propose(replica, [{ command: { type: 'cluster-version', version }, origin: null }], context, effects);
+  propose(replica, [{ command: { type: 'cluster-version', version }, origin: null }], turn, effects);
 }

@@ -10,7 +10,7 @@ import { newWatchdogControl } from '../fencing/watchdog-control.js';
 import { newAside } from '../links/aside.js';
 import { newDiskLinks, newIsolation } from '../links/heartbeat-disk.js';
 import { newLinks } from '../links/links.js';
-import { isSettledLeader, type Leadership, newReplica, type ViewContext } from '../log/replica.js';
+import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
 import { newManagerMemory } from '../manager/round.js';
@@ -18,7 +18,7 @@ import { type Effect, notice } from '../protocol/effects.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
 import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes } from '../state/electorate.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
-import type { ClusterPart, Configuration, LocalNode } from './local-node.js';
+import type { ClusterPart, Configuration, LocalNode, Turn } from './local-node.js';
 import { isWitness } from './members.js';
 import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
 
@@ -158,19 +158,18 @@ function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null
  * a new quorum that it knows nothing of declares it fenced. After a takeover time no such lease is left, and the new
  * votes count alone.
  */
-export function reconfigure(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
-  watchChange(node, cluster, context.nowMs);
+export function reconfigure(turn: Turn): void {
+  const { node, cluster, effects } = turn;
+  watchChange(turn);
   if (!isSettledLeader(cluster.replica)) return;
   const present = node.log.committed.electorate;
   const { leadership } = cluster.replica;
   if (present === undefined || leadership === null) return;
-  const next = present.former
-    ? completion(node, cluster, present, leadership, context.nowMs)
-    : change(node, cluster, present, leadership, context);
+  const next = present.former ? completion(turn, present, leadership) : change(turn, present, leadership);
   if (next === null) return;
   const version = `${leadership.epoch}.${leadership.nextIndex}`;
   const command = { type: 'electorate', electorate: { ...next, version } } as const;
-  if (!propose(cluster.replica, [{ command, origin: null }], context, effects)) return;
+  if (!propose(cluster.replica, [{ command, origin: null }], turn, effects)) return;
   const text = next.former
     ? 'the votes are changing: for now, a quorum needs both the old and the new votes'
     : 'the change of the votes is complete';
@@ -180,7 +179,7 @@ export function reconfigure(node: LocalNode, cluster: ClusterPart, context: View
 /**
  * Notes when this agent has learned that a change is committed. That is never before the commit, so the wait is safe.
  */
-function watchChange({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {
+function watchChange({ node: { log }, cluster, nowMs }: Turn): void {
   const present = log.committed.electorate;
   const version = present?.former ? (present.version ?? '') : null;
   if (cluster.change?.version === version) return;
@@ -192,13 +191,8 @@ function watchChange({ log }: LocalNode, cluster: ClusterPart, nowMs: number): v
  * different configurations, or if no quorum of the new votes has stored the log yet: the change could then not be
  * committed.
  */
-function change(
-  node: LocalNode,
-  cluster: ClusterPart,
-  present: Electorate,
-  leadership: Leadership,
-  context: ViewContext,
-): Electorate | null {
+function change(turn: Turn, present: Electorate, leadership: Leadership): Electorate | null {
+  const { node, cluster } = turn;
   const { configured, replica } = cluster;
   if (sameVotes(configured, present) && !present.isForced) return null;
   const wanted = fingerprint(configured);
@@ -207,7 +201,7 @@ function change(
   );
   const { former: _, version: __, isForced: ___, ...former } = present;
   const next: Electorate = { ...configured, former };
-  const stored = storedIndex(next, leadership, context);
+  const stored = storedIndex(next, leadership, turn);
   return agreed && stored !== undefined && stored >= node.log.record.commitIndex ? next : null;
 }
 
@@ -215,12 +209,11 @@ function change(
  * Returns the electorate for the second step, or null if a lease may be left that only the old electorate has given.
  */
 function completion(
-  { log }: LocalNode,
-  { change: watched }: ClusterPart,
+  { node: { log }, cluster, nowMs }: Turn,
   present: Electorate,
   { acks }: Leadership,
-  nowMs: number,
 ): Electorate | null {
+  const watched = cluster.change;
   const boundsMs = Object.values(log.committed.nodes).map(({ fenceBoundMs }) => fenceBoundMs);
   const waitMs = takeoverMs(Math.max(0, ...boundsMs) + deviceTimeoutMs(present));
   if (watched === null || nowMs - watched.sinceMs < waitMs) return null;

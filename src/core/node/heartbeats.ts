@@ -10,7 +10,6 @@ import { holdsQuorum, wantsNewView } from '../log/device-views.js';
 import { forcedIndexField } from '../log/log.js';
 import { heard } from '../log/membership.js';
 import { proveHold } from '../log/quorum-hold.js';
-import type { ViewContext } from '../log/replica.js';
 import { onRepeated } from '../log/replication.js';
 import {
   delaysOf,
@@ -25,13 +24,12 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
-import type { Effect } from '../protocol/effects.js';
 import type { Heartbeat, LoadReport, LrmReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
-import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat } from './local-node.js';
+import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat, Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import { mayGrant } from './pulses.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
@@ -46,9 +44,8 @@ export const heartbeatMs = 1_000;
 const heartbeatGapMs = 10;
 
 /** Sends a heartbeat if one is due. It is called after every event. */
-export function sendHeartbeat(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   if (!cluster.peers.has(cluster.selfId)) return;
-  const { nowMs } = context;
   const { lastHeartbeat } = cluster;
   const epoch = cluster.replica.view?.epoch ?? 0;
   const sinceMs = nowMs - lastHeartbeat.atMs;
@@ -297,42 +294,31 @@ function reportsTheSame(a: LrmReport, b: LrmReport): boolean {
 }
 
 /** Handles the heartbeat of a node, which may be this one. */
-export function onHeartbeat(
-  node: LocalNode,
-  cluster: ClusterPart,
-  fromId: number,
-  heartbeat: Heartbeat,
-  context: ViewContext,
-  effects: Effect[],
-): void {
+export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { replica, grants, lease, selfId } = cluster;
-  onRepeated(replica, fromId, heartbeat, context, effects);
-  cluster.heardMs.set(fromId, context.nowMs);
+  onRepeated(replica, fromId, heartbeat, turn, effects);
+  cluster.heardMs.set(fromId, nowMs);
   replica.protocols.set(fromId, protocolOf(heartbeat));
   noteLoads(node, cluster, heartbeat);
-  if (heard(cluster.peers, fromId, heartbeat, context.nowMs)) cluster.heartbeatDue = true;
-  if (mayGrant(node, cluster, fromId, heartbeat, context.nowMs)) {
+  if (heard(cluster.peers, fromId, heartbeat, nowMs)) cluster.heartbeatDue = true;
+  if (mayGrant(node, cluster, fromId, heartbeat, nowMs)) {
     if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) cluster.heartbeatDue = true;
-    grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, context.nowMs);
+    grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);
   }
-  if (fromId === selfId) onOwnHeartbeat(node, cluster, heartbeat, context);
-  else noteWaiver(node, cluster, fromId, heartbeat, context.nowMs);
+  if (fromId === selfId) onOwnHeartbeat(turn, heartbeat);
+  else noteWaiver(node, cluster, fromId, heartbeat, nowMs);
   const echo = heartbeat.echoes.find(({ nodeId }) => nodeId === selfId);
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, heartbeat.electorate);
 }
 
 /** Corosync has delivered a heartbeat of this node, which proves that this node has quorum if its ring has (quorum-hold.ts). */
-function onOwnHeartbeat(
-  { membership }: LocalNode,
-  cluster: ClusterPart,
-  heartbeat: Heartbeat,
-  context: ViewContext,
-): void {
+function onOwnHeartbeat(turn: Turn, heartbeat: Heartbeat): void {
+  const { node, cluster, nowMs } = turn;
   const { lease, replica, electorate } = cluster;
-  const { nowMs } = context;
   const sentMs = noteDelivery(lease, heartbeat.incarnation, heartbeat.seq);
-  const present = membership.quorum?.members ?? [];
-  if (sentMs === null || !holdsQuorum(electorate, present, context)) return;
+  const present = node.membership.quorum?.members ?? [];
+  if (sentMs === null || !holdsQuorum(electorate, present, turn)) return;
   const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
   const absentIds = votersOf(electorate).flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);

@@ -6,13 +6,14 @@ import type { DiskLinks, DiskPulse, Isolation } from '../links/heartbeat-disk.js
 import type { Links, Pulse } from '../links/links.js';
 import { type Log, openLog } from '../log/log.js';
 import { type Membership, newMembership, type Peers, type RingId } from '../log/membership.js';
-import type { LastView, Replica } from '../log/replica.js';
+import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { Standing } from '../lrm/standing.js';
 import type { ManagerMemory } from '../manager/round.js';
 import type { CompiledRules } from '../placement/rules.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
+import type { Effect } from '../protocol/effects.js';
 import type { LoadReport, Message } from '../protocol/messages.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
@@ -301,6 +302,17 @@ export type NodeEvent =
 export interface Now {
   readonly bootMs: number;
   readonly wallMs: number;
+}
+
+/**
+ * What each part of the node gets during one step. The facts of the `ViewContext` are a snapshot, so step.ts begins a new turn
+ * once the event has been applied.
+ */
+export interface Turn extends ViewContext {
+  readonly node: LocalNode;
+  readonly cluster: ClusterPart;
+  /** The effects of this step so far. Parts only append to it. */
+  readonly effects: Effect[];
 }
 
 export function newNode(options: NodeOptions, record: DurableRecord): LocalNode {

@@ -3,18 +3,17 @@
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
 import { loadsOf } from '../log/membership.js';
-import { isSettledLeader, type ViewContext } from '../log/replica.js';
+import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decide } from '../manager/manager.js';
 import { decideNodes } from '../manager/nodes.js';
 import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
-import type { Effect } from '../protocol/effects.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
-import type { ClusterPart, CompiledRulesOf, LocalNode } from './local-node.js';
+import type { ClusterPart, CompiledRulesOf, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
 import { reportsNoDeviceVote } from './quorum-device/vote.js';
 
@@ -32,25 +31,26 @@ const idleGapMs = 5_000;
  * A round takes up to 0.1 s in a cluster with 10 000 resources. So the manager is not asked again while nothing was
  * committed and the members report the same as in the last round, which has led to no decision.
  */
-export function manage(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function manage(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   if (!isSettledLeader(cluster.replica)) return;
   const { lastRound } = cluster;
   const { commitIndex } = node.log.record;
-  const sinceMs = context.nowMs - lastRound.atMs;
+  const sinceMs = nowMs - lastRound.atMs;
   const hasCommit = commitIndex !== lastRound.commitIndex;
   if (sinceMs < roundGapOf(cluster, hasCommit)) return;
   const reports = reportsOf(cluster);
   const isSame = !hasCommit && reports !== null && reports === lastRound.reports;
-  if (isSame && sinceMs < idleGapMs && !isFencingDue(node, cluster, context.nowMs)) return;
-  const commands = decide(managerInput(node, cluster, context.nowMs));
-  cluster.lastRound = { atMs: context.nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
+  if (isSame && sinceMs < idleGapMs && !isFencingDue(turn)) return;
+  const commands = decide(managerInput(node, cluster, nowMs));
+  cluster.lastRound = { atMs: nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
   if (commands.length === 0) return;
   const proposals = commands.map((command) => ({ command, origin: null }));
-  propose(cluster.replica, proposals, context, effects);
+  propose(cluster.replica, proposals, turn, effects);
 }
 
 /** A decision about a lost node becomes due by time alone, and must not be late. It needs no look at placement. */
-function isFencingDue(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+function isFencingDue({ node, cluster, nowMs }: Turn): boolean {
   if (nowMs - cluster.nodesLookedMs < roundGapOf(cluster, false) || awaitedNodes(node, cluster).length === 0)
     return false;
   cluster.nodesLookedMs = nowMs;

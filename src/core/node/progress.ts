@@ -8,7 +8,7 @@ import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
 import { hasDevice } from '../state/electorate.js';
 import { hasCurrentView } from './heartbeat-disk/isolation.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { reportOf } from './members.js';
 import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 
@@ -16,10 +16,10 @@ import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
-export function noteProgress({ log }: LocalNode, cluster: ClusterPart, nowMs: number): void {
+export function noteProgress({ node, cluster, nowMs }: Turn): void {
   const { replica, heardMs, progress } = cluster;
   const { view, leadership } = replica;
-  const { record } = log;
+  const { record } = node.log;
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
   const isWorking =
     hasCaughtUp(replica) && !awaitsDeviceView(cluster) && (isIdle || record.commitIndex !== progress.commitIndex);

@@ -6,9 +6,8 @@
 import { isTooOld } from '../log/compatibility.js';
 import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
-import type { Problem } from '../problem.js';
-import { problem, textsOf } from '../problem.js';
-import { type Effect, notice } from '../protocol/effects.js';
+import { type Problem, problem, textsOf } from '../problem.js';
+import { notice } from '../protocol/effects.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import {
   type Electorate,
@@ -22,7 +21,7 @@ import {
 } from '../state/electorate.js';
 import { mayRun } from '../state/service-states.js';
 import { list } from '../text.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf } from './members.js';
 
 /** Corosync also counts the vote of a node whose agent is too old to take part (§7). */
@@ -174,7 +173,7 @@ export function riskOfMaintenance({ nodes, electorate }: ClusterState, nodeId: n
 const lastingMs = 120_000;
 
 /** Logs a risk that lasts, and at once what a shutdown waits for. */
-export function tellRisks(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
+export function tellRisks({ node, cluster, nowMs, effects }: Turn): void {
   const { risks } = cluster;
   const text = textsOf(risksOf(node, cluster)).join('; ');
   if (text !== risks.text) Object.assign(risks, { text, sinceMs: nowMs });

@@ -8,7 +8,7 @@ import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
-import { electorateOf, leaveView, type ViewContext } from '../log/replica.js';
+import { electorateOf, leaveView } from '../log/replica.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
@@ -28,7 +28,7 @@ import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { isReleasedArmed, keptBreakMs } from './heartbeat-disk/grants.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
 import { heartbeatMs, isRepetition, onHeartbeat, sendHeartbeat } from './heartbeats.js';
-import type { ClusterPart, LocalNode, NodeEvent, Now } from './local-node.js';
+import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
 import { attendLinks, onPulse } from './pulses.js';
@@ -72,7 +72,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   }
   if (isAckForOther(cluster, event)) return effects;
   const isRepeated = isRepetition(cluster, event, now.bootMs);
-  onEvent(node, cluster, event, viewContext(node, cluster, now), effects);
+  onEvent(newTurn(node, cluster, now, effects), event);
   // Such a heartbeat only extends leases. The next turn does that in time, with everything else that has become due.
   if (isRepeated && effects.length === 0 && !cluster.heartbeatDue) return effects;
   if (changesMembership.has(event.type)) {
@@ -80,9 +80,9 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
     syncPeers(node, cluster, now.bootMs);
   }
   noteForce(node, cluster, now.bootMs);
-  const context = viewContext(node, cluster, now);
-  afterEvent(node, cluster, context, effects);
-  if (event.type === 'tick') tellRisks(node, cluster, context.nowMs, effects);
+  const turn = newTurn(node, cluster, now, effects);
+  afterEvent(turn);
+  if (event.type === 'tick') tellRisks(turn);
   const isQuiet = event.type === 'tick' || event.type === 'outcome';
   if (!isQuiet || cluster.heartbeatDue || !effects.every(isRoutine)) cluster.busyMs = now.bootMs;
   return effects;
@@ -171,8 +171,11 @@ function noteForce({ membership, log }: LocalNode, { replica }: ClusterPart, now
     (replica.force !== null || (electorate?.isForced === true && isQuorum(electorate, ringIds)));
 }
 
-export function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): ViewContext {
+export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects: Effect[]): Turn {
   return {
+    node,
+    cluster,
+    effects,
     configured: cluster.configured,
     rideThroughMs: cluster.budget.rideThroughMs,
     participants: participants(cluster.replica, cluster.peers),
@@ -183,117 +186,106 @@ export function viewContext(node: LocalNode, cluster: ClusterPart, now: Now): Vi
   };
 }
 
-function onEvent(
-  node: LocalNode,
-  cluster: ClusterPart,
-  event: Exclude<NodeEvent, { type: 'pulse' | 'disk-pulse' }>,
-  context: ViewContext,
-  effects: Effect[],
-): void {
+function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-pulse' }>): void {
+  const { node, cluster, nowMs, effects } = turn;
   switch (event.type) {
     case 'tick':
       return;
     case 'configuration':
-      if (!cluster.connected) cluster.connectedMs = context.nowMs;
+      if (!cluster.connected) cluster.connectedMs = nowMs;
       cluster.connected = !event.isRemembered;
       return;
     case 'quorum':
-      onQuorum(node, cluster, event, effects);
+      onQuorum(turn, event);
       break;
     case 'ring':
       node.membership.ring = event.ring;
       return;
     case 'group':
-      onGroup(node, cluster, event, context.nowMs);
+      onGroup(turn, event);
       break;
     case 'disconnected':
-      onDisconnected(node, cluster, event.reason, effects);
+      onDisconnected(turn, event.reason);
       break;
     case 'message':
-      onMessage(node, cluster, event.fromId, event.message, context, effects);
+      onMessage(turn, event.fromId, event.message);
       break;
     case 'malformed':
-      refuseMessage(cluster.replica, event.fromId, event.detail, context, effects);
+      refuseMessage(cluster.replica, event.fromId, event.detail, turn, effects);
       return;
     case 'saved':
-      onSaved(cluster.replica, event.record, context.nowMs, effects);
+      onSaved(cluster.replica, event.record, nowMs, effects);
       break;
     case 'save-failed':
-      onSaveFailed(cluster.replica, event.detail, context.nowMs, effects);
+      onSaveFailed(cluster.replica, event.detail, nowMs, effects);
       break;
     case 'outcome':
-      onOutcome(cluster.lrm, event.outcome, context.nowMs, effects);
+      onOutcome(cluster.lrm, event.outcome, nowMs, effects);
       break;
     case 'changed':
-      onChanged(cluster.lrm, event.sid, context.nowMs);
+      onChanged(cluster.lrm, event.sid, nowMs);
       break;
     case 'progress':
       onProgress(cluster.lrm, event.operationId, event.detail);
       break;
     case 'watchdog':
-      onWatchdog(cluster.watchdog, event.event, context.nowMs, effects);
+      onWatchdog(cluster.watchdog, event.event, nowMs, effects);
       break;
     case 'powered':
       onPowered(cluster.power, event.callId, event.answer);
-      onChecked(node, cluster, event.callId, event.answer, context.nowMs);
+      onChecked(turn, event.callId, event.answer);
       break;
     case 'request':
-      onLocalRequest(node, cluster, event, effects);
+      onLocalRequest(turn, event);
       break;
     case 'load':
       cluster.load = event.load;
       break;
     case 'end':
-      onEnd(node, cluster, context.nowMs);
+      onEnd(turn);
       break;
     case 'shutdown':
-      onShutdown(node, cluster, event.kind, context.nowMs, effects);
+      onShutdown(turn, event.kind);
       break;
   }
 }
 
-function onMessage(
-  node: LocalNode,
-  cluster: ClusterPart,
-  fromId: number,
-  message: Message,
-  context: ViewContext,
-  effects: Effect[],
-): void {
+function onMessage(turn: Turn, fromId: number, message: Message): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { replica } = cluster;
   switch (message.type) {
     case 'heartbeat':
-      beforeHearing(node, cluster, context.nowMs);
-      onHeartbeat(node, cluster, fromId, message, context, effects);
+      beforeHearing(node, cluster, nowMs);
+      onHeartbeat(turn, fromId, message);
       break;
     case 'start-view-change':
-      onStartViewChange(replica, fromId, message, context, effects);
+      onStartViewChange(replica, fromId, message, turn, effects);
       break;
     case 'do-view-change':
-      onDoViewChange(replica, fromId, message, context, effects);
+      onDoViewChange(replica, fromId, message, turn, effects);
       break;
     case 'fetch':
       onFetch(replica, fromId, message, effects);
       break;
     case 'log-part':
-      onLogPart(replica, fromId, message, context, effects);
+      onLogPart(replica, fromId, message, turn, effects);
       break;
     case 'start-view':
-      onStartView(replica, fromId, message, context, effects);
+      onStartView(replica, fromId, message, turn, effects);
       break;
     case 'append':
       onAppend(replica, fromId, message, effects);
       break;
     case 'ack':
-      onAck(replica, fromId, message, context, effects);
+      onAck(replica, fromId, message, turn, effects);
       break;
     case 'commit':
       onCommit(replica, fromId, message, effects);
       break;
     case 'request':
-      if (message.command.type !== 'quorum-forced') onRequest(replica, fromId, message, context, effects);
+      if (message.command.type !== 'quorum-forced') onRequest(replica, fromId, message, turn, effects);
       else if (stallOf(node, cluster) !== null)
-        beginForce(replica, message.command.offIds, { nodeId: fromId, requestId: message.requestId }, context.nowMs);
+        beginForce(replica, message.command.offIds, { nodeId: fromId, requestId: message.requestId }, nowMs);
       break;
     case 'refusal':
       onRefusal(replica, fromId, message, effects);
@@ -303,22 +295,15 @@ function onMessage(
 
 /** Passes a change that a user of this node asks for to the leader. */
 function onLocalRequest(
-  node: LocalNode,
-  cluster: ClusterPart,
+  { node, cluster, effects }: Turn,
   { requestId, command }: NodeEvent & { type: 'request' },
-  effects: Effect[],
 ): void {
   const stall = command.type === 'quorum-forced' ? null : stallOf(node, cluster);
   if (stall === null) effects.push({ type: 'send', message: { type: 'request', requestId, command } });
   else refuse(requestId, 'HF_NO_QUORUM', `nothing was changed: ${stall.text}`, effects);
 }
 
-function onQuorum(
-  node: LocalNode,
-  cluster: ClusterPart,
-  event: NodeEvent & { type: 'quorum' },
-  effects: Effect[],
-): void {
+function onQuorum({ node, cluster, effects }: Turn, event: NodeEvent & { type: 'quorum' }): void {
   const before = node.membership.quorum;
   if (!event.quorate) suspendHold(cluster.replica.hold);
   else if (!sameRing(before?.ring ?? null, event.ring)) startRing(cluster.replica.hold, event.members);
@@ -330,7 +315,7 @@ function onQuorum(
   }
 }
 
-function onGroup(node: LocalNode, cluster: ClusterPart, event: NodeEvent & { type: 'group' }, nowMs: number): void {
+function onGroup({ node, cluster, nowMs }: Turn, event: NodeEvent & { type: 'group' }): void {
   node.membership.group = event.members.map((member) => member.nodeId);
   for (const member of event.joined) joined(cluster.peers, member.nodeId, nowMs);
 }
@@ -342,7 +327,7 @@ function syncPeers(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
   for (const nodeId of present) if (!cluster.peers.has(nodeId)) joined(cluster.peers, nodeId, nowMs);
 }
 
-function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, effects: Effect[]): void {
+function onDisconnected({ node, cluster, effects }: Turn, reason: string): void {
   node.membership = newMembership();
   cluster.connected = false;
   leaveView(cluster.replica);
@@ -351,34 +336,56 @@ function onDisconnected(node: LocalNode, cluster: ClusterPart, reason: string, e
   notice(effects, 'cluster', 'error', `the connection to corosync is lost (${reason}): reconnecting`);
 }
 
-/**
- * Does everything that may have become due, whatever the event was. The order matters, since each step goes by the
- * results of those before it.
- */
-function afterEvent(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+/** Does everything that may have become due, whatever the event was. Each comment names what fixes the place of a call. */
+function afterEvent(turn: Turn): void {
+  // First: all other calls read the view or the electorate.
+  updateView(turn);
+  // Before `sendHeartbeat`, which sends the echoes. It reads the progress that the previous step has noted.
+  limitEchoes(turn);
+  // Before `continuePowerCycles` and `act`, which read how long the cluster has been stalled.
+  noteProgress(turn);
+
+  // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
+  // needs its version before the manager's first decision.
+  reconfigure(turn);
+  raiseClusterVersion(turn);
+  manage(turn);
+  continuePowerCycles(turn);
+  checkDevices(turn);
+
+  // Before `watchLease`: it sets the length of the lease, which must stay within the registered fence bound (§2.3).
+  followTimes(turn);
+  // Before `considerIsolation` and `act`, which read the deadline of the renewed lease.
+  watchLease(turn);
+  // Before `act`, which starts nothing once `declaredFenced` is set.
+  resetIfFenced(turn);
+  // No later call depends on it. It reads the services of the LRM as the previous `act` has left them.
+  resetIfUnstoppable(turn);
+  // Before `act`, which derives the standing and the need for the watchdog from the phase of the isolation.
+  considerIsolation(turn);
+  act(turn);
+  // Last: it reports the bound from `followTimes`, and the state of the LRM and the watchdog from `act`.
+  sendHeartbeat(turn);
+}
+
+/** Leaves a view that this node must not stay in, updates who votes and who has to echo, and advances a view change. */
+function updateView(turn: Turn): void {
+  const { node, cluster, effects } = turn;
   // A view may begin before a new agent has heard from corosync's quorum service, which has a socket of its own.
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
-  cluster.electorate = electorateOf(cluster.replica, context);
-  cluster.lease.excessMs = excessMs(cluster.replica, context);
-  cluster.lease.echoerIds = echoersOf(cluster, context);
-  considerView(cluster.replica, context, effects);
+  cluster.electorate = electorateOf(cluster.replica, turn);
+  cluster.lease.excessMs = excessMs(cluster.replica, turn);
+  // It reads the electorate, and the view that is left after the checks above.
+  cluster.lease.echoerIds = echoersOf(turn);
+  considerView(cluster.replica, turn, effects);
+}
+
+/** Stops echoing the heartbeats of nodes that this node no longer grants a lease. */
+function limitEchoes({ node, cluster, nowMs }: Turn): void {
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
   const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));
-  echoOnlyTo(cluster.grants, grantees, sparedMs, context.nowMs);
-  noteProgress(node, cluster, context.nowMs);
-  reconfigure(node, cluster, context, effects);
-  raiseClusterVersion(node, cluster, context, effects);
-  manage(node, cluster, context, effects);
-  continuePowerCycles(node, cluster, context, effects);
-  checkDevices(node, cluster, context, effects);
-  followTimes(node, cluster, context.nowMs, effects);
-  watchLease(node, cluster, context, effects);
-  resetIfFenced(node, cluster, effects);
-  resetIfUnstoppable(node, cluster, context, effects);
-  considerIsolation(node, cluster, context.nowMs, effects);
-  act(node, cluster, context, effects);
-  sendHeartbeat(node, cluster, context, effects);
+  echoOnlyTo(cluster.grants, grantees, sparedMs, nowMs);
 }

@@ -9,7 +9,7 @@ import { registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
 import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
-import type { ClusterPart, Configuration, LocalNode, NodeOptions } from './local-node.js';
+import type { ClusterPart, Configuration, NodeOptions, Turn } from './local-node.js';
 import { linkReports } from './pulses.js';
 
 /** Returns the timeouts of the quorum device; 0 without one. The defaults are those of corosync. */
@@ -58,8 +58,9 @@ export function setBudget(cluster: ClusterPart, input: BudgetInput, effects: Eff
  *    heartbeat that was sent later, and counts the shorter wait from there.
  * 3. The next change is told only after the last one is registered. So an earlier change can never take effect late.
  */
-export function followTimes(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
-  watchPulses(node, cluster, nowMs, effects);
+export function followTimes(turn: Turn): void {
+  watchPulses(turn);
+  const { node, cluster, nowMs } = turn;
   const { budget, lease, replica, selfId } = cluster;
   const leaseOf = (boundMs: number): number => boundMs - afterLeaseMs(budget.effectiveMs);
   const registeredMs = registeredBoundMs(node.log, selfId, node.options.bootId);
@@ -84,7 +85,7 @@ const freeAfterMs = 60_000;
  * Notes whether pulses are blocked between agents that hear each other through corosync. All agents see the same, since
  * they tell each other which links are bad.
  */
-function watchPulses({ options }: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
+function watchPulses({ node, cluster, nowMs, effects }: Turn): void {
   const { pulseWatch: watch, peers, selfId } = cluster;
   if (nowMs - watch.lookedMs < lookMs) return;
   watch.lookedMs = nowMs;
@@ -100,5 +101,5 @@ function watchPulses({ options }: LocalNode, cluster: ClusterPart, nowMs: number
   if (areBlocked === lacksPulses) watch.sinceMs = nowMs;
   if (nowMs - watch.sinceMs < (lacksPulses ? freeAfterMs : blockedAfterMs)) return;
   watch.sinceMs = nowMs;
-  setBudget(cluster, budgetInputOf(options, cluster.configuration, areBlocked), effects);
+  setBudget(cluster, budgetInputOf(node.options, cluster.configuration, areBlocked), effects);
 }

@@ -12,7 +12,7 @@ import { decideInFull, goesOn } from '../../core/manager/services/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import { isLeaving } from '../../core/node/shutdown/shutdown.js';
-import { viewContext } from '../../core/node/step.js';
+import { newTurn } from '../../core/node/step.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { Effect } from '../../core/protocol/effects.js';
 import type { Command } from '../../core/state/cluster-state.js';
@@ -150,9 +150,9 @@ export class HostedAgent extends Agent {
     const { clock, cluster: corosync } = this.#ports;
     const asked = { nodeId: cluster.selfId, requestId: 'simulator' };
     const proposals = commands.map((command) => ({ command, origin: mayPropose('user', command) ? asked : null }));
-    const context = viewContext(this.node, cluster, { bootMs: clock.bootMs(), wallMs: clock.wallMs() });
     const effects: Effect[] = [];
-    propose(cluster.replica, proposals, context, effects);
+    const turn = newTurn(this.node, cluster, { bootMs: clock.bootMs(), wallMs: clock.wallMs() }, effects);
+    propose(cluster.replica, proposals, turn, effects);
     for (const effect of effects) {
       if (effect.type !== 'send') continue;
       for (const part of wireCodec.encode(effect.message, 0, corosync.maxMessageBytes)) corosync.send(part);

@@ -1,8 +1,7 @@
 /** Sends one action to all fence devices of a level, and collects their answers. */
 
-import type { Effect } from '../../protocol/effects.js';
 import type { FenceDevice, PowerAction, PowerAnswer } from '../../state/fence-devices.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import type { Turn } from '../local-node.js';
 import type { Call, Failure, PowerMemory, Round } from './memory.js';
 
 /** The time limit for reading the power state. */
@@ -13,14 +12,6 @@ export const linkOutageMs = 35_000;
 const overdueMs = 5_000;
 const firstRetryMs = 5_000;
 const longestRetryMs = 300_000;
-
-/** One step of the core, as the modules in this directory see it. */
-export interface Turn {
-  readonly node: LocalNode;
-  readonly cluster: ClusterPart;
-  readonly nowMs: number;
-  readonly effects: Effect[];
-}
 
 export function send(
   { cluster: { power }, nowMs, effects }: Turn,

@@ -3,12 +3,11 @@
  * leader asks often, and the others rarely, in case one of them becomes the leader. A node that lives must read `on`.
  */
 
-import { isSettledLeader, type ViewContext } from '../../log/replica.js';
+import { isSettledLeader } from '../../log/replica.js';
 import { propose } from '../../log/replication.js';
-import type { Effect } from '../../protocol/effects.js';
 import { limits } from '../../state/cluster-state.js';
 import type { FenceDevice, PowerAnswer } from '../../state/fence-devices.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { isInView, isWitness } from '../members.js';
 import { statusLimitMs } from './calls.js';
 import type { Failure } from './memory.js';
@@ -22,9 +21,10 @@ const certainFailures = 2;
 /** A message may arrive this long after its sender has died. */
 const heardAfterMs = 2_000;
 /** A BMC has few sessions, so the nodes ask a new device one after the other. */
-const turnMs = 3_000;
+const staggerMs = 3_000;
 
-export function checkDevices(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function checkDevices(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { deviceChecks, replica, selfId, power } = cluster;
   const { fenceDevices } = node.log.committed;
   if (fenceDevices === undefined) {
@@ -33,11 +33,10 @@ export function checkDevices(node: LocalNode, cluster: ClusterPart, context: Vie
   }
   // A witness need not reach the devices, because it hardly ever leads.
   if (replica.view === null || (replica.leadership === null && isWitness(cluster, selfId))) return;
-  distrust(node, cluster, context, effects);
-  const { nowMs } = context;
+  distrust(turn);
   if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * statusLimitMs) return;
   const place = replica.view.members.findIndex(({ nodeId }) => nodeId === selfId);
-  if (nowMs - node.options.startedMs < place * turnMs) return;
+  if (nowMs - node.options.startedMs < place * staggerMs) return;
   const intervalMs = replica.leadership === null ? memberIntervalMs : leaderIntervalMs;
   const isDue = (device: FenceDevice): boolean => {
     const last = deviceChecks.done.get(device.id);
@@ -58,13 +57,7 @@ function isSameWay(a: FenceDevice, b: FenceDevice): boolean {
   return a.agent === b.agent && a.parameters === b.parameters;
 }
 
-export function onChecked(
-  node: LocalNode,
-  cluster: ClusterPart,
-  callId: number,
-  answer: PowerAnswer,
-  nowMs: number,
-): void {
+export function onChecked({ node, cluster, nowMs }: Turn, callId: number, answer: PowerAnswer): void {
   const { deviceChecks } = cluster;
   const { call, done } = deviceChecks;
   if (call?.callId !== callId) return;
@@ -93,7 +86,8 @@ function runningNode({ log }: LocalNode, cluster: ClusterPart, { nodeId }: Fence
 }
 
 /** Withdraws the trust in a device that has twice called a living node off. */
-function distrust(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+function distrust(turn: Turn): void {
+  const { node, cluster, effects } = turn;
   const { deviceChecks, replica } = cluster;
   if (!isSettledLeader(replica)) return;
   const { fenceDevices = {} } = node.log.committed;
@@ -103,7 +97,7 @@ function distrust(node: LocalNode, cluster: ClusterPart, context: ViewContext, e
     const wasHeard = (cluster.heardMs.get(device.nodeId) ?? 0) > atMs + heardAfterMs;
     if (misreadings < certainFailures || !wasHeard || present?.machine == null || !isSameWay(device, present)) continue;
     const command = { type: 'fence-device-judged', ids: [device.id], machine: null, problem: `it ${problem}` } as const;
-    propose(replica, [{ command, origin: null }], context, effects);
+    propose(replica, [{ command, origin: null }], turn, effects);
     return;
   }
 }

@@ -9,8 +9,9 @@ import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-st
 import { hasDevice } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
 import { list } from '../../text.js';
+import type { Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
-import { describe, retryPauseMs, type Turn } from './calls.js';
+import { describe, retryPauseMs } from './calls.js';
 import { noteFailures } from './checks.js';
 import { enterPhase, judge } from './commands.js';
 import type { PowerJob, PowerOff } from './memory.js';

@@ -3,12 +3,10 @@
  * stopped. A cycle either fences a lost node (fencing.ts) or validates devices (validation.ts). Both end with power-on.ts.
  */
 
-import { isSettledLeader, type ViewContext } from '../../log/replica.js';
+import { isSettledLeader } from '../../log/replica.js';
 import { propose } from '../../log/replication.js';
-import type { Effect } from '../../protocol/effects.js';
 import type { PowerCycle } from '../../state/fence-devices.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
-import type { Turn } from './calls.js';
+import type { Turn } from '../local-node.js';
 import { continueFencing } from './fencing.js';
 import type { PowerJob } from './memory.js';
 import { continuePowerOns } from './power-on.js';
@@ -18,15 +16,10 @@ import { continueValidation } from './validation.js';
 const commitMs = 5_000;
 
 /** Called after every event. */
-export function continuePowerCycles(
-  node: LocalNode,
-  cluster: ClusterPart,
-  context: ViewContext,
-  effects: Effect[],
-): void {
+export function continuePowerCycles(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { power, replica } = cluster;
   const { fenceDevices, nodes } = node.log.committed;
-  const { nowMs } = context;
   const { commitIndex } = node.log.record;
   const isUnused = fenceDevices === undefined && power.powerOns.size === 0;
   if (isUnused && (power.idleIndex === commitIndex || Object.values(nodes).every((each) => each.power === undefined))) {
@@ -34,7 +27,6 @@ export function continuePowerCycles(
     if (power.jobs.size > 0) power.jobs.clear();
     return;
   }
-  const turn = { node, cluster, nowMs, effects };
   continuePowerOns(turn);
   if (replica.leadership === null) power.jobs.clear();
   // While something is being committed, its result is not known yet.
@@ -51,7 +43,7 @@ export function continuePowerCycles(
     const commands = (job.cycle.testedLevel === null ? continueFencing : continueValidation)(turn, record, job);
     if (commands.length === 0) continue;
     const proposals = commands.map((command) => ({ command, origin: null }));
-    if (propose(replica, proposals, context, effects)) job.proposedMs = nowMs;
+    if (propose(replica, proposals, turn, effects)) job.proposedMs = nowMs;
     // Whatever comes next depends on these.
     return;
   }

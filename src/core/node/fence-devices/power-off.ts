@@ -7,7 +7,8 @@
 
 import { switchLimitMs } from '../../manager/fence-devices.js';
 import type { FenceDevice } from '../../state/fence-devices.js';
-import { describe, failuresOf, linkOutageMs, send, statusLimitMs, type Turn } from './calls.js';
+import type { Turn } from '../local-node.js';
+import { describe, failuresOf, linkOutageMs, send, statusLimitMs } from './calls.js';
 import type { PowerMemory, PowerOff } from './memory.js';
 
 /** Some BMCs report `off` too early, so it takes two readings, this far apart. */

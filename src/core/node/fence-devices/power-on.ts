@@ -20,8 +20,9 @@ import {
   provingLevels,
   switchesTheSame,
 } from '../../state/fence-devices.js';
+import type { Turn } from '../local-node.js';
 import { awaitsDeviceView } from '../progress.js';
-import { describe, failuresOf, linkOutageMs, retryPauseMs, send, type Turn } from './calls.js';
+import { describe, failuresOf, linkOutageMs, retryPauseMs, send } from './calls.js';
 import { noteFailures } from './checks.js';
 import type { Failure, PowerOn, PowerOnRun } from './memory.js';
 import { absentOther, presentBootId } from './presence.js';

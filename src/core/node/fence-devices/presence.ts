@@ -1,8 +1,8 @@
 /** Which nodes are in this node's view. */
 
 import type { NodeRecord } from '../../state/cluster-state.js';
+import type { Turn } from '../local-node.js';
 import { isInView } from '../members.js';
-import type { Turn } from './calls.js';
 
 /** A node that was powered off has left the view by then. Corosync may need that long to form a ring without it. */
 export const vanishMs = 60_000;

@@ -23,8 +23,8 @@ import { type BadLink, badLinks } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { lookForAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
-import { type Effect, notice } from '../../protocol/effects.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import { notice } from '../../protocol/effects.js';
+import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
 import { hasLooked, runsNothing } from '../shutdown/shutdown.js';
@@ -76,7 +76,7 @@ export function hasCurrentView({ replica: { view }, isolation: { others } }: Clu
 }
 
 /** Goes on with the isolation of this node. It is called after every event. */
-export function considerIsolation(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
+export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void {
   const { isolation, replica, watchdog, lrm } = cluster;
   // Entering a view is not enough: it may end before this node has a lease, or learns that its resources have failed over.
   if (hasCurrentView(cluster) && hasCaughtUp(replica)) {

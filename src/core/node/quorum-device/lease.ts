@@ -10,22 +10,23 @@ import { isHeld } from '../../fencing/lease.js';
 import { protocolOf } from '../../log/compatibility.js';
 import { type Peer, silentAfterMs } from '../../log/membership.js';
 import { unprovedMs } from '../../log/quorum-hold.js';
-import { deviceCounts, type ViewContext } from '../../log/replica.js';
+import { deviceCounts } from '../../log/replica.js';
 import type { Heartbeat } from '../../protocol/messages.js';
 import { isHeldByOther } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
 import { firstRecordedVersion } from '../../versions.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 
 /** After `silentAfterMs` without a proof of quorum, an agent restarts its takeover timers. The margin covers clock drift. */
 const frozenMs = silentAfterMs + 500;
 
 /** Returns the agents that have to echo a heartbeat beside the vote of the device; null if that vote gives no lease now. */
-export function echoersOf({ electorate, replica, lease }: ClusterPart, context: ViewContext): number[] | null {
+export function echoersOf(turn: Turn): number[] | null {
+  const { electorate, replica, lease } = turn.cluster;
   const { view, hold } = replica;
   // During a gap, the others may have declared this node fenced. They need not be there to tell it.
-  const isStale = view !== null && hold.brokenEpoch >= view.epoch && !isHeld(lease, context.nowMs);
-  return deviceCounts(electorate, context) && !isStale ? [...context.participants.keys()] : null;
+  const isStale = view !== null && hold.brokenEpoch >= view.epoch && !isHeld(lease, turn.nowMs);
+  return deviceCounts(electorate, turn) && !isStale ? [...turn.participants.keys()] : null;
 }
 
 /** Must be called when a heartbeat of this node has proved its quorum. */

@@ -17,11 +17,10 @@
 
 import { isCounting, leaveUnguarded } from '../../fencing/watchdog-control.js';
 import { committedAfter } from '../../log/log.js';
-import type { ViewContext } from '../../log/replica.js';
 import { needsProtection, strays } from '../../lrm/report.js';
-import { type Effect, notice } from '../../protocol/effects.js';
+import { notice } from '../../protocol/effects.js';
 import { isFenced } from '../../state/cluster-state.js';
-import type { AgentEnd, ClusterPart, LocalNode } from '../local-node.js';
+import type { AgentEnd, ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { stallOf } from '../progress.js';
 import { hasLooked, runsNothing } from './shutdown.js';
 
@@ -33,7 +32,7 @@ const longestMs = 30_000;
 /** A request that was lost is repeated after this time. */
 const repeatMs = 1_000;
 
-export function onEnd(node: LocalNode, { lease, watchdog }: ClusterPart, nowMs: number): void {
+export function onEnd({ node, cluster: { lease, watchdog }, nowMs }: Turn): void {
   if (node.end !== null) return;
   node.end = {
     sinceMs: nowMs,
@@ -47,7 +46,8 @@ export function onEnd(node: LocalNode, { lease, watchdog }: ClusterPart, nowMs: 
 }
 
 /** Continues the preparation. It is called after every event. */
-export function prepareEnd(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function prepareEnd(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
   const { end } = node;
   const { watchdog, lrm } = cluster;
   if (end === null || end.isPrepared) return;
@@ -56,7 +56,7 @@ export function prepareEnd(node: LocalNode, cluster: ClusterPart, context: ViewC
     leaveUnguarded(watchdog, effects);
     return;
   }
-  confirm(node, cluster, end, context, effects);
+  confirm(turn, end);
   const isRecorded = hasLooked(node, cluster) && strays(lrm).length === 0;
   if (end.isConfirmed && isRecorded && isKnownUnprotected(node, cluster)) {
     end.isPrepared = true;
@@ -64,7 +64,7 @@ export function prepareEnd(node: LocalNode, cluster: ClusterPart, context: ViewC
     const text =
       'the agent was stopped: what runs here goes on, and no other node takes it over until the agent is back';
     notice(effects, 'watchdog', 'warn', text);
-  } else if (context.nowMs - end.sinceMs >= longestMs) {
+  } else if (nowMs - end.sinceMs >= longestMs) {
     end.isPrepared = true;
     // The watchdog does reset this node, so the others may rely on it again.
     watchdog.isGivenUp = false;
@@ -75,13 +75,7 @@ export function prepareEnd(node: LocalNode, cluster: ClusterPart, context: ViewC
 }
 
 /** Requests the entry that changes nothing, and looks whether it is committed. */
-function confirm(
-  node: LocalNode,
-  cluster: ClusterPart,
-  end: AgentEnd,
-  { nowMs }: ViewContext,
-  effects: Effect[],
-): void {
+function confirm({ node, cluster, nowMs, effects }: Turn, end: AgentEnd): void {
   const { log, options } = node;
   const requestId = `${options.incarnation}-end`;
   const committed = committedAfter(log.record, end.searchedIndex) ?? [];

@@ -3,11 +3,11 @@
  * services that can leave have left before that, as far as possible.
  */
 
-import { hasCaughtUp, type ViewContext } from '../../log/replica.js';
+import { hasCaughtUp } from '../../log/replica.js';
 import { newRound } from '../../manager/round.js';
 import { asksForReset } from '../../manager/unstoppable.js';
-import { type Effect, notice } from '../../protocol/effects.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import { notice } from '../../protocol/effects.js';
+import type { Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
 
 /**
@@ -17,12 +17,7 @@ import { managerInput } from '../manager-turn.js';
 const movingMs = 120_000;
 const lookGapMs = 1_000;
 
-export function resetIfUnstoppable(
-  node: LocalNode,
-  cluster: ClusterPart,
-  { nowMs }: ViewContext,
-  effects: Effect[],
-): void {
+export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): void {
   const { selfId, lrm, unstoppable } = cluster;
   const isLookDue = nowMs - unstoppable.lookedMs >= lookGapMs;
   if (isLookDue) unstoppable.lookedMs = nowMs;

@@ -13,14 +13,13 @@
  */
 
 import { isCounting, releaseWatchdog } from '../../fencing/watchdog-control.js';
-import type { ViewContext } from '../../log/replica.js';
 import type { LocalService } from '../../lrm/lrm.js';
 import { allStopped, needsProtection } from '../../lrm/report.js';
 import { type Effect, notice } from '../../protocol/effects.js';
 import type { LrmMode } from '../../protocol/messages.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ClusterOptions } from '../../state/settings.js';
-import type { ClusterPart, LocalNode, Shutdown, ShutdownKind } from '../local-node.js';
+import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../local-node.js';
 import { memberIds } from '../members.js';
 import { whyItStays } from '../risks.js';
 
@@ -39,13 +38,7 @@ const unheardMs = 30_000;
 /** Time for the other nodes to take what was stopped here, if something else cannot be stopped. */
 const handOverMs = 10_000;
 
-export function onShutdown(
-  node: LocalNode,
-  cluster: ClusterPart,
-  kind: ShutdownKind,
-  nowMs: number,
-  effects: Effect[],
-): void {
+export function onShutdown({ node, cluster, nowMs, effects }: Turn, kind: ShutdownKind): void {
   if (node.shutdown !== null && node.shutdown.kind !== 'restart') return;
   node.shutdown = {
     kind,
@@ -184,23 +177,23 @@ function isStuck(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowM
 }
 
 /** Continues the shutdown of the machine. It is called after every event. */
-export function prepareShutdown(node: LocalNode, cluster: ClusterPart, context: ViewContext, effects: Effect[]): void {
+export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const { shutdown } = node;
   if (shutdown === null || shutdown.kind === 'restart' || shutdown.prepared) return;
   if (cluster.replica.view !== null) shutdown.aloneSinceMs = null;
-  else shutdown.aloneSinceMs ??= context.nowMs;
+  else shutdown.aloneSinceMs ??= nowMs;
   const isKnown = node.log.committed.nodes[cluster.selfId]?.releasedBootId === node.options.bootId;
-  const alone = isAlone(node, context.nowMs);
+  const alone = isAlone(node, nowMs);
   const stopped = alone ? runsNothing(node) : isReleased(node, cluster);
-  shutdown.stoppedSinceMs = stopped ? (shutdown.stoppedSinceMs ?? context.nowMs) : null;
-  const isUnheard = !isKnown && context.nowMs - (shutdown.stoppedSinceMs ?? context.nowMs) >= unheardMs;
-  if (stopped && isKnown) shutdown.doneSinceMs ??= context.nowMs;
-  const stayedMs = shutdown.doneSinceMs === null ? 0 : context.nowMs - shutdown.doneSinceMs;
+  shutdown.stoppedSinceMs = stopped ? (shutdown.stoppedSinceMs ?? nowMs) : null;
+  const isUnheard = !isKnown && nowMs - (shutdown.stoppedSinceMs ?? nowMs) >= unheardMs;
+  if (stopped && isKnown) shutdown.doneSinceMs ??= nowMs;
+  const stayedMs = shutdown.doneSinceMs === null ? 0 : nowMs - shutdown.doneSinceMs;
   const stays = stayedMs < longestStayMs && isNeeded(node, cluster);
   const gone = stopped && (alone || isUnheard || (isKnown && !stays));
   // A restarted agent that has handed over will never know more, see heartbeat-disk/isolation.ts.
   const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.hasKnownAll;
-  if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, context.nowMs)) return;
+  if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, nowMs)) return;
   shutdown.prepared = true;
   const doubt = isUnsure ? 'this agent may not know all resources' : 'a service cannot be stopped';
   finish(cluster, gone ? null : doubt, effects);
