@@ -334,9 +334,9 @@ export class Agent {
         nodeName: nodeName(cluster.electorate, cluster.selfId),
         rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
         peers: cluster.peers,
-        isBehind: !cluster.hasKnownAll,
+        isBehind: !cluster.acting.hasKnownAll,
       }));
-      this.#reportChanges(cluster.load);
+      this.#reportChanges(cluster.heartbeats.report);
     }
     this.dispatch({ type: 'tick' });
     this.forecast.goOn(this.node, this.#ports.clock.bootMs());

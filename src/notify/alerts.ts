@@ -443,7 +443,7 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
       isLocal: true,
       begin: (ageMs) => {
         const { cluster } = node;
-        const isDoomed = cluster?.runningOut === true && isEnforced(cluster.watchdog);
+        const isDoomed = cluster?.leaseWatch.isRunningOut === true && isEnforced(cluster.watchdog);
         if (ageMs < (isDoomed ? patienceMs : assemblyMs)) return null;
         const { cutOff, lease } = status();
         // All nodes have this trouble, and one of them tells that nothing can be decided.

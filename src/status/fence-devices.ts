@@ -100,7 +100,7 @@ export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] 
   const source = isFromVote
     ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`
     : `the larger of fence-silence (${silenceMs}) and token + consensus (${ringMs})`;
-  const { leaseMs, takeoverMs } = cluster.budget;
+  const { leaseMs, takeoverMs } = cluster.times.budget;
   const [end, endMs] = waitMs > 0 ? ['takeover wait', takeoverMs] : ['lease', leaseMs];
   const only =
     shotMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs

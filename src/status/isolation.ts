@@ -15,21 +15,22 @@ import type { CutOff } from './report.js';
 
 /** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */
 export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): CutOff | null {
-  const { isolation, aside, watchdog, lease, budget } = cluster;
+  const { isolation, aside, watchdog, lease, times } = cluster;
   if (hasCurrentView(cluster)) return null;
   // A restarted agent has stopped only what it knows, until the leader confirms that this is all.
-  if (isolation.phase === 'withdrawn' && !cluster.hasKnownAll && isolation.others?.isHolder)
+  if (isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll && isolation.others?.isHolder)
     return { kind: 'stopping', ms: null };
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
   if (othersView(cluster, nowMs) !== null && aside.state === 'in') {
     if (!isEnforced(watchdog)) return { kind: 'empty', ms: null };
-    if (isKeptByOption(node, cluster, cluster.selfId) && !cluster.runningOut) return { kind: 'kept', ms: null };
+    if (isKeptByOption(node, cluster, cluster.selfId) && !cluster.leaseWatch.isRunningOut)
+      return { kind: 'kept', ms: null };
     return { kind: 'waiting', ms: Math.max(0, lease.deadlineMs - lease.leaseMs * (1 - patience) - nowMs) };
   }
   // If too few nodes reach the disk, the lease runs out all the same.
-  const withoutMs = isHeld(lease, nowMs) && !cluster.runningOut ? withoutNetworkMs(cluster, nowMs) : null;
+  const withoutMs = isHeld(lease, nowMs) && !cluster.leaseWatch.isRunningOut ? withoutNetworkMs(cluster, nowMs) : null;
   // The others may still be forming a view without this node.
-  return withoutMs === null || withoutMs < budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
+  return withoutMs === null || withoutMs < times.budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
 }
 
 export function cutOffWarning({ kind, ms }: CutOff): Problem {
@@ -54,9 +55,9 @@ export function cutOffWarning({ kind, ms }: CutOff): Problem {
 const onlyDiskMs = 5_000;
 
 /** Does this node hear that one over the pulse disk, and no more over the network? */
-export function isHeardOnDiskOnly({ disk, links, heardMs }: ClusterPart, nodeId: number, nowMs: number): boolean {
+export function isHeardOnDiskOnly({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
   const atMs = disk.slots.get(nodeId)?.atMs ?? null;
-  const networkMs = Math.max(links.startedMs, heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+  const networkMs = Math.max(links.startedMs, heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
   return atMs !== null && nowMs - atMs < slotLifeMs && atMs - networkMs >= onlyDiskMs;
 }
 

@@ -9,13 +9,13 @@ import type { TimingLine } from './report.js';
 const dropFactor = 1.2;
 
 /** Returns the time from the loss of a node until corosync has a ring without it, and the vote of the device if there is one. */
-export function newRingMs({ budgetInput }: ClusterPart): number {
-  const { tokenMs, consensusMs, deviceTimeoutMs = 0 } = budgetInput;
+export function newRingMs({ times }: ClusterPart): number {
+  const { tokenMs, consensusMs, deviceTimeoutMs = 0 } = times.budgetInput;
   return Math.max(tokenMs + consensusMs, Math.round(dropFactor * deviceTimeoutMs));
 }
 
 /** Returns how long the others then wait before they begin a view; 0 if they have a quorum without the device. */
-export function deviceWaitMs({ electorate, configured, budget }: ClusterPart): number {
+export function deviceWaitMs({ electorate, configured, times: { budget } }: ClusterPart): number {
   const nodeIds = electorate.nodes.map(({ nodeId }) => nodeId);
   const survives = (lostId: number): boolean =>
     isQuorum(
@@ -39,7 +39,7 @@ export function withDeviceTimes(lines: readonly TimingLine[], cluster: ClusterPa
   };
   const failover = {
     name: 'failover',
-    valueMs: ringMs + Math.max(waitMs, cluster.budget.takeoverMs),
+    valueMs: ringMs + Math.max(waitMs, cluster.times.budget.takeoverMs),
     source: `${ring} + takeover wait`,
   };
   return [...lines.map((line) => (waitMs > 0 && line.name === newView.name ? newView : line)), failover];

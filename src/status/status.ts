@@ -143,8 +143,8 @@ function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: Repo
     kind: watchdog?.kind ?? null,
     identity: watchdog?.identity ?? null,
     state: state === 'failed' ? 'failed' : keeperState === 'idle' && refusal !== null ? 'refused' : keeperState,
-    timeoutS: node.cluster?.budget.timeoutS ?? null,
-    effectiveMs: node.cluster?.budget.effectiveMs ?? null,
+    timeoutS: node.cluster?.times.budget.timeoutS ?? null,
+    effectiveMs: node.cluster?.times.budget.effectiveMs ?? null,
     lastPetAgoMs: keeper === null || keeper.lastPetMs === 0 ? null : Math.round(nowMs - keeper.lastPetMs),
     pets: keeper?.pets ?? 0,
     worstLatenessMs: keeper?.worstLatenessMs ?? 0,
@@ -164,7 +164,7 @@ function leaseStatus(cluster: ClusterPart | null, nowMs: number): LeaseStatus {
 function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: Staying): NodeStatus {
   const { node, nowMs } = input;
   const heartbeat = cluster.peers.get(nodeId)?.heartbeat ?? null;
-  const heardMs = cluster.heardMs.get(nodeId);
+  const heardMs = cluster.heartbeats.heardMs.get(nodeId);
   const record = node.log.committed.nodes[nodeId];
   const services = Object.values(node.log.committed.services);
   return {
@@ -343,10 +343,10 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
       problems: ['corosync has not reported its timeouts yet: check that it is running'],
     };
   const large = largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
-  const problems = textsOf([...cluster.budget.problems, ...risksOf(node, cluster), ...large]);
+  const problems = textsOf([...cluster.times.budget.problems, ...risksOf(node, cluster), ...large]);
   return {
     lines: [
-      ...withDeviceTimes(budgetLines(cluster.budgetInput, cluster.budget, kappaSource), cluster),
+      ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
       ...pulseDiskTimes(node, cluster),
     ],

@@ -119,9 +119,9 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('nodes', 'warning', outOfRing(cluster, nowMs)),
     ...each('nodes', 'warning', othersCutOff(node, cluster, nowMs)),
     ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
-    ...each('times', 'warning', cluster.budget.problems),
+    ...each('times', 'warning', cluster.times.budget.problems),
     ...each('quorum', 'warning', risksOf(node, cluster)),
-    ['quorum', 'problem', cluster.runningOut && cutOff === null && runsOut(cluster, nowMs)],
+    ['quorum', 'problem', cluster.leaseWatch.isRunningOut && cutOff === null && runsOut(cluster, nowMs)],
     ...each('disk', 'warning', pulseDiskWarnings(pulseDiskStatus(cluster))),
     ...each('fence-devices', 'warning', fenceWarnings(fenceDeviceStatus(node, cluster))),
     ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
@@ -303,7 +303,7 @@ export function protectionWarning(
 
 /** Corosync delivers every message to its sender too, so silence means that it hangs. */
 function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): Problem | false {
-  const silentMs = nowMs - (cluster.heardMs.get(cluster.selfId) ?? nowMs);
+  const silentMs = nowMs - (cluster.heartbeats.heardMs.get(cluster.selfId) ?? nowMs);
   if (silentMs < 3 * heartbeatMs) return false;
   const silence = `corosync has delivered nothing for ${Math.round(silentMs / 1_000)} s`;
   const { otherIds, links } = cluster;

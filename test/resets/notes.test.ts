@@ -121,8 +121,8 @@ t.test('the reason for a reset that is due', async (t) => {
   };
   const runOut = (heardAgoMs: number) => async () => {
     const all = await running();
-    clusterOf(all).runningOut = true;
-    clusterOf(all).heardMs.set(1, all.node.clock.bootMs() - heardAgoMs);
+    Object.assign(clusterOf(all).leaseWatch, { isRunningOut: true });
+    clusterOf(all).heartbeats.heardMs.set(1, all.node.clock.bootMs() - heardAgoMs);
     all.notes.look();
     await turn();
     return all.saved.at(-1)?.trouble;

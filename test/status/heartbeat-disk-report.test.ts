@@ -42,7 +42,7 @@ function clusterOf(...reports: Reports) {
     electorate: voters(reports.length),
     peers,
     selfId: 1,
-    load: loads[0] ?? null,
+    heartbeats: { report: loads[0] ?? null },
     disk: { slots: new Map(), hearing },
     links: { sentMs: 0 },
   };

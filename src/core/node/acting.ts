@@ -18,6 +18,7 @@ import { managesWorkloads } from '../state/needed-version.js';
 import { forcedStopMs } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
+import type { Acting, LeaseWatch } from './memory.js';
 import { stalledAfterMs } from './progress.js';
 import { prepareEnd } from './shutdown/agent-end.js';
 import { hasLooked, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
@@ -39,17 +40,18 @@ const nearEndMs = 10_000;
 export function watchLease(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   const { lease, watchdog } = cluster;
+  const watch: LeaseWatch = cluster.leaseWatch;
   const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
   if (!fenced && !isSuperseded(cluster.replica)) renew(lease, cluster.electorate);
   const armed = isEnforced(watchdog);
   const lateMs = node.options.pulseDisk === null ? renewalLateMs : slowRenewalMs(lease);
   const isLate = lease.deadlineMs > 0 && nowMs - lease.echoedMs > lateMs;
-  if (isLate && !cluster.runningOut && armed) effects.push({ type: 'last-words' });
-  cluster.runningOut = isLate;
+  if (isLate && !watch.isRunningOut && armed) effects.push({ type: 'last-words' });
+  watch.isRunningOut = isLate;
   const remainingMs = lease.deadlineMs - nowMs;
   const isNearEnd = isLate && armed && remainingMs <= nearEndMs;
-  if (isNearEnd === cluster.nearEnd) return;
-  cluster.nearEnd = isNearEnd;
+  if (isNearEnd === watch.isNearEnd) return;
+  watch.isNearEnd = isNearEnd;
   if (!isNearEnd) {
     // The lease may also have ended, or nothing enforces it any more.
     if (armed) notice(effects, 'lease', 'info', 'the lease was renewed');
@@ -61,10 +63,10 @@ export function watchLease(turn: Turn): void {
 }
 
 function whyNotRenewed({ cluster, quorate, nowMs }: Turn): string {
-  const { heardMs, selfId, aside } = cluster;
+  const { heartbeats, selfId, aside } = cluster;
   if (aside.state !== 'in') return 'its links are bad, and it left the cluster so that the others can go on';
   if (!quorate) return 'this node has no quorum';
-  const silent = nowMs - (heardMs.get(selfId) ?? 0) > renewalLateMs / 2;
+  const silent = nowMs - (heartbeats.heardMs.get(selfId) ?? 0) > renewalLateMs / 2;
   return silent ? 'corosync delivers no messages, not even its own' : 'too few nodes echo its heartbeats';
 }
 
@@ -82,16 +84,17 @@ export function resetIfFenced({ node, cluster, effects }: Turn): void {
 export function act(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   const { lrm, watchdog, replica } = cluster;
+  const acting: Acting = cluster.acting;
   const state = node.log.committed;
   const { record } = node.log;
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
   probeAfterAbsence(turn);
   const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
-  if (caughtUp) cluster.hasKnownAll = true;
+  if (caughtUp) acting.hasKnownAll = true;
   const hasWithdrawn = cluster.isolation.phase === 'withdrawn';
   if (!isEnding(node) && node.end?.isPrepared !== true) {
     const need: WatchdogNeed = {
-      effectiveMs: cluster.budget.effectiveMs,
+      effectiveMs: cluster.times.budget.effectiveMs,
       leaseDeadlineMs: cluster.lease.deadlineMs,
       needed: needsProtection(lrm) && !hasWithdrawn,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,
@@ -102,15 +105,15 @@ export function act(turn: Turn): void {
     controlWatchdog(watchdog, need, effects);
   }
   noteGuard(watchdog, needsProtection(lrm) && !allStopped(lrm, cluster.isolation.areMovesOver), nowMs);
-  cluster.standing = standingOf(node, cluster, nowMs);
+  acting.standing = standingOf(node, cluster, nowMs);
   const permission: Permission = {
-    standing: cluster.standing,
+    standing: acting.standing,
     forcedStopMs: forcedStopMs(cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
     isOrderManaged:
       caughtUp &&
-      cluster.standing !== 'isolated' &&
+      acting.standing !== 'isolated' &&
       cluster.progress.stalledMs < stalledAfterMs &&
       managesWorkloads(state),
     isDraining: isLeaving(node) || state.nodes[cluster.selfId]?.maintenance === true,
@@ -129,9 +132,10 @@ export function act(turn: Turn): void {
  */
 function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
   if (cluster.replica.view === null) return;
+  const acting: Acting = cluster.acting;
   // A node that is going down must not take back its word that it runs nothing.
-  if (nowMs - cluster.inViewMs > absenceMs && node.shutdown === null) lookForForeign(cluster.lrm);
-  cluster.inViewMs = nowMs;
+  if (nowMs - acting.inViewMs > absenceMs && node.shutdown === null) lookForForeign(cluster.lrm);
+  acting.inViewMs = nowMs;
 }
 
 /** Returns the reports from this view that mention a second copy. */

@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../errors.js';
-import { deriveBudget, takeoverMs } from '../fencing/budget.js';
+import { takeoverMs } from '../fencing/budget.js';
 import { newGrants, newLease } from '../fencing/lease.js';
 import { newWatchdogControl } from '../fencing/watchdog-control.js';
 import { newAside } from '../links/aside.js';
@@ -13,13 +13,22 @@ import { newLinks } from '../links/links.js';
 import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
-import { newManagerMemory } from '../manager/round.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
 import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes } from '../state/electorate.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import type { ClusterPart, Configuration, LocalNode, Turn } from './local-node.js';
 import { isWitness } from './members.js';
+import {
+  newActing,
+  newBadLinkWatch,
+  newHeartbeats,
+  newLeaseWatch,
+  newManaging,
+  newProgress,
+  newRiskWatch,
+  newTimes,
+} from './memory.js';
 import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
 
 export function onConfiguration(node: LocalNode, configuration: Configuration, effects: Effect[]): void {
@@ -51,8 +60,8 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   setWitness(node.cluster.lrm, isSelfWitness);
   const { deviceVotes, deviceIsVoting = false } = configuration;
   node.membership.counted = deviceVotes > 0 ? { ...configured, deviceVotes: deviceIsVoting ? deviceVotes : 0 } : null;
-  const { lacksPulses = false } = node.cluster.budgetInput;
-  setBudget(node.cluster, budgetInputOf(options, configuration, lacksPulses), effects);
+  const { lacksPulses = false } = node.cluster.times.budgetInput;
+  setBudget(node.cluster.times, budgetInputOf(options, configuration, lacksPulses), effects);
   if (refusal !== null && refusal !== before) {
     notice(effects, 'watchdog', 'error', `nothing is started on this node: ${refusal}`);
   }
@@ -76,54 +85,39 @@ type Derived = Pick<ClusterPart, 'configuration' | 'configured' | 'otherIds' | '
 function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
   const { incarnation, bootId, startedMs } = node.options;
   const selfId = derived.configuration.localNodeId;
-  const budgetInput = budgetInputOf(node.options, derived.configuration, false);
-  const budget = deriveBudget(budgetInput);
+  const times = newTimes(budgetInputOf(node.options, derived.configuration, false), startedMs);
   // V8 gives every object that begins with a spread and then gains a key a shape of its own, which slows down each access.
   return {
-    budgetInput,
-    ...derived,
-    // What is wrong with it is logged when it is derived again.
-    budget: { ...budget, problems: [] },
-    boundMs: budget.fenceBoundMs,
-    pulseWatch: { lookedMs: startedMs, sinceMs: startedMs },
-    risks: { text: '', sinceMs: startedMs, told: '' },
-    change: null,
-    upgrade: null,
     selfId,
-    peers: new Map(),
-    replica: newReplica(selfId, incarnation, node.log, node.options.pulseDisk?.lastView, node.options.protocol),
-    lease: newLease(selfId, incarnation, budget.leaseMs),
-    grants: newGrants(startedMs),
-    links: newLinks(startedMs),
-    aside: newAside(node.options.aside?.returns ?? null, startedMs),
+    ...derived,
+    electorateChange: null,
     connected: node.options.aside === null,
     connectedMs: 0,
-    badLinks: { present: false, sinceMs: 0, told: false },
+    busyMs: 0,
+    peers: new Map(),
+    replica: newReplica(selfId, incarnation, node.log, node.options.pulseDisk?.lastView, node.options.protocol),
+    lease: newLease(selfId, incarnation, times.budget.leaseMs),
+    grants: newGrants(startedMs),
+    watchdog: newWatchdogControl(node.options.watchdog?.active ?? false),
+    links: newLinks(startedMs),
+    aside: newAside(node.options.aside?.returns ?? null, startedMs),
     disk: newDiskLinks(),
     isolation: newIsolation(),
     lrm: newLrm(selfId, bootId),
-    standing: 'detached',
-    progress: { atMs: startedMs, stalledMs: 0, commitIndex: 0 },
-    unstoppable: { lookedMs: 0, due: null, isResetting: false },
-    watchdog: newWatchdogControl(node.options.watchdog?.active ?? false),
+    heartbeats: newHeartbeats(),
+    times,
+    manager: newManaging(),
+    acting: newActing(startedMs),
+    leaseWatch: newLeaseWatch(),
+    progress: newProgress(startedMs),
+    badLinks: newBadLinkWatch(),
+    risks: newRiskWatch(startedMs),
     power: newPowerMemory(),
     hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
-    hasKnownAll: false,
-    inViewMs: startedMs,
-    lastHeartbeat: { atMs: 0, epoch: 0, facts: [], load: null, awaitsNone: false },
-    heartbeatDue: true,
-    busyMs: 0,
-    load: null,
-    heardMs: new Map(),
-    managerMemory: newManagerMemory(),
-    lastRound: { atMs: 0, commitIndex: 0, reports: null },
-    nodesLookedMs: 0,
-    compiled: { state: null, key: '', rules: { bundles: new Map(), dropped: [], warnings: [] }, order: [] },
-    serviceLoads: new Map(),
+    unstoppable: { lookedMs: 0, due: null, isResetting: false },
+    upgrade: null,
     holders: { commitIndex: -1, nodeIds: new Set() },
-    runningOut: false,
-    nearEnd: false,
   };
 }
 
@@ -182,8 +176,8 @@ export function reconfigure(turn: Turn): void {
 function watchChange({ node: { log }, cluster, nowMs }: Turn): void {
   const present = log.committed.electorate;
   const version = present?.former ? (present.version ?? '') : null;
-  if (cluster.change?.version === version) return;
-  cluster.change = version === null ? null : { version, sinceMs: nowMs };
+  if (cluster.electorateChange?.version === version) return;
+  cluster.electorateChange = version === null ? null : { version, sinceMs: nowMs };
 }
 
 /**
@@ -213,7 +207,7 @@ function completion(
   present: Electorate,
   { acks }: Leadership,
 ): Electorate | null {
-  const watched = cluster.change;
+  const watched = cluster.electorateChange;
   const boundsMs = Object.values(log.committed.nodes).map(({ fenceBoundMs }) => fenceBoundMs);
   const waitMs = takeoverMs(Math.max(0, ...boundsMs) + deviceTimeoutMs(present));
   if (watched === null || nowMs - watched.sinceMs < waitMs) return null;

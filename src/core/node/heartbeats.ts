@@ -29,8 +29,9 @@ import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
-import type { ClusterPart, LocalNode, NodeEvent, SentHeartbeat, Turn } from './local-node.js';
+import type { ClusterPart, LocalNode, NodeEvent, Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
+import type { Heartbeats, SentHeartbeat } from './memory.js';
 import { mayGrant } from './pulses.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -46,20 +47,26 @@ const heartbeatGapMs = 10;
 /** Sends a heartbeat if one is due. It is called after every event. */
 export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   if (!cluster.peers.has(cluster.selfId)) return;
-  const { lastHeartbeat } = cluster;
+  const heartbeats: Heartbeats = cluster.heartbeats;
+  const { last, report } = heartbeats;
   const epoch = cluster.replica.view?.epoch ?? 0;
-  const sinceMs = nowMs - lastHeartbeat.atMs;
+  const sinceMs = nowMs - last.atMs;
   const facts = urgentFacts(node, cluster, epoch, nowMs);
-  const hasChanged = facts.some((fact, i) => fact !== lastHeartbeat.facts[i]);
-  if (hasChanged || isTakeoverDue(node, cluster, nowMs, sinceMs)) cluster.heartbeatDue = true;
-  const isFirstInView = epoch !== lastHeartbeat.epoch;
-  if (!isFirstInView && sinceMs < (cluster.heartbeatDue ? heartbeatGapMs : heartbeatMs)) return;
+  const hasChanged = facts.some((fact, i) => fact !== last.facts[i]);
+  if (hasChanged || isTakeoverDue(node, cluster, nowMs, sinceMs)) heartbeats.isDue = true;
+  const isFirstInView = epoch !== last.epoch;
+  if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs : heartbeatMs)) return;
   // The manager waits for the first heartbeat of each member, and then has to know the sizes of their nodes.
-  const load = isFirstInView || cluster.load !== lastHeartbeat.load ? cluster.load : null;
+  const load = isFirstInView || report !== last.report ? report : null;
   const message = heartbeat(node, cluster, load, nowMs);
-  cluster.lastHeartbeat = { atMs: nowMs, epoch, facts, load: cluster.load, awaitsNone: message.silences.length === 0 };
-  cluster.heartbeatDue = false;
+  heartbeats.last = { atMs: nowMs, epoch, facts, report, awaitsNone: message.silences.length === 0 };
+  heartbeats.isDue = false;
   effects.push({ type: 'send', message });
+}
+
+/** Keeps the agent's new report for the next heartbeat. */
+export function onReport(heartbeats: Heartbeats, report: LoadReport): void {
+  heartbeats.report = report;
 }
 
 /** Returns the facts that the others should hear at once when they change. */
@@ -73,8 +80,8 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     leadsLast(node, cluster),
     canRun(node, cluster),
     watchdog.state === 'armed',
-    isExposed(watchdog, cluster.budget.effectiveMs, nowMs),
-    cluster.standing === 'active',
+    isExposed(watchdog, cluster.times.budget.effectiveMs, nowMs),
+    cluster.acting.standing === 'active',
     node.shutdown?.kind,
     isReleased(node, cluster),
   ];
@@ -85,7 +92,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
  * that, so that it can declare the lost node fenced.
  */
 function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sinceMs: number): boolean {
-  if (cluster.replica.view === null || cluster.lastHeartbeat.awaitsNone) return false;
+  if (cluster.replica.view === null || cluster.heartbeats.last.awaitsNone) return false;
   return Object.values(node.log.committed.nodes).some(({ nodeId, fenceBoundMs }) => {
     const isJustDue = (dueSinceMs: number): boolean => dueSinceMs >= 0 && dueSinceMs < sinceMs;
     const silentMs = silenceTowards(cluster, nodeId, nowMs);
@@ -148,7 +155,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | nul
     bootId: node.options.bootId,
     protocol: replica.protocol,
     logVersion: node.log.version,
-    fenceBoundMs: cluster.boundMs,
+    fenceBoundMs: cluster.times.boundMs,
     protection: protectionOf(node, cluster),
     // The lease counts from here, before the heartbeat is sent.
     seq: stamp(lease, nowMs),
@@ -189,7 +196,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
   const ended = down(lrm);
   const looking = lookingOf(lrm);
   return {
-    results: results(lrm, cluster.standing),
+    results: results(lrm, cluster.acting.standing),
     strays: strays(lrm),
     ...(left.length > 0 ? { remains: left } : {}),
     ...(hidden.length > 0 ? { unseen: hidden } : {}),
@@ -202,7 +209,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     ...(looking === null ? {} : { looking }),
     canRun: canRun(node, cluster),
     active: watchdog.state === 'armed' && isHeld(cluster.lease, nowMs),
-    exposed: isExposed(watchdog, cluster.budget.effectiveMs, nowMs),
+    exposed: isExposed(watchdog, cluster.times.budget.effectiveMs, nowMs),
     ...(node.end === null ? {} : { isEnded: true }),
     mode: lrmMode(node, cluster),
     leaving: isLeaving(node),
@@ -214,7 +221,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
 }
 
 /** The loads of services that do not exist any more are dropped only when there are too many. */
-function noteLoads({ log }: LocalNode, { serviceLoads }: ClusterPart, { load }: Heartbeat): void {
+function noteLoads({ log }: LocalNode, { serviceLoads }: Heartbeats, { load }: Heartbeat): void {
   if (load === null) return;
   for (const service of load.services) serviceLoads.set(service.sid, service);
   if (serviceLoads.size <= limits.services) return;
@@ -297,13 +304,14 @@ function reportsTheSame(a: LrmReport, b: LrmReport): boolean {
 export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): void {
   const { node, cluster, nowMs, effects } = turn;
   const { replica, grants, lease, selfId } = cluster;
+  const heartbeats: Heartbeats = cluster.heartbeats;
   onRepeated(replica, fromId, heartbeat, turn, effects);
-  cluster.heardMs.set(fromId, nowMs);
+  heartbeats.heardMs.set(fromId, nowMs);
   replica.protocols.set(fromId, protocolOf(heartbeat));
-  noteLoads(node, cluster, heartbeat);
-  if (heard(cluster.peers, fromId, heartbeat, nowMs)) cluster.heartbeatDue = true;
+  noteLoads(node, heartbeats, heartbeat);
+  if (heard(cluster.peers, fromId, heartbeat, nowMs)) heartbeats.isDue = true;
   if (mayGrant(node, cluster, fromId, heartbeat, nowMs)) {
-    if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) cluster.heartbeatDue = true;
+    if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) heartbeats.isDue = true;
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);
   }
   if (fromId === selfId) onOwnHeartbeat(turn, heartbeat);

@@ -1,4 +1,3 @@
-import type { Budget, BudgetInput } from '../fencing/budget.js';
 import type { Grants, Lease } from '../fencing/lease.js';
 import type { WatchdogControl, WatchdogEvent } from '../fencing/watchdog-control.js';
 import type { Aside } from '../links/aside.js';
@@ -9,17 +8,14 @@ import { type Membership, newMembership, type Peers, type RingId } from '../log/
 import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
-import type { Standing } from '../lrm/standing.js';
-import type { ManagerMemory } from '../manager/round.js';
-import type { CompiledRules } from '../placement/rules.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
 import type { LoadReport, Message } from '../protocol/messages.js';
-import type { ClusterState, Command } from '../state/cluster-state.js';
+import type { Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { PowerAnswer } from '../state/fence-devices.js';
-import type { ServiceLoad } from '../state/load.js';
 import type { DeviceChecks, Hearing, PowerMemory } from './fence-devices/memory.js';
+import type { Acting, BadLinkWatch, Heartbeats, LeaseWatch, Managing, Progress, RiskWatch, Times } from './memory.js';
 
 /**
  * The state of this node in the core, and the events that can happen to it. step.ts changes the state, one event at a
@@ -109,84 +105,67 @@ export interface Configuration {
   readonly deviceIsVoting?: boolean;
 }
 
-/** The part of a node's state that exists once the node knows its id. */
+/**
+ * The part of a node's state that exists once the node knows its id.
+ *
+ * Each group from memory.ts has one owner. It is `Readonly` here, so that the compiler rejects an assignment in any other part.
+ * The owner binds it to the mutable type first: `const times: Times = cluster.times`.
+ */
 export interface ClusterPart {
+  // Written by configuration.ts.
   readonly selfId: number;
   configuration: Configuration;
   /** The votes in corosync's configuration. */
   configured: Electorate;
   /** All nodes in corosync's configuration but this one. */
   otherIds: readonly number[];
-  /** The electorate in force, see `electorateOf`. */
-  electorate: Electorate;
-  /** The change of the electorate that is committed but not yet complete, and since when this agent knows of it. */
-  change: { readonly version: string; readonly sinceMs: number } | null;
-  /** Null unless all voters run a newer version than the log has recorded. */
-  upgrade: PendingUpgrade | null;
-  budgetInput: BudgetInput;
-  budget: Budget;
-  /** The fence bound that this node tells the others. It follows the budget, see times.ts. */
-  boundMs: number;
-  /** When this node last checked whether pulses are blocked, and since when the answer differs from `budgetInput`. */
-  readonly pulseWatch: { lookedMs: number; sinceMs: number };
-  /** What `risksOf` says, and since when; `told` is what the log has said last. */
-  readonly risks: { text: string; sinceMs: number; told: string };
   /** The reason why no service is started on this node; null if services may run here. */
   refusal: string | null;
+  /** The electorate in force, see `electorateOf`. step.ts also updates it from the log. */
+  electorate: Electorate;
+  /** The change of the electorate that is committed but not yet complete, and since when this agent knows of it. */
+  electorateChange: { readonly version: string; readonly sinceMs: number } | null;
+
+  // Written by step.ts.
+  /** The agent is connected to corosync, and since when it is or was. */
+  connected: boolean;
+  connectedMs: number;
+  /** The last time that something happened here that was not routine, see `isCalm`. */
+  busyMs: number;
+
+  // The state of the other folders of the core.
   readonly peers: Peers;
   readonly replica: Replica;
   readonly lease: Lease;
   readonly grants: Grants;
+  readonly watchdog: WatchdogControl;
   readonly links: Links;
   readonly aside: Aside;
   readonly disk: DiskLinks;
   readonly isolation: Isolation;
-  /** The agent is connected to corosync, and since when it is or was. */
-  connected: boolean;
-  connectedMs: number;
-  /** Whether there are bad links, and since when that is so; `told` is what the log has said last. */
-  readonly badLinks: { present: boolean; sinceMs: number; told: boolean };
   readonly lrm: Lrm;
-  /** What this node may do with its resources, see standing.ts. */
-  standing: Standing;
-  /** When the cluster was last seen to be able to commit, and how long ago that was at the last event. See progress.ts. */
-  readonly progress: { atMs: number; stalledMs: number; commitIndex: number };
-  /** When this node last asked whether it has to reset itself for a service that it cannot stop; `due`: it has to. */
-  readonly unstoppable: { lookedMs: number; due: SelfReset | null; isResetting: boolean };
-  readonly watchdog: WatchdogControl;
+
+  // The groups of memory.ts.
+  readonly heartbeats: Readonly<Heartbeats>;
+  readonly times: Readonly<Times>;
+  readonly manager: Readonly<Managing>;
+  readonly acting: Readonly<Acting>;
+  readonly leaseWatch: Readonly<LeaseWatch>;
+  readonly progress: Readonly<Progress>;
+  readonly badLinks: Readonly<BadLinkWatch>;
+  readonly risks: Readonly<RiskWatch>;
+
+  // Written in fence-devices/.
   readonly power: PowerMemory;
   readonly hearing: Hearing;
   readonly deviceChecks: DeviceChecks;
-  /**
-   * This agent has at least once known everything that was committed. Before that, it cannot know which services an
-   * earlier agent was given.
-   */
-  hasKnownAll: boolean;
-  /** When this node was last in a view; the start of the agent if it has not been. */
-  inViewMs: number;
-  lastHeartbeat: SentHeartbeat;
-  /** Something has changed that the others should hear at once. */
-  heartbeatDue: boolean;
-  /** The last time that something happened here that was not routine, see `isCalm`. */
-  busyMs: number;
-  /** The newest measured load of this node. */
-  load: LoadReport | null;
-  /** Time at which corosync delivered the last heartbeat of each node. */
-  readonly heardMs: Map<number, number>;
-  /** The manager's memory while this node leads. */
-  readonly managerMemory: ManagerMemory;
-  lastRound: ManagerRound;
-  /** When the leader last looked between two rounds whether a decision about a lost node is due. */
-  nodesLookedMs: number;
-  compiled: CompiledRulesOf;
-  /** The load of each service, as last reported by the node that ran it. It is still needed when that node is lost. */
-  readonly serviceLoads: Map<string, ServiceLoad>;
-  /** The nodes that may run services, by the state at this commit index. See `awaitedNodes`. */
+
+  /** Written by shutdown/self-reset.ts. `due` is the reset that this node has to make, as found at `lookedMs`. */
+  readonly unstoppable: { lookedMs: number; due: SelfReset | null; isResetting: boolean };
+  /** Written by cluster-version.ts. Null unless all voters run a newer version than the log has recorded. */
+  upgrade: PendingUpgrade | null;
+  /** Written by members.ts. The nodes that may run services, by the state at this commit index. */
   holders: { readonly commitIndex: number; readonly nodeIds: ReadonlySet<number> };
-  /** The lease was not renewed in time. */
-  runningOut: boolean;
-  /** The log has said that the lease is about to end. */
-  nearEnd: boolean;
 }
 
 /** Every voter has announced at least this version, which the log has not recorded yet. */
@@ -194,33 +173,6 @@ export interface PendingUpgrade {
   readonly version: number;
   /** By this agent's clock. All nodes keep it, so that a change of leader does not restart the wait. */
   readonly sinceMs: number;
-}
-
-export interface SentHeartbeat {
-  readonly atMs: number;
-  readonly epoch: number;
-  /** The facts in it that the others should hear at once when they change. */
-  readonly facts: readonly (string | number | boolean | undefined)[];
-  /** The newest measured load at that time. */
-  readonly load: LoadReport | null;
-  /** It told of no lost node that has to be declared fenced. */
-  readonly awaitsNone: boolean;
-}
-
-/** The last time that the manager has decided. */
-export interface ManagerRound {
-  readonly atMs: number;
-  readonly commitIndex: number;
-  /** The reports of the members, if they led to no decision; otherwise null. See `manage`. */
-  readonly reports: string | null;
-}
-
-/** The rules in a form that placement can use, and the state that they were compiled from. */
-export interface CompiledRulesOf {
-  readonly state: ClusterState | null;
-  readonly key: string;
-  readonly rules: CompiledRules;
-  readonly order: readonly string[];
 }
 
 /** With `restart` only the agent ends, and services go on running. With the others, the machine goes down. */

@@ -13,8 +13,9 @@ import type { Heartbeat } from '../protocol/messages.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
-import type { ClusterPart, CompiledRulesOf, LocalNode, Turn } from './local-node.js';
+import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
+import type { CompiledRulesOf, Managing } from './memory.js';
 import { reportsNoDeviceVote } from './quorum-device/vote.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
@@ -34,16 +35,17 @@ const idleGapMs = 5_000;
 export function manage(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   if (!isSettledLeader(cluster.replica)) return;
-  const { lastRound } = cluster;
+  const manager: Managing = cluster.manager;
+  const { lastRound } = manager;
   const { commitIndex } = node.log.record;
   const sinceMs = nowMs - lastRound.atMs;
   const hasCommit = commitIndex !== lastRound.commitIndex;
-  if (sinceMs < roundGapOf(cluster, hasCommit)) return;
+  if (sinceMs < roundGapOf(manager, hasCommit)) return;
   const reports = reportsOf(cluster);
   const isSame = !hasCommit && reports !== null && reports === lastRound.reports;
   if (isSame && sinceMs < idleGapMs && !isFencingDue(turn)) return;
   const commands = decide(managerInput(node, cluster, nowMs));
-  cluster.lastRound = { atMs: nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
+  manager.lastRound = { atMs: nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
   if (commands.length === 0) return;
   const proposals = commands.map((command) => ({ command, origin: null }));
   propose(cluster.replica, proposals, turn, effects);
@@ -51,13 +53,14 @@ export function manage(turn: Turn): void {
 
 /** A decision about a lost node becomes due by time alone, and must not be late. It needs no look at placement. */
 function isFencingDue({ node, cluster, nowMs }: Turn): boolean {
-  if (nowMs - cluster.nodesLookedMs < roundGapOf(cluster, false) || awaitedNodes(node, cluster).length === 0)
+  const manager: Managing = cluster.manager;
+  if (nowMs - manager.nodesCheckedMs < roundGapOf(manager, false) || awaitedNodes(node, cluster).length === 0)
     return false;
-  cluster.nodesLookedMs = nowMs;
+  manager.nodesCheckedMs = nowMs;
   return decideNodes(managerInput(node, cluster, nowMs)).length > 0;
 }
 
-function roundGapOf({ compiled }: ClusterPart, hasCommit: boolean): number {
+function roundGapOf({ compiled }: Managing, hasCommit: boolean): number {
   return Math.max(hasCommit ? roundGapAfterCommitMs : roundGapMs, compiled.order.length * roundGapPerServiceMs);
 }
 
@@ -93,7 +96,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
       continue;
     }
     (roleOf(node, cluster, nodeId) === 'newcomer' ? newcomers : members).set(nodeId, heartbeat);
-    const ageMs = nowMs - (cluster.heardMs.get(nodeId) ?? 0);
+    const ageMs = nowMs - (cluster.heartbeats.heardMs.get(nodeId) ?? 0);
     const isDisregarded = heartbeat.stored?.epoch !== heartbeat.epoch || reportsNoDeviceVote(cluster, nodeId);
     for (const report of heartbeat.silences) {
       // Another machine had this node id before. The silence of the new one says nothing about what the old one granted.
@@ -104,21 +107,21 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
       silences.set(report.nodeId, reports);
     }
   }
-  const { managerMemory: memory } = cluster;
+  const { memory } = cluster.manager;
   if (memory.epoch !== (view?.epoch ?? 0)) forgetAll(memory, view?.epoch ?? 0, view?.baseIndex);
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
     usableVersion: usableVersion(cluster.replica, cluster.peers),
-    ...compiled(node, cluster),
+    ...compiled(node, cluster.manager),
     members,
     newcomers,
     unheard,
     silences,
     withdrawn: withdrawnFrom(cluster),
     loads: loadsOf(cluster.peers, nowMs),
-    serviceLoads: cluster.serviceLoads,
-    leaseMs: cluster.budget.leaseMs,
+    serviceLoads: cluster.heartbeats.serviceLoads,
+    leaseMs: cluster.times.budget.leaseMs,
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
     shotSilenceMs: requiredSilenceMs(node, cluster),
@@ -131,18 +134,18 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
  * Returns the compiled rules. They are compiled again only when rules, resources or nodes have changed. Compiling them
  * in every round costs the simulator 8 % of its time, with no rules and six resources.
  */
-function compiled({ log }: LocalNode, cluster: ClusterPart): Pick<CompiledRulesOf, 'rules' | 'order'> {
+function compiled({ log }: LocalNode, manager: Managing): Pick<CompiledRulesOf, 'rules' | 'order'> {
   const { committed } = log;
   const nodeNames = Object.values(committed.nodes).map((record) => record.name);
   const key = `${committed.configurationIndex} ${nodeNames.join(' ')}`;
-  if (cluster.compiled.state !== committed || cluster.compiled.key !== key) {
+  if (manager.compiled.state !== committed || manager.compiled.key !== key) {
     const rules = compileRules({
       rules: Object.values(committed.rules),
       groups: Object.values(committed.groups),
       services: Object.values(committed.services),
       nodeNames,
     });
-    cluster.compiled = { state: committed, key, rules, order: inOrder(committed) };
+    manager.compiled = { state: committed, key, rules, order: inOrder(committed) };
   }
-  return { rules: cluster.compiled.rules, order: cluster.compiled.order };
+  return { rules: manager.compiled.rules, order: manager.compiled.order };
 }

@@ -10,6 +10,7 @@ import { hasDevice } from '../state/electorate.js';
 import { hasCurrentView } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { reportOf } from './members.js';
+import type { Progress } from './memory.js';
 import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 
 /** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
@@ -17,7 +18,8 @@ export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
 export function noteProgress({ node, cluster, nowMs }: Turn): void {
-  const { replica, heardMs, progress } = cluster;
+  const { replica, heartbeats } = cluster;
+  const progress: Progress = cluster.progress;
   const { view, leadership } = replica;
   const { record } = node.log;
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
@@ -25,7 +27,7 @@ export function noteProgress({ node, cluster, nowMs }: Turn): void {
     hasCaughtUp(replica) && !awaitsDeviceView(cluster) && (isIdle || record.commitIndex !== progress.commitIndex);
   // A view shows nothing beyond the last heartbeat of its leader.
   if (isWorking && view?.epoch === record.enteredEpoch && reportOf(cluster, view.leaderId) !== null)
-    progress.atMs = Math.max(progress.atMs, heardMs.get(view.leaderId) ?? 0);
+    progress.atMs = Math.max(progress.atMs, heartbeats.heardMs.get(view.leaderId) ?? 0);
   progress.commitIndex = record.commitIndex;
   progress.stalledMs = nowMs - progress.atMs;
 }

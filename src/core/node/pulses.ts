@@ -36,6 +36,7 @@ import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
 import { list } from '../text.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
+import type { BadLinkWatch } from './memory.js';
 
 /**
  * Once a second, sends a pulse to every other node and considers whether this node should be in the ring.
@@ -73,13 +74,14 @@ function situation(
   reports: readonly LinkReport[],
   nowMs: number,
 ): RingSituation {
-  const { selfId, electorate, budget, lease } = cluster;
+  const { selfId, electorate, lease } = cluster;
+  const { budget, budgetInput } = cluster.times;
   return {
     selfId,
     connected: cluster.connected,
-    deliveredMs: Math.max(quorumValue(electorate, cluster.heardMs) ?? 0, cluster.connectedMs),
+    deliveredMs: Math.max(quorumValue(electorate, cluster.heartbeats.heardMs) ?? 0, cluster.connectedMs),
     settleMs: budget.rideThroughMs,
-    patienceMs: budget.rideThroughMs - (cluster.budgetInput.deviceSyncTimeoutMs ?? 0),
+    patienceMs: budget.rideThroughMs - (budgetInput.deviceSyncTimeoutMs ?? 0),
     electorate,
     leaseLeftMs: lease.deadlineMs - nowMs,
     handOverMs: node.options.pulseDisk === null ? 0 : forcedStopLeadMs(lease.leaseMs),
@@ -106,7 +108,9 @@ const hungAfterMs = 20_000;
 
 /** Returns what is known of the links now, this node's own report first. */
 export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
-  const { links, selfId, otherIds, lease, lrm, connected, aside, budget, heardMs, connectedMs, replica } = cluster;
+  const { links, selfId, otherIds, lease, lrm, connected, aside, connectedMs, replica } = cluster;
+  const { budget } = cluster.times;
+  const { heardMs } = cluster.heartbeats;
   // Corosync delivers heartbeats to their sender, too. Where a quorum device votes, perhaps nobody else is left.
   const stuckMs = connected ? nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) : 0;
   const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
@@ -228,12 +232,13 @@ const lastingMs = 8_000;
 
 /** Logs it once when links become bad, and once when all are good again. */
 function tellBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: number, effects: Effect[]): void {
-  const { badLinks: known, electorate } = cluster;
+  const { electorate } = cluster;
+  const known: BadLinkWatch = cluster.badLinks;
   const links = badLinks(reports);
   const present = links.length > 0;
   if (present !== known.present) Object.assign(known, { present, sinceMs: nowMs });
-  if (present === known.told || nowMs - known.sinceMs < lastingMs) return;
-  known.told = present;
+  if (present === known.logged || nowMs - known.sinceMs < lastingMs) return;
+  known.logged = present;
   if (!present) {
     notice(effects, 'cluster', 'info', 'all links between the nodes are good again');
     return;

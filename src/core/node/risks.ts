@@ -23,6 +23,7 @@ import { mayRun } from '../state/service-states.js';
 import { list } from '../text.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf } from './members.js';
+import type { RiskWatch } from './memory.js';
 
 /** Corosync also counts the vote of a node whose agent is too old to take part (§7). */
 function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart): number[] {
@@ -121,7 +122,7 @@ export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): 
   const isFailingOver = services.some((each) => each.state === 'recovery' && each.nodeId === selfId);
   const mayTake = (nodeId: number): boolean =>
     isFailingOver &&
-    cluster.lastHeartbeat.atMs - (shutdown.doneSinceMs ?? 0) < failoverMs &&
+    cluster.heartbeats.last.atMs - (shutdown.doneSinceMs ?? 0) < failoverMs &&
     reportOf(cluster, nodeId)?.lrm.canRun === true;
   const inNeed = others.filter((nodeId) => (holders.has(nodeId) || mayTake(nodeId)) && !isReleased(nodeId));
   if (inNeed.length === 0) return null;
@@ -174,11 +175,11 @@ const lastingMs = 120_000;
 
 /** Logs a risk that lasts, and at once what a shutdown waits for. */
 export function tellRisks({ node, cluster, nowMs, effects }: Turn): void {
-  const { risks } = cluster;
+  const risks: RiskWatch = cluster.risks;
   const text = textsOf(risksOf(node, cluster)).join('; ');
   if (text !== risks.text) Object.assign(risks, { text, sinceMs: nowMs });
   const isUrgent = text !== '' && whyItStays(node, cluster) !== null;
-  if (text === risks.told || (nowMs - risks.sinceMs < lastingMs && !isUrgent)) return;
-  risks.told = text;
+  if (text === risks.logged || (nowMs - risks.sinceMs < lastingMs && !isUrgent)) return;
+  risks.logged = text;
   if (text !== '') notice(effects, 'cluster', 'warn', text);
 }

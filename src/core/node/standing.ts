@@ -37,8 +37,8 @@ function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): bool
  * Do the others know this boot and its bound? If this node is lost, they wait for the registered bound. The lease of a
  * longer one could outlast that wait.
  */
-export function isBoundKnown({ log, options }: LocalNode, { selfId, boundMs }: ClusterPart): boolean {
-  return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= boundMs;
+export function isBoundKnown({ log, options }: LocalNode, { selfId, times }: ClusterPart): boolean {
+  return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= times.boundMs;
 }
 
 /** True if no view is heard of although the network is down here, or the others have a view and `isolated=keep` leaves the resources here (§2.6). */

@@ -27,7 +27,7 @@ import { untilReadingMs } from './fence-devices/power-off.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { isReleasedArmed, keptBreakMs } from './heartbeat-disk/grants.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
-import { heartbeatMs, isRepetition, onHeartbeat, sendHeartbeat } from './heartbeats.js';
+import { heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
@@ -63,7 +63,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   }
   const { hold, view, enteredMs } = cluster.replica;
   // Longer timeouts prolong both a stale vote and the time for a new ring, and the others wait for neither.
-  const gapMs = cluster.budget.rideThroughMs - 2 * cluster.lease.excessMs;
+  const gapMs = cluster.times.budget.rideThroughMs - 2 * cluster.lease.excessMs;
   expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, now.bootMs);
   if (event.type === 'tick') {
     const seq = attendLinks(node, cluster, now.bootMs, effects);
@@ -74,7 +74,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   const isRepeated = isRepetition(cluster, event, now.bootMs);
   onEvent(newTurn(node, cluster, now, effects), event);
   // Such a heartbeat only extends leases. The next turn does that in time, with everything else that has become due.
-  if (isRepeated && effects.length === 0 && !cluster.heartbeatDue) return effects;
+  if (isRepeated && effects.length === 0 && !cluster.heartbeats.isDue) return effects;
   if (changesMembership.has(event.type)) {
     settleReach(node.membership);
     syncPeers(node, cluster, now.bootMs);
@@ -84,7 +84,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   afterEvent(turn);
   if (event.type === 'tick') tellRisks(turn);
   const isQuiet = event.type === 'tick' || event.type === 'outcome';
-  if (!isQuiet || cluster.heartbeatDue || !effects.every(isRoutine)) cluster.busyMs = now.bootMs;
+  if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = now.bootMs;
   return effects;
 }
 
@@ -113,13 +113,13 @@ const calmAfterMs = 400;
  * This saves an idle node most of its work. What becomes due by time alone, such as a monitor, is at most a second late.
  */
 function isCalm(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { replica, lastHeartbeat, lease } = cluster;
+  const { replica, heartbeats, lease } = cluster;
   return (
-    nowMs - lastHeartbeat.atMs < heartbeatMs &&
+    nowMs - heartbeats.last.atMs < heartbeatMs &&
     nowMs - cluster.busyMs > calmAfterMs &&
     // During a view change, each step of it becomes due by time.
     replica.view?.epoch === node.log.record.enteredEpoch &&
-    lastHeartbeat.awaitsNone &&
+    heartbeats.last.awaitsNone &&
     isHeld(lease, nowMs) &&
     node.shutdown === null &&
     node.end === null &&
@@ -138,7 +138,7 @@ export function nextTickMs(node: LocalNode, nowMs: number): number {
   const { cluster } = node;
   if (cluster === null) return busyTickMs;
   if (!isCalm(node, cluster, nowMs)) return Math.min(busyTickMs, untilReadingMs(cluster.power, nowMs));
-  const heartbeatDueMs = cluster.lastHeartbeat.atMs + heartbeatMs - nowMs;
+  const heartbeatDueMs = cluster.heartbeats.last.atMs + heartbeatMs - nowMs;
   const pulseDueMs = Math.max(0, cluster.links.sentMs + pulseMs - nowMs);
   const [first, second] = [Math.min(heartbeatDueMs, pulseDueMs), Math.max(heartbeatDueMs, pulseDueMs)];
   return second - first <= busyTickMs ? second : first;
@@ -177,7 +177,7 @@ export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects
     cluster,
     effects,
     configured: cluster.configured,
-    rideThroughMs: cluster.budget.rideThroughMs,
+    rideThroughMs: cluster.times.budget.rideThroughMs,
     participants: participants(cluster.replica, cluster.peers),
     quorate: isQuorate(node.membership),
     vote: ringVoteOf(node.membership),
@@ -239,7 +239,7 @@ function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-p
       onLocalRequest(turn, event);
       break;
     case 'load':
-      cluster.load = event.load;
+      onReport(cluster.heartbeats, event.load);
       break;
     case 'end':
       onEnd(turn);

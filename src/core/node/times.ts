@@ -10,6 +10,7 @@ import { isLive } from '../log/membership.js';
 import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { ClusterPart, Configuration, NodeOptions, Turn } from './local-node.js';
+import type { Times } from './memory.js';
 import { linkReports } from './pulses.js';
 
 /** Returns the timeouts of the quorum device; 0 without one. The defaults are those of corosync. */
@@ -36,11 +37,11 @@ export function budgetInputOf(
 }
 
 /** Derives the budget again, and logs what has become wrong with it. */
-export function setBudget(cluster: ClusterPart, input: BudgetInput, effects: Effect[]): void {
-  const before = textsOf(cluster.budget.problems);
-  cluster.budgetInput = input;
-  cluster.budget = deriveBudget(input);
-  const { problems } = cluster.budget;
+export function setBudget(times: Times, input: BudgetInput, effects: Effect[]): void {
+  const before = textsOf(times.budget.problems);
+  times.budgetInput = input;
+  times.budget = deriveBudget(input);
+  const { problems } = times.budget;
   for (const { text } of problems) if (!before.includes(text)) notice(effects, 'cluster', 'warn', text);
   if (before.length > 0 && problems.length === 0) {
     notice(effects, 'cluster', 'info', 'the times of corosync fit the configured fence bound again');
@@ -61,17 +62,19 @@ export function setBudget(cluster: ClusterPart, input: BudgetInput, effects: Eff
 export function followTimes(turn: Turn): void {
   watchPulses(turn);
   const { node, cluster, nowMs } = turn;
-  const { budget, lease, replica, selfId } = cluster;
+  const { lease, replica, selfId } = cluster;
+  const times: Times = cluster.times;
+  const { budget } = times;
   const leaseOf = (boundMs: number): number => boundMs - afterLeaseMs(budget.effectiveMs);
   const registeredMs = registeredBoundMs(node.log, selfId, node.options.bootId);
   // Outside a view, the log may be an old one of an earlier agent.
-  const isRegistered = replica.view !== null && registeredMs === cluster.boundMs;
-  if (isRegistered && lease.deadlineMs - nowMs <= leaseOf(budget.fenceBoundMs)) cluster.boundMs = budget.fenceBoundMs;
-  lease.leaseMs = leaseOf(Math.min(budget.fenceBoundMs, cluster.boundMs, registeredMs ?? cluster.boundMs));
+  const isRegistered = replica.view !== null && registeredMs === times.boundMs;
+  if (isRegistered && lease.deadlineMs - nowMs <= leaseOf(budget.fenceBoundMs)) times.boundMs = budget.fenceBoundMs;
+  lease.leaseMs = leaseOf(Math.min(budget.fenceBoundMs, times.boundMs, registeredMs ?? times.boundMs));
 }
 
 /** The longest time for which a lease of this node can last from now on. */
-export function longestLeaseMs({ boundMs, budget }: ClusterPart): number {
+export function longestLeaseMs({ times: { boundMs, budget } }: ClusterPart): number {
   return boundMs - afterLeaseMs(budget.effectiveMs);
 }
 
@@ -86,7 +89,8 @@ const freeAfterMs = 60_000;
  * they tell each other which links are bad.
  */
 function watchPulses({ node, cluster, nowMs, effects }: Turn): void {
-  const { pulseWatch: watch, peers, selfId } = cluster;
+  const { times, peers, selfId } = cluster;
+  const watch = times.pulseWatch;
   if (nowMs - watch.lookedMs < lookMs) return;
   watch.lookedMs = nowMs;
   const hears = (nodeId: number): boolean => {
@@ -97,9 +101,9 @@ function watchPulses({ node, cluster, nowMs, effects }: Turn): void {
     ({ nodeId, missing }) =>
       hears(nodeId) && missing.some((link) => link.pulses >= countedPulses && hears(link.nodeId)),
   );
-  const { lacksPulses = false } = cluster.budgetInput;
+  const { lacksPulses = false } = times.budgetInput;
   if (areBlocked === lacksPulses) watch.sinceMs = nowMs;
   if (nowMs - watch.sinceMs < (lacksPulses ? freeAfterMs : blockedAfterMs)) return;
   watch.sinceMs = nowMs;
-  setBudget(cluster, budgetInputOf(node.options, cluster.configuration, areBlocked), effects);
+  setBudget(times, budgetInputOf(node.options, cluster.configuration, areBlocked), effects);
 }

@@ -334,7 +334,8 @@ const changes = {
 function inputOf(leader: SimNode | null): ManagerInput | null {
   const agent = leader?.agent?.node;
   if (leader === null || !agent?.cluster) return null;
-  return managerInput(agent, { ...agent.cluster, managerMemory: newManagerMemory() }, leader.clock.bootMs());
+  const manager = { ...agent.cluster.manager, memory: newManagerMemory() };
+  return managerInput(agent, { ...agent.cluster, manager }, leader.clock.bootMs());
 }
 
 function cutOffNow({ agent, clock }: SimNode): CutOff | null {

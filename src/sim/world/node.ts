@@ -575,7 +575,7 @@ export class SimNode implements Machine {
     invariants.committed(this, before, log.record, log.committed);
     // The agent is in the middle of an event, and enters the view in it.
     if (before.viewEpoch !== log.record.viewEpoch) timeline.after(0, onView);
-    this.longestBoundMs = Math.max(this.longestBoundMs, cluster?.boundMs ?? 0);
+    this.longestBoundMs = Math.max(this.longestBoundMs, cluster?.times.boundMs ?? 0);
     const doomed = cluster !== null && log.committed.nodes[this.nodeId]?.fencedBootIds.includes(options.bootId);
     if (!doomed || options.bootId !== this.bootId) return;
     invariants.exercised.add('fenced-goes-on');

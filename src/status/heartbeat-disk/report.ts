@@ -55,7 +55,7 @@ const writesInRenewal = 5;
 /** Returns the times that depend on the pulse disk; none if this node has no disk. */
 export function pulseDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (options.pulseDisk === null) return [];
-  const { leaseMs } = cluster.budget;
+  const { leaseMs } = cluster.times.budget;
   const slowestWrite = {
     name: 'longest write to the disk',
     valueMs: Math.round((leaseMs - heartbeatMs) / writesInRenewal),

@@ -13,7 +13,8 @@ import { list } from '../../core/text.js';
 import type { NodePulseDisk, PulseDiskStatus } from '../report.js';
 
 /** The part of the cluster that knows the reports of all nodes. */
-export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 'selfId' | 'load'> {
+export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 'selfId'> {
+  readonly heartbeats: Pick<ClusterPart['heartbeats'], 'report'>;
   readonly configuration: Pick<Configuration, 'witnessIds'>;
   readonly disk: Pick<DiskLinks, 'slots' | 'hearing'>;
   /** `disk.hearing` is as of the last pulse. */
@@ -46,9 +47,9 @@ export function diskUsers(cluster: Reporters): number[] {
 }
 
 /** Returns null if the agent is not heard over the network now. */
-export function loadOf({ peers, selfId, load, links }: Reporters, nodeId: number): LoadReport | null {
+export function loadOf({ peers, selfId, heartbeats, links }: Reporters, nodeId: number): LoadReport | null {
   // The last report of this node may not have come back to it.
-  if (nodeId === selfId) return load;
+  if (nodeId === selfId) return heartbeats.report;
   const peer = peers.get(nodeId);
   return peer !== undefined && isLive(peer, selfId, links.sentMs) ? peer.load : null;
 }
@@ -64,7 +65,7 @@ function claimOf(cluster: Reporters, nodeId: number, usualId: string | undefined
   const known = { nodeId, node: nodeName(cluster.electorate, nodeId), hearing: hearingOf(cluster, nodeId) };
   if (load === null && cluster.disk.hearing.heardIds.includes(nodeId)) {
     // Without a network it has no report, but it writes to the disk that this node reads.
-    const { path = null, id = null } = cluster.load?.storage?.pulseDisk ?? {};
+    const { path = null, id = null } = cluster.heartbeats.report?.storage?.pulseDisk ?? {};
     return { ...known, state: 'ok', path, id, tookMs: null, problem: null };
   }
   const { path = null, id = null, tookMs = null, problem = null } = load?.storage?.pulseDisk ?? {};

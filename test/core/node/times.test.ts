@@ -34,7 +34,7 @@ function boundsOf({ state }: World): number[] {
 }
 
 function problemsOf(node: SimNode): readonly string[] {
-  return textsOf(node.agent?.node.cluster?.budget.problems ?? []);
+  return textsOf(node.agent?.node.cluster?.times.budget.problems ?? []);
 }
 
 // budget.test.ts has more sizes.
@@ -117,7 +117,7 @@ t.test('a lease stays within the bound that the others know, however quickly the
   const known = () => world.state.nodes[host.nodeId]?.fenceBoundMs;
   const own = () => {
     const part = host.agent?.node.cluster;
-    return { told: part?.boundMs, leaseMs: part?.lease.leaseMs };
+    return { told: part?.times.boundMs, leaseMs: part?.lease.leaseMs };
   };
   world.setNetworkOptions({ blocksPulses: true });
   await world.runFor(30_000);

@@ -94,7 +94,7 @@ function distrust(turn: Turn): void {
   for (const { device, atMs, problem, misreadings } of deviceChecks.done.values()) {
     const present = fenceDevices[device.id];
     // A node that has just lost its power counts as present until corosync has missed it.
-    const wasHeard = (cluster.heardMs.get(device.nodeId) ?? 0) > atMs + heardAfterMs;
+    const wasHeard = (cluster.heartbeats.heardMs.get(device.nodeId) ?? 0) > atMs + heardAfterMs;
     if (misreadings < certainFailures || !wasHeard || present?.machine == null || !isSameWay(device, present)) continue;
     const command = { type: 'fence-device-judged', ids: [device.id], machine: null, problem: `it ${problem}` } as const;
     propose(replica, [{ command, origin: null }], turn, effects);

@@ -10,8 +10,8 @@ const gapMs = 2_500;
 /** After a power outage of the whole cluster, some servers take this much longer to boot than others. */
 const bootSpreadMs = 300_000;
 
-function networkMs({ heardMs, links }: ClusterPart, nodeId: number): number {
-  return Math.max(heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+function networkMs({ heartbeats, links }: ClusterPart, nodeId: number): number {
+  return Math.max(heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
 }
 
 /**
@@ -82,6 +82,6 @@ function configuredSilenceMs({ log }: LocalNode): number {
 }
 
 /** Where pulses are blocked, a healthy node is silent while corosync forms its ring, which may outlast `fence-silence`. */
-function ringAllowanceMs(node: LocalNode, { budget, budgetInput }: ClusterPart): number {
+function ringAllowanceMs(node: LocalNode, { times: { budget, budgetInput } }: ClusterPart): number {
   return budgetInput.lacksPulses === true ? Math.max(0, budget.rideThroughMs - configuredSilenceMs(node)) : 0;
 }

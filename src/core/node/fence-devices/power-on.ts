@@ -74,10 +74,10 @@ export function continuePowerOns(turn: Turn): void {
  * the survivor, and a validation fails unless a view has seen its node off.
  */
 function viewWaitMs({ node, cluster }: Turn, { testedLevel }: PowerCycle): number {
-  const { electorate, budget } = cluster;
+  const { electorate, times } = cluster;
   const needsView = testedLevel === null ? awaitsDeviceView(cluster) : hasDevice(electorate);
   const isViewComing = needsView && !isInquorate(node.membership);
-  return isViewComing ? 2 * budget.rideThroughMs + deviceTimeoutMs(electorate) : 0;
+  return isViewComing ? 2 * times.budget.rideThroughMs + deviceTimeoutMs(electorate) : 0;
 }
 
 /** Returns the power cycles by node id. A stalled node may have stored entries without learning that they were committed. */

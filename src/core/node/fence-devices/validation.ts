@@ -131,7 +131,7 @@ class Validation {
   /** Corosync may need some seconds to miss a node that was powered off as well. */
   #areOthersHeard(): boolean {
     const { cluster, nowMs } = this.#turn;
-    const isHeard = (nodeId: number): boolean => nowMs - (cluster.heardMs.get(nodeId) ?? 0) < freshMs;
+    const isHeard = (nodeId: number): boolean => nowMs - (cluster.heartbeats.heardMs.get(nodeId) ?? 0) < freshMs;
     return memberIds(this.#turn.cluster).every((nodeId) => nodeId === this.#record.nodeId || isHeard(nodeId));
   }
 

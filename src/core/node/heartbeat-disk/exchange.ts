@@ -117,11 +117,11 @@ const networkSilentMs = 5_000;
  * Returns for how long no other node was heard over the network, if some are heard over the disk now; null if one of the two
  * is not so.
  */
-export function withoutNetworkMs({ disk, links, heardMs, otherIds }: ClusterPart, nowMs: number): number | null {
+export function withoutNetworkMs({ disk, links, heartbeats, otherIds }: ClusterPart, nowMs: number): number | null {
   if (![...disk.slots.values()].some((slot) => isFresh(slot, nowMs))) return null;
   const lastMs = Math.max(
     links.startedMs,
-    ...otherIds.map((id) => Math.max(heardMs.get(id) ?? 0, links.heard.get(id)?.atMs ?? 0)),
+    ...otherIds.map((id) => Math.max(heartbeats.heardMs.get(id) ?? 0, links.heard.get(id)?.atMs ?? 0)),
   );
   return nowMs - lastMs < networkSilentMs ? null : nowMs - lastMs;
 }
@@ -133,7 +133,7 @@ const lastPulsesMs = 5_000;
  * True if the agent of a node is certain to live although corosync does not reach it: its pulses go on, over the network or
  * over the disk.
  */
-export function livesOutside({ disk, links, heardMs }: ClusterPart, nodeId: number, nowMs: number): boolean {
+export function livesOutside({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
   const pulseMs = Math.max(disk.slots.get(nodeId)?.atMs ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
-  return nowMs - pulseMs < slotLifeMs && pulseMs - (heardMs.get(nodeId) ?? 0) > lastPulsesMs;
+  return nowMs - pulseMs < slotLifeMs && pulseMs - (heartbeats.heardMs.get(nodeId) ?? 0) > lastPulsesMs;
 }

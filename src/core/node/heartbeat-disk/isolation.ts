@@ -95,27 +95,27 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     return;
   }
   if (isolation.phase === 'stopping') {
-    const mayBeTarget = lrm.incoming.length > 0 || !cluster.hasKnownAll;
+    const mayBeTarget = lrm.incoming.length > 0 || !cluster.acting.hasKnownAll;
     if (!isolation.areMovesOver && mayBeTarget && isolation.others?.mayArrive === false) {
       isolation.areMovesOver = true;
       lookForAll(lrm);
     }
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
-    const text = cluster.hasKnownAll
+    const text = cluster.acting.hasKnownAll
       ? 'nothing runs here any more: the others may start what ran here, and this node need not be reset'
       : 'all resources that this agent knows have stopped: this node self-fences unless the leader confirms that there are no others';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
   // It may have been armed again meanwhile.
-  if (isolation.phase === 'withdrawn' && isEnforced(watchdog) && cluster.hasKnownAll)
+  if (isolation.phase === 'withdrawn' && isEnforced(watchdog) && cluster.acting.hasKnownAll)
     releaseWatchdog(watchdog, effects);
 }
 
 /** True if none of the resources in this node's log runs here, and none may arrive. */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
-  const { lrm, hasKnownAll, isolation } = cluster;
-  if (!(hasKnownAll || isolation.areMovesOver)) return false;
+  const { lrm, acting, isolation } = cluster;
+  if (!(acting.hasKnownAll || isolation.areMovesOver)) return false;
   return hasLooked(node, cluster) && allStopped(lrm, isolation.areMovesOver);
 }
 
@@ -174,10 +174,14 @@ export function forcedStopMs(cluster: ClusterPart): number | null {
 }
 
 /** Returns what this node says about itself on the disk. */
-export function withdrawal(node: LocalNode, { isolation, hasKnownAll }: ClusterPart): DiskPulse['withdrawn'] {
+export function withdrawal(node: LocalNode, { isolation, acting }: ClusterPart): DiskPulse['withdrawn'] {
   const { phase, others } = isolation;
   if (phase !== 'withdrawn' || others === null) return null;
-  return { epoch: others.epoch, commitIndex: node.log.record.commitIndex, ...(!hasKnownAll && { isArmed: true }) };
+  return {
+    epoch: others.epoch,
+    commitIndex: node.log.record.commitIndex,
+    ...(!acting.hasKnownAll && { isArmed: true }),
+  };
 }
 
 /** Returns the boots that have withdrawn from the present view of this node. */

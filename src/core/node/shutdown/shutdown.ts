@@ -192,7 +192,7 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const stays = stayedMs < longestStayMs && isNeeded(node, cluster);
   const gone = stopped && (alone || isUnheard || (isKnown && !stays));
   // A restarted agent that has handed over will never know more, see heartbeat-disk/isolation.ts.
-  const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.hasKnownAll;
+  const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll;
   if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, nowMs)) return;
   shutdown.prepared = true;
   const doubt = isUnsure ? 'this agent may not know all resources' : 'a service cannot be stopped';
@@ -217,7 +217,7 @@ function finish({ watchdog }: ClusterPart, doubt: string | null, effects: Effect
  */
 export function runsNothing(node: LocalNode): boolean {
   const { cluster } = node;
-  if (cluster === null || !cluster.hasKnownAll || !hasLooked(node, cluster)) return false;
+  if (cluster === null || !cluster.acting.hasKnownAll || !hasLooked(node, cluster)) return false;
   return allStopped(cluster.lrm, cluster.isolation.areMovesOver);
 }
 

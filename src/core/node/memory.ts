@@ -1,0 +1,173 @@
+/**
+ * The in-memory state of the parts in this directory. Each group has one owner, which its comment names. None of it survives a
+ * restart of the agent.
+ *
+ * The groups are not declared in their owners' files because `ClusterPart` refers to them and the owners refer to `ClusterPart`,
+ * which would be an import cycle.
+ */
+
+import { type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
+import type { Standing } from '../lrm/standing.js';
+import { type ManagerMemory, newManagerMemory } from '../manager/round.js';
+import type { CompiledRules } from '../placement/rules.js';
+import type { LoadReport } from '../protocol/messages.js';
+import type { ClusterState } from '../state/cluster-state.js';
+import type { ServiceLoad } from '../state/load.js';
+
+/** Owned by heartbeats.ts. */
+export interface Heartbeats {
+  last: SentHeartbeat;
+  /** Something has changed that the other nodes should learn at once. */
+  isDue: boolean;
+  /** The newest report of this node; null until the agent has made one. */
+  report: LoadReport | null;
+  /** When corosync delivered the last heartbeat of each node. */
+  readonly heardMs: Map<number, number>;
+  /** The load of each service, as last reported by the node that ran it. It is still needed when that node is lost. */
+  readonly serviceLoads: Map<string, ServiceLoad>;
+}
+
+export interface SentHeartbeat {
+  readonly atMs: number;
+  readonly epoch: number;
+  /** The facts in it that the other nodes should learn at once when they change. */
+  readonly facts: readonly (string | number | boolean | undefined)[];
+  /** The newest report at that time. */
+  readonly report: LoadReport | null;
+  /** It listed no lost node that has to be declared fenced. */
+  readonly awaitsNone: boolean;
+}
+
+export function newHeartbeats(): Heartbeats {
+  return {
+    last: { atMs: 0, epoch: 0, facts: [], report: null, awaitsNone: false },
+    isDue: true,
+    report: null,
+    heardMs: new Map(),
+    serviceLoads: new Map(),
+  };
+}
+
+/** Owned by times.ts. */
+export interface Times {
+  budgetInput: BudgetInput;
+  /** Always derived from `budgetInput`. */
+  budget: Budget;
+  /** The fence bound that this node announces. It follows the budget as `followTimes` allows. */
+  boundMs: number;
+  /** When this node last checked whether pulses are blocked, and since when the answer differs from `budgetInput`. */
+  readonly pulseWatch: { lookedMs: number; sinceMs: number };
+}
+
+export function newTimes(budgetInput: BudgetInput, startedMs: number): Times {
+  const budget = deriveBudget(budgetInput);
+  return {
+    budgetInput,
+    // `setBudget` logs only problems that are new, and has to log the first ones too.
+    budget: { ...budget, problems: [] },
+    boundMs: budget.fenceBoundMs,
+    pulseWatch: { lookedMs: startedMs, sinceMs: startedMs },
+  };
+}
+
+/** Owned by manager-turn.ts. */
+export interface Managing {
+  /** What the manager keeps between its rounds while this node leads. */
+  readonly memory: ManagerMemory;
+  lastRound: ManagerRound;
+  /** When the leader last checked between two rounds whether a decision about a lost node is due. */
+  nodesCheckedMs: number;
+  compiled: CompiledRulesOf;
+}
+
+export interface ManagerRound {
+  readonly atMs: number;
+  readonly commitIndex: number;
+  /** The reports of the members, if they led to no decision; otherwise null. See `manage`. */
+  readonly reports: string | null;
+}
+
+/** The rules in a form that placement can use, and the state that they were compiled from. */
+export interface CompiledRulesOf {
+  readonly state: ClusterState | null;
+  readonly key: string;
+  readonly rules: CompiledRules;
+  readonly order: readonly string[];
+}
+
+export function newManaging(): Managing {
+  return {
+    memory: newManagerMemory(),
+    lastRound: { atMs: 0, commitIndex: 0, reports: null },
+    nodesCheckedMs: 0,
+    compiled: { state: null, key: '', rules: { bundles: new Map(), dropped: [], warnings: [] }, order: [] },
+  };
+}
+
+/** Owned by `act` in acting.ts. */
+export interface Acting {
+  /** What this node may do with its resources, see standing.ts. */
+  standing: Standing;
+  /**
+   * This agent has at least once known everything that was committed. Before that, it cannot know which services an earlier agent
+   * was given.
+   */
+  hasKnownAll: boolean;
+  /** When this node was last in a view; the start of the agent if it has not been. */
+  inViewMs: number;
+}
+
+export function newActing(startedMs: number): Acting {
+  return { standing: 'detached', hasKnownAll: false, inViewMs: startedMs };
+}
+
+/** Owned by `watchLease` in acting.ts. */
+export interface LeaseWatch {
+  /** The lease was not renewed in time. */
+  isRunningOut: boolean;
+  /** The agent has logged that the lease is about to expire. Implies `isRunningOut`. */
+  isNearEnd: boolean;
+}
+
+export function newLeaseWatch(): LeaseWatch {
+  return { isRunningOut: false, isNearEnd: false };
+}
+
+/** Owned by progress.ts. */
+export interface Progress {
+  /** When the cluster was last seen to be able to commit. */
+  atMs: number;
+  /** The age of `atMs`, and the commit index, at the last `noteProgress`. */
+  stalledMs: number;
+  commitIndex: number;
+}
+
+export function newProgress(startedMs: number): Progress {
+  return { atMs: startedMs, stalledMs: 0, commitIndex: 0 };
+}
+
+/** Owned by pulses.ts. */
+export interface BadLinkWatch {
+  /** Whether any link is bad, and since when that has been so. */
+  present: boolean;
+  sinceMs: number;
+  /** The value of `present` that was logged last. */
+  logged: boolean;
+}
+
+export function newBadLinkWatch(): BadLinkWatch {
+  return { present: false, sinceMs: 0, logged: false };
+}
+
+/** Owned by risks.ts. */
+export interface RiskWatch {
+  /** What `risksOf` returns, and since when. */
+  text: string;
+  sinceMs: number;
+  /** The value of `text` that was logged last. */
+  logged: string;
+}
+
+export function newRiskWatch(startedMs: number): RiskWatch {
+  return { text: '', sinceMs: startedMs, logged: '' };
+}
