@@ -98,7 +98,7 @@ export class WatchdogCommands {
   look(): void {
     const { cluster } = this.#node;
     if (cluster?.watchdog.state !== 'armed' || this.#watchdog.stats().state !== 'gone') return;
-    const limitS = cluster.budget.effectiveMs / 1_000;
+    const limitS = cluster.times.budget.effectiveMs / 1_000;
     const detail = `its watchdog accepts no pets, and has not reset it within ${limitS} s`;
     this.#listener.event({ type: 'watchdog', event: { type: 'gone', detail } });
   }
@@ -107,8 +107,8 @@ export class WatchdogCommands {
   async handOver(nowMs: number): Promise<void> {
     const { cluster } = this.#node;
     if (cluster === null || this.#watchdog.stats().state !== 'armed') return;
-    const { budget, budgetInput, lease } = cluster;
-    const timeoutS = handOverS(budgetInput, budget, lease.deadlineMs - nowMs);
+    const { budget, budgetInput } = cluster.times;
+    const timeoutS = handOverS(budgetInput, budget, cluster.lease.deadlineMs - nowMs);
     const attempt = async (seconds: number): Promise<void> => {
       if (seconds > budget.timeoutS) await this.#watchdog.handOver(seconds);
     };
@@ -165,7 +165,7 @@ export class WatchdogCommands {
   async #arm(leaseDeadlineMs: number): Promise<void> {
     const { cluster } = this.#node;
     if (cluster === null) throw new AssertionError('the watchdog is to be armed before the cluster is known');
-    const { timeoutS, petIntervalMs } = cluster.budget;
+    const { timeoutS, petIntervalMs } = cluster.times.budget;
     try {
       await this.#watchdog.arm({ timeoutS, petIntervalMs, leaseDeadlineMs, leaseMs: this.#leaseMs() });
     } catch (error) {

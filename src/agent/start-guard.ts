@@ -59,7 +59,7 @@ function verdicts(node: LocalNode): (service: ServiceRecord) => StartRuling['ver
   const { cluster, options, shutdown } = node;
   // Such a node may tell the others that it runs nothing, and never learn where its resources went.
   const isDown = isEnding(node) && shutdown?.kind !== 'restart';
-  const isGivingUp = cluster !== null && (isDown || rightsOf[cluster.standing].stopsAll);
+  const isGivingUp = cluster !== null && (isDown || rightsOf[cluster.acting.standing].stopsAll);
   return (service) => {
     const local = cluster?.lrm.services.get(service.sid);
     const operation = cluster && operationOn(cluster.lrm, service.sid);

@@ -159,7 +159,7 @@ export async function findPanic({ root }: Machine, lastSeenMs: number | null): P
  */
 export function peersEvidence({ cluster, log, options }: LocalNode, bootId: string): readonly Evidence[] | null {
   const own = cluster === null ? undefined : log.committed.nodes[cluster.selfId];
-  if (own === undefined || cluster?.hasKnownAll !== true || own.bootId !== options.bootId) return null;
+  if (own === undefined || cluster?.acting.hasKnownAll !== true || own.bootId !== options.bootId) return null;
   let said: string[] = [];
   for (const { command, wallMs, index } of log.record.entries) {
     if (index > log.record.commitIndex || !('nodeId' in command) || command.nodeId !== cluster.selfId) continue;

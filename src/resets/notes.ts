@@ -141,7 +141,7 @@ export class NotesWriter {
       aliveMs,
       armed,
       parked: this.#options.keeper()?.state === 'parked',
-      fenceBoundMs: node.cluster?.boundMs ?? node.options.fenceBoundMs,
+      fenceBoundMs: node.cluster?.times.boundMs ?? node.options.fenceBoundMs,
       trouble: armed ? this.#trouble(aliveMs) : null,
       ...this.#selfResets(aliveMs),
       ended: null,
@@ -182,7 +182,7 @@ export class NotesWriter {
     const { due } = cluster.unstoppable;
     if (due !== null)
       return this.#due(nowMs, 'self-fenced', `it could not stop ${due.sid}, which another node can run`);
-    if (agent.failed === null && !cluster.runningOut) return null;
+    if (agent.failed === null && !cluster.leaseWatch.isRunningOut) return null;
     const leftMs = Math.round(cluster.lease.deadlineMs - this.#options.clock.bootMs());
     return this.#due(Math.max(0, nowMs + leftMs), 'self-fenced', this.#whyNotRenewed(cluster));
   }
@@ -198,7 +198,7 @@ export class NotesWriter {
       return membership.quorum?.members.length === 1
         ? 'it had no quorum, and reached no other node'
         : 'it had no quorum';
-    const heardMs = cluster.heardMs.get(cluster.selfId) ?? 0;
+    const heardMs = cluster.heartbeats.heardMs.get(cluster.selfId) ?? 0;
     if (clock.bootMs() - heardMs >= silentMs) return 'corosync had stopped delivering messages';
     return 'too few other nodes answered its heartbeats';
   }
