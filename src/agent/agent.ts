@@ -2,21 +2,14 @@ import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js
 import { whyTooNew } from '../core/log/compatibility.js';
 import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
-import { deviceProblems } from '../core/node/fence-devices/checks.js';
-import {
-  type ClusterPart,
-  type LocalNode,
-  type NodeEvent,
-  type NodeOptions,
-  newNode,
-} from '../core/node/local-node.js';
+import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
 import type { Effect, Notice } from '../core/protocol/effects.js';
-import type { Entry, LoadReport, Message, SharedStorage } from '../core/protocol/messages.js';
+import type { Entry, Message, NodeReport, SharedStorage } from '../core/protocol/messages.js';
 import { newRequestId, userOf } from '../core/protocol/origin.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -35,7 +28,6 @@ import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
 import type { Watchdog } from '../ports/watchdog.js';
 import { EventCounts } from '../status/event-counts.js';
-import { storageReport } from '../status/heartbeat-disk/report.js';
 import { LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
@@ -45,6 +37,7 @@ import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { SupplyWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { EventHistory } from './history.js';
+import { NodeReporter } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
 import { describe, flat } from './sentences.js';
@@ -93,8 +86,6 @@ const maxSubscribers = 64;
 
 /** If a command is older than this, its log line says how old it is. */
 const oldNewsS = 5;
-/** Interval at which this node reports its load. */
-const loadIntervalMs = 10_000;
 
 /**
  * The agent of one node: the loop around the core. Every event, from corosync, a disk, a driver, the watchdog, a client
@@ -119,10 +110,8 @@ export class Agent {
   readonly #startRulings: StartRulings | undefined;
   readonly #history = new EventHistory();
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
-  #lastLoadMs = Number.NEGATIVE_INFINITY;
+  readonly #reporter: NodeReporter;
   #revision = 0;
-  /** What was committed when the load was last measured. */
-  #measuredIndex: number;
   #connected = false;
   #waitingFor: string | null = null;
   /**
@@ -146,7 +135,6 @@ export class Agent {
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
     this.node = newNode(options, record);
-    this.#measuredIndex = record.commitIndex;
     this.#onFailure = onFailure;
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     this.checks = new Checks(ports.drivers, (command) => this.request(command));
@@ -159,6 +147,7 @@ export class Agent {
       warn: (sid, text) => ports.log.warn({ sid }, text),
     });
     this.supplies = new SupplyWatch(ports);
+    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies);
     replay(record, (entry, result, state) => {
       if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
     });
@@ -323,7 +312,7 @@ export class Agent {
   }
 
   #tick(): void {
-    this.#reportLoad();
+    this.#publish(this.#reporter.periodic());
     this.#watchdogCommands?.look();
     const { cluster, log } = this.node;
     // A witness has neither the storage nor the networks of the resources.
@@ -336,7 +325,7 @@ export class Agent {
         peers: cluster.peers,
         isBehind: !cluster.acting.hasKnownAll,
       }));
-      this.#reportChanges(cluster.heartbeats.report);
+      this.#publish(this.#reporter.afterHealthChange());
     }
     this.dispatch({ type: 'tick' });
     this.forecast.goOn(this.node, this.#ports.clock.bootMs());
@@ -349,38 +338,8 @@ export class Agent {
     this.#cancelTick = this.#ports.clock.after(atMs - nowMs, () => this.#tick());
   }
 
-  /** Repeats the last load report with the current state of storage and networks, if that has changed. */
-  #reportChanges(last: LoadReport | null): void {
-    const nowMs = this.#ports.clock.bootMs();
-    if (last === null || !this.supplies.hasChanged(nowMs)) return;
-    this.dispatch({ type: 'load', load: { ...last, ...this.supplies.report(nowMs) } });
-  }
-
-  /** Measures the load of this node if that is due. A failure does no harm: loads only help placement. */
-  #reportLoad(): void {
-    const { loads, clock, log } = this.#ports;
-    const { cluster } = this.node;
-    const nowMs = clock.bootMs();
-    if (loads === null || cluster === null || nowMs - this.#lastLoadMs < loadIntervalMs) return;
-    let load: LoadReport | null;
-    try {
-      load = loadReport(loads, this.checks, this.node, cluster, this.#measuredIndex);
-    } catch (error) {
-      this.#lastLoadMs = nowMs;
-      const text = `the load of this node cannot be measured: trying again in ${loadIntervalMs / 1_000} s`;
-      log.warn({ err: error }, text);
-      return;
-    }
-    if (load === null) return;
-    this.#lastLoadMs = nowMs;
-    this.#measuredIndex = this.node.log.record.commitIndex;
-    const { incidents, pulseDisk, sharedStorage } = this.#ports;
-    const storage = storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []);
-    const known = incidents === undefined ? {} : { incidents: incidents.news() };
-    const fenceProblems = deviceProblems(cluster);
-    const more = fenceProblems.length === 0 ? known : { fenceProblems, ...known };
-    const supplies = this.supplies.report(nowMs);
-    this.dispatch({ type: 'load', load: { storage, ...load, ...more, ...supplies } });
+  #publish(report: NodeReport | null): void {
+    if (report !== null) this.dispatch({ type: 'report', report });
   }
 
   /** Logs why no view begins, once for each reason. */
@@ -427,7 +386,7 @@ export class Agent {
     if (event.type === 'disconnected') this.#onDisconnected(event.reason);
     this.dispatch(event);
     // The first heartbeat in a view should carry the load, because the manager may place services right after it.
-    if (event.type === 'configuration') this.#reportLoad();
+    if (event.type === 'configuration') this.#publish(this.#reporter.periodic());
   }
 
   #onDisconnected(reason: string): void {
@@ -640,19 +599,4 @@ function isTrouble(command: Command): boolean {
 
 function rejection(code: ErrorCode, text: string): Promise<never> {
   return Promise.reject(new HoldfastError(code, text));
-}
-
-/** Returns the load of this machine and of each service here; null if nothing is measured yet. */
-function loadReport(
-  meter: LoadMeter,
-  checks: Checks,
-  { log }: LocalNode,
-  { lrm, selfId }: ClusterPart,
-  sinceIndex: number,
-): LoadReport | null {
-  const node = meter.node();
-  if (node === null) return null;
-  const services = meter.services(lrm.mine);
-  const obstacles = checks.obstacles(({ nodeId, running }) => running && nodeId === selfId, log.committed);
-  return { sinceIndex, node, otherGuests: meter.otherGuests(), services, obstacles };
 }

@@ -9,9 +9,8 @@ import {
   wordsForLack,
 } from '../core/manager/health/faults.js';
 import type { ClusterPart } from '../core/node/local-node.js';
-import type { Problem } from '../core/problem.js';
-import { problem, withoutRemedy } from '../core/problem.js';
-import type { LoadReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
+import { type Problem, problem, withoutRemedy } from '../core/problem.js';
+import type { NodeReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import { durationText, list } from '../core/text.js';
@@ -111,7 +110,7 @@ export function pauseOf(supplies: SupplyReport | undefined, sid: string): string
  * can run without its network, so the operator may still send it there.
  */
 export function supplyObstacles(
-  loads: ReadonlyMap<number, Pick<LoadReport, 'supplies'>>,
+  loads: ReadonlyMap<number, Pick<NodeReport, 'supplies'>>,
   nodeId: number,
   sid: string,
 ): Obstacle[] {

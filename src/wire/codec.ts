@@ -141,7 +141,7 @@ const supplyReport = z.object({
   isLooking: flag,
 });
 
-const loadReport = z.object({
+const nodeReport = z.object({
   sinceIndex: count,
   node: z.object({ cpus: amount, memoryBytes: amount, usedCpus: amount, usedMemoryBytes: amount }),
   otherGuests: count,
@@ -200,7 +200,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
       .max(maxGroupMembers),
     lrm: lrmReport,
     resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
-    load: loadReport.nullable(),
+    load: nodeReport.nullable(),
   }),
   z.object({ type: z.literal('start-view-change'), epoch: count, protocol, forcedIndex }),
   z.object({

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { textsOf } from '../../src/core/problem.js';
-import type { LoadReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
+import type { NodeReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
 import { News } from '../../src/notify/notifications.js';
 import type { DiskCondition, PulseDisk } from '../../src/ports/heartbeat-disk.js';
 import type { Notification } from '../../src/ports/notifier.js';
@@ -20,7 +20,7 @@ const hanging = { ...good, problem: 'does not answer: check its storage' };
 const hearsAll = { heardIds: [1, 2, 3], missedIds: [] };
 const nfs: SharedStorage = { id: 'nas:/ha', path: '/mnt/ha', mayBeLocal: false, against: null };
 
-const plainLoad: LoadReport = {
+const plainLoad: NodeReport = {
   sinceIndex: 0,
   node: { cpus: 1, memoryBytes: 1, usedCpus: 0, usedMemoryBytes: 0 },
   otherGuests: 0,

@@ -1,6 +1,6 @@
 /** The nodes in reach: whether they have quorum, and what each agent has said last. */
 
-import type { Heartbeat, LoadReport } from '../protocol/messages.js';
+import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { quorumVotes, type Votes, votesOf } from '../state/electorate.js';
 
 /** Names a ring of corosync: the set of nodes that deliver the same messages in the same order. */
@@ -93,7 +93,7 @@ export interface Peer {
   /** The newest heartbeat of this incarnation. */
   readonly heartbeat: Heartbeat | null;
   /** The newest load report. Most heartbeats carry none. */
-  readonly load: LoadReport | null;
+  readonly load: NodeReport | null;
   /** Time at which that was heard. */
   readonly loadMs: number;
   /** Time at which it was last heard, or came into reach. */
@@ -138,8 +138,8 @@ const oldLoadMs = 25_000;
  * Returns the last load report of each node. What an old one says about storage and networks is left out: a wrong answer could
  * move services to a node that has neither.
  */
-export function loadsOf(peers: Peers, nowMs: number): Map<number, LoadReport> {
-  const loads = new Map<number, LoadReport>();
+export function loadsOf(peers: Peers, nowMs: number): Map<number, NodeReport> {
+  const loads = new Map<number, NodeReport>();
   for (const { nodeId, load, loadMs } of peers.values()) {
     if (load === null) continue;
     const { supplies, ...rest } = load;

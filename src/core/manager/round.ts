@@ -7,7 +7,7 @@ import type { SilenceReport } from '../fencing/takeover.js';
 import { typeOf } from '../names.js';
 import { type PlacedService, PlacementContext, type PlacementNode } from '../placement/context.js';
 import type { CompiledRules } from '../placement/rules.js';
-import type { DownService, Heartbeat, HeldService, LoadReport, LrmReport, LrmResult } from '../protocol/messages.js';
+import type { DownService, Heartbeat, HeldService, LrmReport, LrmResult, NodeReport } from '../protocol/messages.js';
 import {
   type ClusterState,
   type Command,
@@ -48,7 +48,7 @@ export interface ManagerInput {
   /** The boots outside the view that have said over the pulse disk that they run nothing. */
   readonly withdrawn: ReadonlyMap<number, { readonly bootId: string; readonly commitIndex: number }>;
   /** The last load report of each node. */
-  readonly loads: ReadonlyMap<number, LoadReport>;
+  readonly loads: ReadonlyMap<number, NodeReport>;
   /** The load of each service, as its node reported last. */
   readonly serviceLoads: ReadonlyMap<string, ServiceLoad>;
   /** A node that has been lost for longer than this has lost its lease, and cannot go on where it left off. */
@@ -412,7 +412,7 @@ export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null 
 }
 
 /** Returns the load reports of the nodes in reach. */
-export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, LoadReport> {
+export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, NodeReport> {
   return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
 }
 

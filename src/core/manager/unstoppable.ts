@@ -7,7 +7,7 @@
 
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
-import type { Heartbeat, LoadReport } from '../protocol/messages.js';
+import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, fingerprint, isDeviceQuorum, isQuorum } from '../state/electorate.js';
@@ -25,7 +25,7 @@ export interface Presence {
   readonly electorate: Electorate;
   readonly members: ReadonlyMap<number, Heartbeat>;
   readonly unheard: ReadonlySet<number>;
-  readonly loads: ReadonlyMap<number, LoadReport>;
+  readonly loads: ReadonlyMap<number, NodeReport>;
   readonly usableVersion: number;
 }
 

@@ -24,7 +24,7 @@ import {
   strays,
   unseen,
 } from '../lrm/report.js';
-import type { Heartbeat, LoadReport, LrmReport } from '../protocol/messages.js';
+import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
@@ -65,7 +65,7 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
 }
 
 /** Keeps the agent's new report for the next heartbeat. */
-export function onReport(heartbeats: Heartbeats, report: LoadReport): void {
+export function onReport(heartbeats: Heartbeats, report: NodeReport): void {
   heartbeats.report = report;
 }
 
@@ -146,7 +146,7 @@ export function protectionOf({ options }: LocalNode, cluster: ClusterPart): stri
   return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
 }
 
-function heartbeat(node: LocalNode, cluster: ClusterPart, load: LoadReport | null, nowMs: number): Heartbeat {
+function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | null, nowMs: number): Heartbeat {
   const { replica, grants, lease } = cluster;
   const resets = recentResets(node, nowMs);
   return {

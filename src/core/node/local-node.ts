@@ -10,7 +10,7 @@ import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
-import type { LoadReport, Message } from '../protocol/messages.js';
+import type { Message, NodeReport } from '../protocol/messages.js';
 import type { Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { PowerAnswer } from '../state/fence-devices.js';
@@ -244,7 +244,8 @@ export type NodeEvent =
   | { readonly type: 'powered'; readonly callId: number; readonly answer: PowerAnswer }
   /** A user of this node asks for a change. */
   | { readonly type: 'request'; readonly requestId: string; readonly command: Command }
-  | { readonly type: 'load'; readonly load: LoadReport }
+  /** The agent has built a new report of this node. */
+  | { readonly type: 'report'; readonly report: NodeReport }
   /** An operator has stopped the agent. What runs here is to go on without it. */
   | { readonly type: 'end' }
   /** The agent is about to end. */

@@ -10,7 +10,7 @@ import { type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.j
 import type { Standing } from '../lrm/standing.js';
 import { type ManagerMemory, newManagerMemory } from '../manager/round.js';
 import type { CompiledRules } from '../placement/rules.js';
-import type { LoadReport } from '../protocol/messages.js';
+import type { NodeReport } from '../protocol/messages.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import type { ServiceLoad } from '../state/load.js';
 
@@ -20,7 +20,7 @@ export interface Heartbeats {
   /** Something has changed that the other nodes should learn at once. */
   isDue: boolean;
   /** The newest report of this node; null until the agent has made one. */
-  report: LoadReport | null;
+  report: NodeReport | null;
   /** When corosync delivered the last heartbeat of each node. */
   readonly heardMs: Map<number, number>;
   /** The load of each service, as last reported by the node that ran it. It is still needed when that node is lost. */
@@ -33,7 +33,7 @@ export interface SentHeartbeat {
   /** The facts in it that the other nodes should learn at once when they change. */
   readonly facts: readonly (string | number | boolean | undefined)[];
   /** The newest report at that time. */
-  readonly report: LoadReport | null;
+  readonly report: NodeReport | null;
   /** It listed no lost node that has to be declared fenced. */
   readonly awaitsNone: boolean;
 }

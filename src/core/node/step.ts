@@ -238,8 +238,8 @@ function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-p
     case 'request':
       onLocalRequest(turn, event);
       break;
-    case 'load':
-      onReport(cluster.heartbeats, event.load);
+    case 'report':
+      onReport(cluster.heartbeats, event.report);
       break;
     case 'end':
       onEnd(turn);

@@ -197,11 +197,12 @@ export interface Heartbeat extends Versioned, Forced {
   readonly lrm: LrmReport;
   /** The services for which the sender's node has reset itself within a day, one for each reset. Absent if there are none. */
   readonly resetFor?: readonly string[];
-  /** The load of the sender's node, if it was measured since the last heartbeat or if the view is new; otherwise null. */
-  readonly load: LoadReport | null;
+  /** The sender's report, if it has a new one since its last heartbeat or if the view is new; otherwise null. */
+  readonly load: NodeReport | null;
 }
 
-export interface LoadReport {
+/** A node's load, and the health of what it depends on. It is not replicated. agent/node-report.ts builds it. */
+export interface NodeReport {
   /**
    * The node had committed the log up to this index when the measured period began. What services have done since then
    * may be missing from the figures.

@@ -7,7 +7,7 @@ import type { DiskHearing, DiskLinks } from '../../core/links/heartbeat-disk.js'
 import { isLive } from '../../core/log/membership.js';
 import type { ClusterPart, Configuration } from '../../core/node/local-node.js';
 import { isWitness } from '../../core/node/members.js';
-import type { LoadReport } from '../../core/protocol/messages.js';
+import type { NodeReport } from '../../core/protocol/messages.js';
 import { isQuorum, nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
 import type { NodePulseDisk, PulseDiskStatus } from '../report.js';
@@ -47,7 +47,7 @@ export function diskUsers(cluster: Reporters): number[] {
 }
 
 /** Returns null if the agent is not heard over the network now. */
-export function loadOf({ peers, selfId, heartbeats, links }: Reporters, nodeId: number): LoadReport | null {
+export function loadOf({ peers, selfId, heartbeats, links }: Reporters, nodeId: number): NodeReport | null {
   // The last report of this node may not have come back to it.
   if (nodeId === selfId) return heartbeats.report;
   const peer = peers.get(nodeId);
@@ -72,7 +72,7 @@ function claimOf(cluster: Reporters, nodeId: number, usualId: string | undefined
   return { ...known, state: claimedState(load, usualId), path, id, tookMs, problem };
 }
 
-function claimedState(load: LoadReport | null, usualId: string | undefined): NodePulseDisk['state'] {
+function claimedState(load: NodeReport | null, usualId: string | undefined): NodePulseDisk['state'] {
   if (load === null) return 'unknown';
   if (load.storage === undefined) return 'outdated';
   const { pulseDisk } = load.storage;

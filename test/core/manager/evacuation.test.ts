@@ -2,7 +2,7 @@ import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
 import { lossOf } from '../../../src/core/explain/loss.js';
 import { decide } from '../../../src/core/manager/manager.js';
-import type { BridgeSupply, LoadReport, StorageSupply, SupplyReport } from '../../../src/core/protocol/messages.js';
+import type { BridgeSupply, NodeReport, StorageSupply, SupplyReport } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
@@ -12,7 +12,7 @@ import { restrict, together } from '../../fixtures/core/placement-world.js';
 
 const machine = { cpus: 8, memoryBytes: 2 ** 36, usedCpus: 0, usedMemoryBytes: 0 };
 
-function load(supplies: SupplyReport): LoadReport {
+function load(supplies: SupplyReport): NodeReport {
   return { sinceIndex: 0, node: machine, otherGuests: 0, services: [], obstacles: [], supplies };
 }
 
@@ -368,7 +368,7 @@ t.test('the log says that a migrated VM is to be resumed only if all agents can 
 t.test('an evacuation waits until all nodes have reported the same change', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   const storage = [{ place, silentS: 60, error: 'EIO', sids: ['vm:1'] }];
-  const source = (deafS: number): LoadReport =>
+  const source = (deafS: number): NodeReport =>
     load({ storage, halted: ['vm:1'], bridges: [{ bridge, downS: 0, deafS, sids: ['vm:1'] }] });
   cluster.loads.set(1, source(60));
   cluster.bridge(2, { deafS: null });

@@ -1,7 +1,7 @@
 /** Keeps services away from nodes that lack their storage or their network. `barredBy` in placement/situation.ts enforces it. */
 
 import type { CompiledRules } from '../../placement/rules.js';
-import type { LoadReport } from '../../protocol/messages.js';
+import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState } from '../../state/cluster-state.js';
 import { supplySuspicions, supplyTroubles, wordsForLack } from './faults.js';
 
@@ -11,7 +11,7 @@ export interface SupplyBars {
   readonly lacking: Map<string, string>;
 }
 
-type Loads = ReadonlyMap<number, LoadReport>;
+type Loads = ReadonlyMap<number, NodeReport>;
 
 /** Returns the bars by node id. A node that lacks nothing is left out. */
 export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, SupplyBars> {

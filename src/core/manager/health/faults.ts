@@ -3,7 +3,7 @@
  * at that node. If nobody can, no other node helps its guests.
  */
 
-import type { BridgeSupply, LoadReport, StorageSupply } from '../../protocol/messages.js';
+import type { BridgeSupply, NodeReport, StorageSupply } from '../../protocol/messages.js';
 
 /** Seconds after which a trouble counts. A switch that restarts, or a cable that is changed, is back before that. */
 export const lastingS = 30;
@@ -42,7 +42,7 @@ export interface SupplySuspicion {
 }
 
 /** The last load report of each node that counts. */
-type Loads = ReadonlyMap<number, Pick<LoadReport, 'supplies'>>;
+type Loads = ReadonlyMap<number, Pick<NodeReport, 'supplies'>>;
 
 interface Seen<Supply> {
   readonly nodeId: number;
@@ -91,17 +91,17 @@ export function wordsForLack({ kind, name, error }: Pick<SupplyTrouble, 'kind' |
 
 type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];
 
-function storageOf({ supplies }: Pick<LoadReport, 'supplies'>): Named<StorageSupply> {
+function storageOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<StorageSupply> {
   return (supplies?.storage ?? []).map((each) => [each.place, each]);
 }
 
-function bridgesOf({ supplies }: Pick<LoadReport, 'supplies'>): Named<BridgeSupply> {
+function bridgesOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<BridgeSupply> {
   return (supplies?.bridges ?? []).map((each) => [each.bridge, each]);
 }
 
 function byName<Supply>(
   loads: Loads,
-  suppliesOf: (load: Pick<LoadReport, 'supplies'>) => Named<Supply>,
+  suppliesOf: (load: Pick<NodeReport, 'supplies'>) => Named<Supply>,
 ): (readonly [string, readonly Seen<Supply>[]])[] {
   const all = new Map<string, Seen<Supply>[]>();
   for (const [nodeId, load] of [...loads].sort(([a], [b]) => a - b)) {

@@ -1,7 +1,7 @@
 /** Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/situation.ts enforces that. */
 
 import type { PlacementNode } from '../../placement/context.js';
-import type { Heartbeat, LoadReport } from '../../protocol/messages.js';
+import type { Heartbeat, NodeReport } from '../../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
@@ -16,7 +16,7 @@ export function limitsMemory(state: ClusterState): boolean {
 interface Measurements {
   readonly state: ClusterState;
   readonly members: ReadonlyMap<number, Heartbeat>;
-  readonly loads: ReadonlyMap<number, LoadReport>;
+  readonly loads: ReadonlyMap<number, NodeReport>;
   readonly memory: { readonly unmeasuredSinceMs: Map<number, number> };
   readonly nowMs: number;
 }
@@ -71,7 +71,7 @@ function byNode(services: readonly ServiceRecord[]): Map<number | null, ServiceR
  */
 function usableBytes(
   { services }: ClusterState,
-  report: LoadReport,
+  report: NodeReport,
   hosted: readonly ServiceRecord[],
   strays: readonly string[],
 ): number {

@@ -1,0 +1,90 @@
+/** Builds the `NodeReport` that this node sends with its heartbeats, and decides when the next one is due. */
+
+import { deviceProblems } from '../core/node/fence-devices/checks.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import type { NodeReport, SharedStorage } from '../core/protocol/messages.js';
+import type { IncidentBook } from '../incidents/book.js';
+import type { Clock } from '../ports/clock.js';
+import type { PulseDisk } from '../ports/heartbeat-disk.js';
+import type { LoadMeter } from '../ports/load-meter.js';
+import { storageReport } from '../status/heartbeat-disk/report.js';
+import type { Checks } from './checks.js';
+import type { SupplyWatch } from './health/watch.js';
+
+/** The part of `AgentPorts` that the report is built from. */
+export interface ReportPorts {
+  readonly clock: Clock;
+  readonly loads: LoadMeter | null;
+  readonly pulseDisk: PulseDisk | null;
+  readonly incidents?: Pick<IncidentBook, 'news'>;
+  readonly sharedStorage?: () => readonly SharedStorage[];
+  readonly log: { warn(detail: object, text: string): void };
+}
+
+/** The part of the report that comes from the load meter. */
+type Measurement = Pick<NodeReport, 'sinceIndex' | 'node' | 'otherGuests' | 'services'>;
+
+const intervalMs = 10_000;
+
+export class NodeReporter {
+  readonly #node: LocalNode;
+  readonly #ports: ReportPorts;
+  readonly #checks: Checks;
+  readonly #supplies: SupplyWatch;
+  #attemptedMs = Number.NEGATIVE_INFINITY;
+  /** The commit index at the last measurement, where the next measured period begins. */
+  #measuredIndex: number;
+
+  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: SupplyWatch) {
+    this.#node = node;
+    this.#ports = ports;
+    this.#checks = checks;
+    this.#supplies = supplies;
+    this.#measuredIndex = node.log.record.commitIndex;
+  }
+
+  /** Returns a new report if the periodic one is due; otherwise null. */
+  periodic(): NodeReport | null {
+    const { loads, clock, incidents, pulseDisk, sharedStorage } = this.#ports;
+    const { cluster, log } = this.#node;
+    const nowMs = clock.bootMs();
+    if (loads === null || cluster === null || nowMs - this.#attemptedMs < intervalMs) return null;
+    const measurement = this.#measure(loads, cluster, nowMs);
+    if (measurement === null) return null;
+    const fenceProblems = deviceProblems(cluster);
+    return {
+      storage: storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []),
+      ...measurement,
+      obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),
+      ...(fenceProblems.length > 0 && { fenceProblems }),
+      ...(incidents !== undefined && { incidents: incidents.news() }),
+      ...this.#supplies.report(nowMs),
+    };
+  }
+
+  /** Returns the last report with the current health of storage and networks if that has changed; otherwise null. */
+  afterHealthChange(): NodeReport | null {
+    const last = this.#node.cluster?.heartbeats.report ?? null;
+    const nowMs = this.#ports.clock.bootMs();
+    return last === null || !this.#supplies.hasChanged(nowMs) ? null : { ...last, ...this.#supplies.report(nowMs) };
+  }
+
+  /** Returns null if there are no figures to report. */
+  #measure(meter: LoadMeter, { lrm }: ClusterPart, nowMs: number): Measurement | null {
+    try {
+      const node = meter.node();
+      // The meter has no figures yet: the next tick asks again.
+      if (node === null) return null;
+      const services = meter.services(lrm.mine);
+      const measurement = { sinceIndex: this.#measuredIndex, node, otherGuests: meter.otherGuests(), services };
+      this.#attemptedMs = nowMs;
+      this.#measuredIndex = this.#node.log.record.commitIndex;
+      return measurement;
+    } catch (error) {
+      this.#attemptedMs = nowMs;
+      const text = `the load of this node cannot be measured: trying again in ${intervalMs / 1_000} s`;
+      this.#ports.log.warn({ err: error }, text);
+      return null;
+    }
+  }
+}
