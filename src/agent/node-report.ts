@@ -26,6 +26,20 @@ type Measurement = Pick<NodeReport, 'sinceIndex' | 'node' | 'otherGuests' | 'ser
 
 const intervalMs = 10_000;
 
+/** The wire format requires figures. Placement reads a capacity of 0 as unknown. */
+const unknownLoad: Measurement = {
+  sinceIndex: 0,
+  node: { cpus: 0, memoryBytes: 0, usedCpus: 0, usedMemoryBytes: 0 },
+  otherGuests: 0,
+  services: [],
+};
+
+/**
+ * The load is reported as unknown only if more than this many measurements have failed and none has worked. That lifts the
+ * memory limit of this node, which the manager itself does only after 25 s without a report (core/manager/memory/limit.ts).
+ */
+const toleratedFailures = 3;
+
 export class NodeReporter {
   readonly #node: LocalNode;
   readonly #ports: ReportPorts;
@@ -34,6 +48,8 @@ export class NodeReporter {
   #attemptedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at the last measurement, where the next measured period begins. */
   #measuredIndex: number;
+  #measurement: Measurement | null = null;
+  #failures = 0;
 
   constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: SupplyWatch) {
     this.#node = node;
@@ -69,22 +85,25 @@ export class NodeReporter {
     return last === null || !this.#supplies.hasChanged(nowMs) ? null : { ...last, ...this.#supplies.report(nowMs) };
   }
 
-  /** Returns null if there are no figures to report. */
+  /**
+   * Returns null if there are no figures to report yet. A failure must not hold back the rest of the report, so the last figures
+   * are repeated then. They keep their `sinceIndex`, by which the manager tells that they are old.
+   */
   #measure(meter: LoadMeter, { lrm }: ClusterPart, nowMs: number): Measurement | null {
     try {
       const node = meter.node();
       // The meter has no figures yet: the next tick asks again.
       if (node === null) return null;
       const services = meter.services(lrm.mine);
-      const measurement = { sinceIndex: this.#measuredIndex, node, otherGuests: meter.otherGuests(), services };
+      this.#measurement = { sinceIndex: this.#measuredIndex, node, otherGuests: meter.otherGuests(), services };
       this.#attemptedMs = nowMs;
       this.#measuredIndex = this.#node.log.record.commitIndex;
-      return measurement;
+      return this.#measurement;
     } catch (error) {
       this.#attemptedMs = nowMs;
       const text = `the load of this node cannot be measured: trying again in ${intervalMs / 1_000} s`;
       this.#ports.log.warn({ err: error }, text);
-      return null;
+      return this.#measurement ?? (++this.#failures > toleratedFailures ? unknownLoad : null);
     }
   }
 }

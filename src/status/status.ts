@@ -165,6 +165,9 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   const { node, nowMs } = input;
   const heartbeat = cluster.peers.get(nodeId)?.heartbeat ?? null;
   const heardMs = cluster.heartbeats.heardMs.get(nodeId);
+  const reported = cluster.peers.get(nodeId)?.load;
+  // A node that cannot measure its load reports zeros.
+  const measured = reported?.node.cpus === 0 && reported.node.memoryBytes === 0 ? null : reported;
   const record = node.log.committed.nodes[nodeId];
   const services = Object.values(node.log.committed.services);
   return {
@@ -187,9 +190,9 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     services: services.filter((service) => service.nodeId === nodeId && mayRun(service.state)).length,
     staying: staying.get(nodeId) ?? [],
     empty: heartbeat?.lrm.empty ?? null,
-    otherGuests: cluster.peers.get(nodeId)?.load?.otherGuests ?? null,
+    otherGuests: measured?.otherGuests ?? null,
     quorumLeft: quorumWithout(node, cluster, nodeId),
-    load: cluster.peers.get(nodeId)?.load?.node ?? null,
+    load: measured?.node ?? null,
   };
 }
 

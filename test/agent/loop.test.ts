@@ -333,6 +333,49 @@ t.test('the load is reported every ten seconds, and a failure to measure it does
   t.strictSame([measured, told(), all.failures], [3, 3, []]);
 });
 
+/** A node whose load meter fails on demand, and whose heartbeat disk has a problem that only the report can announce. */
+function unmeasurable(isFailing: () => boolean) {
+  const node = () => {
+    if (isFailing()) throw new Error('too many open files');
+    return { cpus: 4, memoryBytes: 8, usedCpus: 1, usedMemoryBytes: 1 };
+  };
+  const condition = { path: '/dev/sdb', id: null, tookMs: null, answeredMs: null, problem: null as string | null };
+  const nothing = () => undefined;
+  const pulseDisk = {
+    condition,
+    start: nothing,
+    configure: nothing,
+    write: nothing,
+    remember: nothing,
+    close: nothing,
+  };
+  const all = world(undefined, { loads: { node, otherGuests: () => 2, services: () => [] }, pulseDisk });
+  return { all, condition, received: () => all.agent.node.cluster?.peers.get(1)?.load ?? null };
+}
+
+t.test('while the load cannot be measured, the rest of the report is sent with the last figures', async (t) => {
+  let isFailing = false;
+  const { all, condition, received } = unmeasurable(() => isFailing);
+  await all.settle(12_000);
+  const before = received();
+  isFailing = true;
+  condition.problem = 'it does not answer';
+  await all.settle(10_000);
+  t.equal(received()?.storage?.pulseDisk?.problem, condition.problem);
+  t.match(received(), { node: { cpus: 4 }, otherGuests: 2 });
+  t.equal(received()?.sinceIndex, before?.sinceIndex, 'the figures do not pass for new ones');
+});
+
+t.test('a node that has never measured its load reports it as unknown, after a few attempts', async (t) => {
+  const { all, condition, received } = unmeasurable(() => true);
+  condition.problem = 'it does not answer';
+  await all.settle(25_000);
+  t.equal(received(), null, 'the manager still waits for the size of this node');
+  await all.settle(10_000);
+  t.match(received(), { node: { cpus: 0, memoryBytes: 0 }, storage: { pulseDisk: { problem: condition.problem } } });
+  t.match(report(all).nodes, [{ load: null, otherGuests: null }]);
+});
+
 t.test('a finding that lasts does not keep the node busy', async (t) => {
   for (const [prevents, least, most] of [
     [false, 5, 7],
