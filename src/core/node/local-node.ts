@@ -37,7 +37,7 @@ export interface LocalNode {
 export interface NodeOptions {
   /** See `Heartbeat`. */
   readonly incarnation: string;
-  /** The kernel's random id of this boot. */
+  /** `MACHINE.BOOT`, see `Heartbeat`. */
   readonly bootId: string;
   /** The newest protocol version that this agent speaks. Only the simulator gives another one than `protocolVersion`. */
   readonly protocol: number;

@@ -155,7 +155,10 @@ export interface Heartbeat extends Versioned, Forced {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the version of the agent. */
   readonly incarnation: string;
-  /** The kernel's random id of this boot. */
+  /**
+   * `MACHINE.BOOT`: an id of the machine, and the kernel's random id of this boot. Fencing needs both, because a new boot proves
+   * that the previous one has ended only if it is on the same machine (`isSameMachine`, §2.4).
+   */
   readonly bootId: string;
   /** The version that the sender's log needs. Agents of versions 1 and 2 do not send it. */
   readonly logVersion?: number;
