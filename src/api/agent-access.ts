@@ -1,14 +1,9 @@
 /** Lets many clients use one agent: limits for all of them, changes that end in time, and one stream of events. */
 
 import type { ServerResponse } from 'node:http';
-import type {
-  AgentControl,
-  AgentDescription,
-  Committed,
-  ListPreview,
-  Mutation,
-  Rehearsal,
-} from '../control/control.js';
+import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
+import { changeTable, type Mutation, targetOf } from '../control/changes/table.js';
+import type { AgentControl, AgentDescription } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import type { AgentEvent } from '../status/report.js';
@@ -71,7 +66,7 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
   async function commit(mutation: Mutation, user: string): Promise<Committed> {
     const { passed, stop } = deadline(mutation);
     try {
-      return await Promise.race([control.mutate(mutation, user), passed]);
+      return await Promise.race([control.changes.mutate(mutation, user), passed]);
     } catch (error) {
       if (error instanceof HoldfastError) throw error;
       reportBug(error);
@@ -82,9 +77,9 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
   }
   return {
     commit: (mutation, user) => limited(() => commit(mutation, user)),
-    preview: (mutation) => limited(() => control.preview(mutation)),
-    previewAll: (mutations) => limited(() => control.previewAll(mutations)),
-    rehearse: (mutations) => limited(() => control.rehearse(mutations)),
+    preview: (mutation) => limited(() => control.changes.preview(mutation)),
+    previewAll: (mutations) => limited(() => control.changes.previewAll(mutations)),
+    rehearse: (mutations) => limited(() => control.changes.rehearse(mutations)),
     describeAgent: (agent) => limited(() => control.describeAgent(agent)),
   };
 }
@@ -106,11 +101,11 @@ function outcomeUnknown(mutation: Mutation, why: string, cause?: unknown): Holdf
 }
 
 function subjectOf(mutation: Mutation): string {
-  if ('sid' in mutation) return mutation.sid;
-  if ('node' in mutation) return mutation.node ?? '';
-  if ('name' in mutation) return `group ${mutation.name}`;
-  if ('id' in mutation) return `rule ${mutation.id}`;
-  return 'the cluster';
+  const { subject } = changeTable[mutation.path];
+  const name = targetOf(mutation);
+  if (subject === 'group') return `group ${name}`;
+  if (subject === 'rule' || mutation.path.includes('{device}')) return `rule ${name}`;
+  return subject === null ? 'the cluster' : name;
 }
 
 export const eventLimits = { backlogBytes: 262_144, keepAliveMs: 15_000 } as const;

@@ -3,20 +3,19 @@
  * both agree on their types.
  */
 
+import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
+import type { ForcedQuorumPlan } from '../control/changes/forced-quorum.js';
 import type {
   AgentControl,
   AgentDescription,
-  CheckReport,
-  Committed,
-  DecisionAnswer,
-  ForcedQuorumPlan,
   History,
-  ListPreview,
-  Rehearsal,
   RuleReport,
   ShownResource,
   StoredDefinition,
 } from '../control/control.js';
+import type { DecisionAnswer } from '../control/decision-search.js';
+import type { NameKind } from '../control/fields.js';
+import type { CheckReport } from '../control/resource-check.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Spread } from '../core/explain/spreading.js';
 import type { Group } from '../core/state/cluster-state.js';
@@ -31,7 +30,6 @@ import type {
   StatusReport,
   TimingReport,
 } from '../status/report.js';
-import type { NameKind } from './requests.js';
 
 /** The answers to GET. */
 export interface Reads {

@@ -1,7 +1,8 @@
 /** Matches the paths of requests with the patterns of the route table, and reads the names in them. */
 
+import { type NameKind, pathNames } from '../control/fields.js';
+import { quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
-import { type NameKind, parseName } from './requests.js';
 
 const pathVariable = /^\{(sid|group|rule|node|agent|device)\}$/;
 
@@ -30,4 +31,10 @@ export function decodeName({ kind, encoded }: NameInPath): string {
     if (error instanceof HoldfastError) throw error;
     throw new HoldfastError('HF_ARGUMENT', 'the path has a % that is not followed by two hexadecimal digits');
   }
+}
+
+function parseName(kind: NameKind, value: string): string {
+  const { what, rule, schema } = pathNames[kind];
+  if (schema.safeParse(value).success) return value;
+  throw new HoldfastError('HF_ARGUMENT', `the name of the ${what} ${rule}, not ${quoted(value)}`);
 }

@@ -1,10 +1,21 @@
-/** Everything that clients of the status server can ask for: one row per request. */
+/**
+ * Everything that clients of the status server can ask for: one row per request. The rows for changes come from
+ * control/changes/table.ts.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AgentControl, History, Mutation, ShownResource, StoredDefinition } from '../control/control.js';
+import {
+  type ChangePath,
+  changePaths,
+  changeTable,
+  type Mutation,
+  parseMutation,
+  targetOf,
+} from '../control/changes/table.js';
+import type { AgentControl, History, ShownResource, StoredDefinition } from '../control/control.js';
+import { quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
-import { resourceSettings } from '../core/state/settings.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { StatusReport } from '../status/report.js';
 import { type Changes, serverLimits } from './agent-access.js';
@@ -13,39 +24,12 @@ import { metricsMediaType, metricsText } from './metrics.js';
 import { decodeName, matchPath } from './paths.js';
 import {
   maxRehearsalBytes,
-  type NameKind,
-  parseAdd,
-  parseArm,
   parseBalance,
-  parseCancel,
   parseChangeList,
   parseCheck,
-  parseConfirmOff,
-  parseDisarm,
-  parseFenceAdd,
-  parseFenceRemove,
-  parseFenceSet,
-  parseFenceValidate,
-  parseForceQuorum,
-  parseGroupAdd,
-  parseGroupRemove,
-  parseGroupSet,
   parseIds,
-  parseMaintenance,
-  parseMove,
   parseNothing,
-  parseOptions,
-  parseRemove,
-  parseRequested,
-  parseRetry,
-  parseRuleAdd,
-  parseRuleRemove,
-  parseRuleSet,
-  parseSet,
   parseShutdown,
-  parseStop,
-  parseUpgradeFinish,
-  quoted,
   rehearse,
 } from './requests.js';
 import { revealedExplanation, revealedIncident, revealedMessage, revealedStatus } from './revealed.js';
@@ -80,10 +64,7 @@ export interface AskRoute extends Described {
 /** Changes the cluster, or returns a preview of the change if the query has `dry-run=1`. Not every client may do it. */
 export interface ChangeRoute extends Described {
   readonly method: 'POST';
-  /** @throws HF_ARGUMENT */
-  readonly change: (name: string, body: unknown) => Mutation;
-  /** The field of the answer with the full name of the changed thing; null if that is the cluster. */
-  readonly subject: NameKind | null;
+  readonly change: ChangePath;
 }
 
 /** Does something else that not every client may do. */
@@ -130,13 +111,11 @@ function ask<Path extends keyof Reads>(
   return { method: 'GET', path, description, ask: answer };
 }
 
-function change(
-  path: string,
-  description: string,
-  subject: NameKind | null,
-  parse: ChangeRoute['change'],
-): ChangeRoute {
-  return { method: 'POST', path, description, subject, change: parse };
+/** Returns the routes for a run of rows in the table of changes, so that `GET /v1` lists them next to the related reads. */
+function changeRoutes(from: ChangePath | null, before: ChangePath | null): ChangeRoute[] {
+  return changePaths
+    .slice(from === null ? 0 : changePaths.indexOf(from), before === null ? undefined : changePaths.indexOf(before))
+    .map((path) => ({ method: 'POST', path, description: changeTable[path].description, change: path }));
 }
 
 function act<Path extends keyof Acts>(
@@ -148,16 +127,14 @@ function act<Path extends keyof Acts>(
   return { method: 'POST', path, description, act: answer, ...more };
 }
 
-const resourceFields = ['agent', 'parameters', 'state', ...Object.keys(resourceSettings)].join(', ');
-
 export const routes: readonly Route[] = [
   local('/v1', 'lists all requests', () => ({ routes: listed() })),
   local('/v1/status', 'the status of the cluster and of this node', status, true),
   {
-    ...local('/metrics', 'the metrics for Prometheus', (control) => metricsText(control.summary())),
+    ...local('/metrics', 'the metrics for Prometheus', (control) => metricsText(control.reports.summary())),
     mediaType: metricsMediaType,
   },
-  local('/v1/timing', 'the time limits behind fencing', (control) => control.timing()),
+  local('/v1/timing', 'the time limits behind fencing', (control) => control.reports.timing()),
   local('/v1/disks', 'the pulse disk on each node, and the storage that could be one', (control) => control.disks()),
   { method: 'GET', path: '/v1/events', description: 'a stream of server-sent events', events: true },
   read('/v1/decisions', 'the latest decisions, newest first; ?limit=N&service=&node=&user=&since=&until=', decisions, {
@@ -195,21 +172,7 @@ export const routes: readonly Route[] = [
     'finds out which nodes can run a resource, and can mend it on this one: {sid, agent, parameters, fix}',
     (body, control, _changes, user) => control.check(parseCheck(body), user),
   ),
-  change('/v1/resources', `adds a resource: {sid, node, ${resourceFields}}`, 'sid', parseAdd),
-  change('/v1/resources/{sid}', `changes its settings: {${resourceFields}, unset}`, 'sid', parseSet),
-  change('/v1/resources/{sid}/remove', 'stops it and deletes its configuration: {purge}', 'sid', parseRemove),
-  change('/v1/resources/{sid}/enable', 'starts it', 'sid', parseRequested('started')),
-  change('/v1/resources/{sid}/disable', 'stops it, and clears the error state', 'sid', parseRequested('disabled')),
-  change(
-    '/v1/resources/{sid}/retry',
-    'tries it again if it is in error: disables it, and enables it again',
-    'sid',
-    parseRetry,
-  ),
-  change('/v1/resources/{sid}/stop', 'stops it within {timeoutS} seconds; 0 forces it', 'sid', parseStop),
-  change('/v1/resources/{sid}/migrate', 'moves it to {node}, live if its type allows it', 'sid', parseMove('migrate')),
-  change('/v1/resources/{sid}/cancel', 'ends its move, so that it stays where it is', 'sid', parseCancel),
-  change('/v1/resources/{sid}/relocate', 'stops it and starts it on {node}', 'sid', parseMove('relocate')),
+  ...changeRoutes(null, '/v1/groups'),
   ask('/v1/agents', 'the resource agents that are installed on this node', async (control) => ({
     agents: await control.agents(),
   })),
@@ -218,61 +181,25 @@ export const routes: readonly Route[] = [
   ),
   read('/v1/groups', 'all groups of nodes', (control) => ({ groups: control.groups() })),
   read('/v1/groups/{group}', 'one group', (control, name) => control.group(name)),
-  change('/v1/groups', 'adds a group: {name, nodes, restricted, nofailback, comment}', 'group', parseGroupAdd),
-  change(
-    '/v1/groups/{group}',
-    'changes its settings: {nodes, restricted, nofailback, comment, unset}',
-    'group',
-    parseGroupSet,
-  ),
-  change('/v1/groups/{group}/remove', 'removes it', 'group', parseGroupRemove),
+  ...changeRoutes('/v1/groups', '/v1/rules'),
   read('/v1/rules', 'all rules, and whether they are in force', (control) => ({ rules: control.rules() })),
   read('/v1/rules/{rule}', 'one rule', (control, id) => control.rule(id)),
-  change(
-    '/v1/rules',
-    'adds a rule: {type, id, resources, nodes, strict, affinity, disabled, comment, force}',
-    'rule',
-    parseRuleAdd,
-  ),
-  change(
-    '/v1/rules/{rule}',
-    'changes its settings: {type, resources, nodes, strict, affinity, disabled, comment, unset, force}',
-    'rule',
-    parseRuleSet,
-  ),
-  change('/v1/rules/{rule}/remove', 'removes it', 'rule', parseRuleRemove),
+  ...changeRoutes('/v1/rules', '/v1/options'),
   read('/v1/options', 'the cluster options', (control) => control.options()),
-  change('/v1/options', 'changes some of the cluster options', null, parseOptions),
-  read('/v1/nodes', 'the nodes, as in the status', (control) => ({ nodes: control.status().nodes })),
+  ...changeRoutes('/v1/options', '/v1/nodes/{node}/maintenance'),
+  read('/v1/nodes', 'the nodes, as in the status', (control) => ({ nodes: control.reports.status().nodes })),
   read('/v1/nodes/{node}/loss', 'the nodes on which its resources would start if it failed now', (control, name) =>
     control.loss(name),
   ),
-  change('/v1/nodes/{node}/maintenance', 'begins or ends its maintenance: {enabled}', 'node', parseMaintenance),
-  change('/v1/nodes/{node}/confirm-off', 'confirms that its machine is off: {confirmed}', 'node', parseConfirmOff),
+  ...changeRoutes('/v1/nodes/{node}/maintenance', '/v1/fence-devices'),
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({
-    devices: control.summary().fenceDevices,
+    devices: control.reports.summary().fenceDevices,
   })),
-  change('/v1/fence-devices', 'adds a fence device: {node, level, agent, parameters}', 'device', parseFenceAdd),
-  change('/v1/fence-devices/{device}', 'changes its settings: {level, parameters, unset}', 'device', parseFenceSet),
-  change('/v1/fence-devices/{device}/remove', 'removes it', 'device', parseFenceRemove),
-  change(
-    '/v1/nodes/{node}/fence-validation',
-    'switches an empty node off and on, to validate its fence devices: {level}',
-    'node',
-    parseFenceValidate,
-  ),
-  change('/v1/disarm', 'suspends fencing and recovery: {mode: freeze or ignore}', null, parseDisarm),
-  change('/v1/arm', 'resumes fencing and recovery', null, parseArm),
+  ...changeRoutes('/v1/fence-devices', '/v1/force-quorum'),
   local('/v1/force-quorum', 'the nodes that have to be off before quorum is forced, and the risks', (control) =>
     control.forcedQuorumPlan(),
   ),
-  change(
-    '/v1/force-quorum',
-    'continues without these nodes, which are confirmed to be off: {off}',
-    null,
-    parseForceQuorum,
-  ),
-  change('/v1/upgrade/finish', 'raises the cluster version: {force}', null, parseUpgradeFinish),
+  ...changeRoutes('/v1/force-quorum', null),
   act(
     '/v1/node/shutdown',
     'prepares the shutdown of this node: {kind: reboot or poweroff}; repeat it until it is prepared',
@@ -302,7 +229,7 @@ function listed(): Reads['/v1']['routes'] {
 }
 
 function status(control: AgentControl, _name: string, _query: URLSearchParams, seesAll: boolean): StatusReport {
-  const report = control.status();
+  const report = control.reports.status();
   return seesAll ? revealedStatus(report, control) : report;
 }
 
@@ -317,18 +244,17 @@ async function previewList(body: unknown, control: AgentControl, changes: Change
   const preview = await changes.previewAll(mutations);
   const refusals = preview.refusals.map((refusal) => {
     const mutation = mutations[refusal.at];
-    const sid = mutation !== undefined && 'sid' in mutation ? mutation.sid : '';
+    const sid = mutation !== undefined && changeTable[mutation.path].subject === 'sid' ? targetOf(mutation) : '';
     return { ...refusal, message: revealedMessage(refusal.message, sid, control) };
   });
   return { ...preview, refusals };
 }
 
 /** Returns the mutation that a request for this path would ask for. @throws HF_ARGUMENT */
-function mutationOf(path: string, body: unknown): Mutation {
-  for (const route of routes) {
-    const match = 'change' in route ? matchPath(route.path, path) : null;
-    if ('change' in route && match !== null)
-      return route.change(match.name === null ? '' : decodeName(match.name), body);
+export function mutationOf(path: string, body: unknown): Mutation {
+  for (const pattern of changePaths) {
+    const match = matchPath(pattern, path);
+    if (match !== null) return parseMutation(pattern, match.name === null ? '' : decodeName(match.name), body);
   }
   throw new HoldfastError('HF_ARGUMENT', `the path ${quoted(path)} changes nothing: GET /v1 lists all requests`);
 }
@@ -377,7 +303,7 @@ function incidents(
 
 /** The others do not see the lines of the machine's log. */
 function resets(control: AgentControl, _name: string, _query: URLSearchParams, seesAll: boolean): ResetsReport {
-  const report = control.resets();
+  const report = control.reports.resets();
   if (seesAll) return report;
   return { ...report, resets: report.resets.map((reset) => ({ ...reset, lastLines: [] })) };
 }
@@ -405,7 +331,7 @@ function definition(control: AgentControl, sid: string, _query: URLSearchParams,
 
 async function acknowledgeResets(body: unknown, control: AgentControl): Promise<Acts['/v1/resets/acknowledge']> {
   parseNothing(body);
-  return { acknowledged: await control.acknowledgeResets() };
+  return { acknowledged: await control.reports.acknowledgeResets() };
 }
 
 async function testNotifications(body: unknown, control: AgentControl): Promise<Acts['/v1/notifications/test']> {

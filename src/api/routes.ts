@@ -1,7 +1,9 @@
 /** Finds the route of a request and answers it. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { changeTable, parseMutation } from '../control/changes/table.js';
 import type { AgentControl } from '../control/control.js';
+import { quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';
@@ -9,7 +11,6 @@ import type { Changes, EventStream } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';
 import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
 import { decodeName, matchPath } from './paths.js';
-import { quoted } from './requests.js';
 import { revealedMessage } from './revealed.js';
 import { type ChangeRoute, type Route, routes } from './route-table.js';
 
@@ -108,10 +109,11 @@ function isDryRun(query: URLSearchParams): boolean {
 
 async function change(
   { control, changes }: RouteContext,
-  { change, subject }: ChangeRoute,
+  { change: path }: ChangeRoute,
   request: ChangeRequest,
 ): Promise<Preview | ChangeAnswer> {
-  const mutation = change(request.name, request.body);
+  const mutation = parseMutation(path, request.name, request.body);
+  const { subject } = changeTable[path];
   try {
     if (isDryRun(request.query)) return await changes.preview(mutation);
     const { subject: changed, ...committed } = await changes.commit(mutation, request.user);

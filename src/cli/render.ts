@@ -4,7 +4,9 @@
  */
 
 import type { Decision } from '../agent/history.js';
-import type { CheckReport, ListPreview, RuleReport, ShownResource } from '../control/control.js';
+import type { ListPreview } from '../control/changes/cluster-changes.js';
+import type { RuleReport, ShownResource } from '../control/control.js';
+import type { CheckReport } from '../control/resource-check.js';
 import { sentenceOn } from '../core/explain/blocked.js';
 import type { CandidateNode, Explanation } from '../core/explain/explanation.js';
 import type { Place, Preview, PreviewedMove } from '../core/explain/preview.js';

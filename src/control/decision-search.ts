@@ -1,6 +1,24 @@
+/** Searches the decisions of the manager and of users. */
+
 import type { Decision } from '../agent/history.js';
 import type { Incident } from '../incidents/story.js';
-import type { DecisionAnswer, DecisionFilter } from './control.js';
+
+/** An absent field means any. */
+export interface DecisionFilter {
+  readonly limit: number;
+  readonly service?: string;
+  readonly node?: string;
+  readonly user?: string;
+  readonly sinceMs?: number;
+  readonly untilMs?: number;
+}
+
+export interface DecisionAnswer {
+  /** Newest first. */
+  readonly decisions: readonly Decision[];
+  /** Before this time, only the decisions of users are known. */
+  readonly knownSinceMs: number;
+}
 
 /**
  * Finds decisions, newest first. The manager's are known for a while, those of users for a year: they are kept with the

@@ -8,17 +8,13 @@ import type { LocalNode } from '../core/node/local-node.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { RequestedState } from '../core/state/settings.js';
 import type { ChangeContext, PlannedChange } from './changes/planned-change.js';
-import type { Mutation } from './control.js';
 import { serviceNamed } from './known-names.js';
 
 /** The manager clears the error within a second or two. It cannot if the node that has the resource is out of reach. */
 export const clearingMs = 10_000;
 
-export function planRetry(
-  { state }: Pick<ChangeContext, 'state'>,
-  mutation: Mutation & { type: 'retry' },
-): PlannedChange {
-  const { sid, state: now, requested, removing } = serviceNamed(state, mutation.sid);
+export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string): PlannedChange {
+  const { sid, state: now, requested, removing } = serviceNamed(state, name);
   if (removing) throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone`);
   if (now !== 'error') {
     const text = `${sid} is not in error, so there is nothing to try again: its state is ${now}`;

@@ -430,7 +430,7 @@ async function writeMetrics(file: string, control: AgentControl, log: Logger): P
   let problem: string | null = null;
   for (;;) {
     try {
-      await publish(file, metricsText(control.summary()));
+      await publish(file, metricsText(control.reports.summary()));
       if (problem !== null) log.info({}, `the metrics are written to ${file} again`);
       problem = null;
     } catch (error) {

@@ -1,6 +1,7 @@
 /** Turns what a person has entered about a resource into a change. Fields that nobody has touched are never part of it. */
 
-import type { ResourceOptions, ShownResource } from '../control/control.js';
+import type { ResourceOptions } from '../control/changes/bodies.js';
+import type { ShownResource } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import {
   allowedValues,

@@ -92,7 +92,7 @@ t.test('1,000 hostile readers change neither the view nor the lease of a node, a
     clock.advance(passedMs);
     cluster.deliver();
   }, 20);
-  const before = control.status();
+  const before = control.reports.status();
   t.match(before, { leader: 'node1', lease: { held: true } });
 
   const attacker = spawn(
@@ -111,7 +111,7 @@ t.test('1,000 hostile readers change neither the view nor the lease of a node, a
   for (const endMs = performance.now() + 10_000; performance.now() < endMs; await sleep(200)) {
     t.match(await root.get('/v1/status'), { leader: 'node1' }, 'root is served');
   }
-  const after = control.status();
+  const after = control.reports.status();
   t.equal(after.epoch, before.epoch);
   t.equal(agent.failed, null);
   t.ok(after.lease.held);

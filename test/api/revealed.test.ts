@@ -17,7 +17,11 @@ t.test('a message has the values of parameters again', async (t) => {
 t.test('an incident has the values of the service that it speaks of', async (t) => {
   const control = new FakeAgentControl();
   for (const sid of ['ocf:db', 'ocf:db2']) {
-    await control.mutate({ type: 'add', sid, options: { parameters: { password: `that of ${sid.slice(4)}` } } });
+    await control.mutate({
+      path: '/v1/resources',
+      name: '',
+      body: { sid, parameters: { password: `that of ${sid.slice(4)}` } },
+    });
   }
   const incident = {
     ...{

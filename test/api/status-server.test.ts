@@ -10,7 +10,7 @@ import { createEventStream, serverLimits } from '../../src/api/agent-access.js';
 import { routes as allRoutes, prepareShutdown } from '../../src/api/route-table.js';
 import { type ClientCredentials, mayChange } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
-import type { Mutation } from '../../src/control/control.js';
+import { changePaths, type Mutation } from '../../src/control/changes/table.js';
 import { AssertionError, HoldfastError } from '../../src/core/errors.js';
 import type { AgentEvent } from '../../src/status/report.js';
 import {
@@ -178,11 +178,11 @@ t.test('changes', async (t) => {
   t.equal((await ask(fixture, 'POST', '/v1/resources/ocf:web/remove')).status, 200);
   const { sid, ...options } = web;
   t.same(control.mutations, [
-    { type: 'add', sid, options },
-    { type: 'set', sid, options: { parameters: { nic: 'eth0' }, maxRestart: 0 }, unset: ['ip'] },
-    { type: 'set', sid, options: { state: 'disabled' }, unset: [] },
-    { type: 'set', sid, options: { state: 'started' }, unset: [] },
-    { type: 'remove', sid, purge: false },
+    { path: '/v1/resources', name: '', body: { sid, ...options } },
+    { path: '/v1/resources/{sid}', name: sid, body: { parameters: { nic: 'eth0' }, maxRestart: 0, unset: ['ip'] } },
+    { path: '/v1/resources/{sid}/disable', name: sid, body: {} },
+    { path: '/v1/resources/{sid}/enable', name: sid, body: {} },
+    { path: '/v1/resources/{sid}/remove', name: sid, body: { purge: false } },
   ]);
 });
 
@@ -202,33 +202,50 @@ const allChanges: readonly (readonly [string, object, Mutation])[] = [
     '/v1/resources',
     { sid: 'vm:100', node: 'node2', state: 'enabled', requires: ['7'], cpus: 0.5, memoryMiB: 64, failback: false },
     {
-      type: 'add',
-      sid: 'vm:100',
-      node: 'node2',
-      options: { state: 'started', requires: ['7'], cpus: 0.5, memoryMiB: 64, failback: false },
+      path: '/v1/resources',
+      name: '',
+      body: {
+        sid: 'vm:100',
+        node: 'node2',
+        state: 'started',
+        requires: ['7'],
+        cpus: 0.5,
+        memoryMiB: 64,
+        failback: false,
+      },
     },
   ],
   [
     '/v1/resources/100',
     { group: 'g', priority: -3, autoRebalance: false, state: 'ignored', maxRelocate: 2, after: [] },
     {
-      type: 'set',
-      sid: '100',
-      options: { group: 'g', priority: -3, autoRebalance: false, state: 'ignored', maxRelocate: 2, after: [] },
-      unset: [],
+      path: '/v1/resources/{sid}',
+      name: '100',
+      body: { group: 'g', priority: -3, autoRebalance: false, state: 'ignored', maxRelocate: 2, after: [], unset: [] },
     },
   ],
-  ['/v1/resources/100/stop', {}, { type: 'stop', sid: '100', timeoutS: null }],
-  ['/v1/resources/100/stop', { timeoutS: 0 }, { type: 'stop', sid: '100', timeoutS: 0 }],
-  ['/v1/resources/100/migrate', { node: 'node2' }, { type: 'move', sid: '100', kind: 'migrate', node: 'node2' }],
-  ['/v1/resources/100/relocate', { node: 'node2' }, { type: 'move', sid: '100', kind: 'relocate', node: 'node2' }],
+  ['/v1/resources/100/enable', {}, { path: '/v1/resources/{sid}/enable', name: '100', body: {} }],
+  ['/v1/resources/100/disable', {}, { path: '/v1/resources/{sid}/disable', name: '100', body: {} }],
+  ['/v1/resources/100/stop', {}, { path: '/v1/resources/{sid}/stop', name: '100', body: {} }],
+  ['/v1/resources/100/stop', { timeoutS: 0 }, { path: '/v1/resources/{sid}/stop', name: '100', body: { timeoutS: 0 } }],
+  [
+    '/v1/resources/100/migrate',
+    { node: 'node2' },
+    { path: '/v1/resources/{sid}/migrate', name: '100', body: { node: 'node2' } },
+  ],
+  [
+    '/v1/resources/100/relocate',
+    { node: 'node2' },
+    { path: '/v1/resources/{sid}/relocate', name: '100', body: { node: 'node2' } },
+  ],
   [
     '/v1/groups',
     { name: 'g', nodes: [{ name: 'n1' }, { name: 'n2', priority: 2 }], restricted: true },
     {
-      type: 'group-add',
-      name: 'g',
-      options: {
+      path: '/v1/groups',
+      name: '',
+      body: {
+        name: 'g',
         nodes: [
           { name: 'n1', priority: 0 },
           { name: 'n2', priority: 2 },
@@ -240,49 +257,74 @@ const allChanges: readonly (readonly [string, object, Mutation])[] = [
   [
     '/v1/groups/g',
     { nofailback: true, unset: ['comment'] },
-    { type: 'group-set', name: 'g', options: { nofailback: true }, unset: ['comment'] },
+    { path: '/v1/groups/{group}', name: 'g', body: { nofailback: true, unset: ['comment'] } },
   ],
-  ['/v1/groups/g/remove', {}, { type: 'group-remove', name: 'g' }],
+  ['/v1/groups/g/remove', {}, { path: '/v1/groups/{group}/remove', name: 'g', body: {} }],
   [
     '/v1/rules',
     { id: 'r', type: 'resource-affinity', resources: ['vm:100', '7'], affinity: 'negative' },
     {
-      type: 'rule-add',
-      id: 'r',
-      ruleType: 'resource-affinity',
-      options: { resources: ['vm:100', '7'], affinity: 'negative' },
-      force: false,
+      path: '/v1/rules',
+      name: '',
+      body: { id: 'r', type: 'resource-affinity', resources: ['vm:100', '7'], affinity: 'negative' },
     },
   ],
   [
     '/v1/rules/r',
     { disabled: true, force: true },
-    { type: 'rule-set', id: 'r', options: { disabled: true }, unset: [], force: true },
+    { path: '/v1/rules/{rule}', name: 'r', body: { disabled: true, unset: [], force: true } },
   ],
-  ['/v1/rules/r/remove', {}, { type: 'rule-remove', id: 'r' }],
+  ['/v1/rules/r/remove', {}, { path: '/v1/rules/{rule}/remove', name: 'r', body: {} }],
   [
     '/v1/options',
     { scheduler: 'dynamic', freezeLimitS: 0, autoRebalanceThreshold: 0.25 },
-    { type: 'options', changes: { scheduler: 'dynamic', freezeLimitS: 0, autoRebalanceThreshold: 0.25 } },
+    { path: '/v1/options', name: '', body: { scheduler: 'dynamic', freezeLimitS: 0, autoRebalanceThreshold: 0.25 } },
   ],
-  ['/v1/nodes/node1/maintenance', { enabled: true }, { type: 'maintenance', node: 'node1', enabled: true }],
-  ['/v1/nodes/node1/confirm-off', { confirmed: true }, { type: 'confirm-off', node: 'node1' }],
+  [
+    '/v1/nodes/node1/maintenance',
+    { enabled: true },
+    { path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } },
+  ],
+  [
+    '/v1/nodes/node1/confirm-off',
+    { confirmed: true },
+    { path: '/v1/nodes/{node}/confirm-off', name: 'node1', body: { confirmed: true } },
+  ],
   [
     '/v1/fence-devices',
     { node: 'node1', agent: 'fence_redfish', parameters: { ip: '192.0.2.1' } },
-    { type: 'fence-add', node: 'node1', level: 1, agent: 'fence_redfish', parameters: { ip: '192.0.2.1' } },
+    {
+      path: '/v1/fence-devices',
+      name: '',
+      body: { node: 'node1', level: 1, agent: 'fence_redfish', parameters: { ip: '192.0.2.1' } },
+    },
   ],
   [
     '/v1/fence-devices/node1%2F1',
     { level: 2, unset: ['cipher'] },
-    { type: 'fence-set', id: 'node1/1', level: 2, parameters: {}, unset: ['cipher'] },
+    { path: '/v1/fence-devices/{device}', name: 'node1/1', body: { level: 2, parameters: {}, unset: ['cipher'] } },
   ],
-  ['/v1/fence-devices/node1%2F1/remove', {}, { type: 'fence-remove', id: 'node1/1' }],
-  ['/v1/nodes/node1/fence-validation', { level: 1 }, { type: 'fence-validate', node: 'node1', level: 1 }],
-  ['/v1/disarm', { mode: 'ignore' }, { type: 'disarm', mode: 'ignore' }],
-  ['/v1/arm', {}, { type: 'arm' }],
-  ['/v1/resources/vm:100/remove', { purge: true }, { type: 'remove', sid: 'vm:100', purge: true }],
+  ['/v1/fence-devices/node1%2F1/remove', {}, { path: '/v1/fence-devices/{device}/remove', name: 'node1/1', body: {} }],
+  [
+    '/v1/nodes/node1/fence-validation',
+    { level: 1 },
+    { path: '/v1/nodes/{node}/fence-validation', name: 'node1', body: { level: 1 } },
+  ],
+  ['/v1/disarm', { mode: 'ignore' }, { path: '/v1/disarm', name: '', body: { mode: 'ignore' } }],
+  ['/v1/arm', {}, { path: '/v1/arm', name: '', body: {} }],
+  [
+    '/v1/resources/vm:100/remove',
+    { purge: true },
+    { path: '/v1/resources/{sid}/remove', name: 'vm:100', body: { purge: true } },
+  ],
 ];
+
+t.test('every row of the table of changes has one route', async (t) => {
+  t.strictSame(
+    allRoutes.flatMap((route) => ('change' in route ? [route.path] : [])),
+    changePaths,
+  );
+});
 
 t.test('every kind of change, and its dry run', async (t) => {
   const fixture = await serve(t);
@@ -314,7 +356,7 @@ t.test('the answer to a change has the full name of the resource, and warnings',
 
 t.test('rules, groups, options, explanations and decisions can be read', async (t) => {
   const fixture = await serve(t);
-  for (const [path, body] of allChanges.slice(0, 13)) await ask(fixture, 'POST', path, { body });
+  for (const [path, body] of allChanges.slice(0, 15)) await ask(fixture, 'POST', path, { body });
   const get = async (path: string) => (await ask(fixture, 'GET', path)).body;
   t.match(await get('/v1/groups'), { groups: [{ name: 'g' }] });
   t.match(await get('/v1/groups/g'), { name: 'g', restricted: true });
@@ -349,7 +391,10 @@ t.test('a rehearsal checks changes in order and makes none of them', async (t) =
     status: 200,
     body: { warnings: [['n1 is new'], ['n1 is new']], refusal: null },
   });
-  t.match(control.rehearsed, [{ type: 'group-add', name: 'g' }, { type: 'options' }]);
+  t.match(control.rehearsed, [
+    { path: '/v1/groups', name: '', body: { name: 'g' } },
+    { path: '/v1/options', name: '', body: {} },
+  ]);
   const bad = { path: '/v1/rules', body: { type: 'location', id: 'r' } };
   t.match((await rehearse([group, bad, group])).body, {
     warnings: [['n1 is new']],
@@ -914,8 +959,8 @@ t.test('3000 random and mutated requests', async (t) => {
   t.equal(outcome.sent, 3_000);
   for (const status of [200, 400, 404, 405, 413, 415, 417, 431])
     t.ok(outcome.answers[status], `some are answered ${status}`);
-  const reached = new Set([...fixture.control.mutations, ...fixture.control.previews].map((mutation) => mutation.type));
-  t.same([...reached].sort(), [...new Set(allChanges.map(([, , mutation]) => mutation.type))].sort(), 'every change');
+  const reached = new Set([...fixture.control.mutations, ...fixture.control.previews].map((mutation) => mutation.path));
+  t.same([...reached].sort(), [...new Set(allChanges.map(([, , mutation]) => mutation.path))].sort(), 'every change');
   t.notOk(outcome.answers[500], 'no request found a bug');
   t.notOk(outcome.answers[503], 'no request was refused because of the ones before');
   t.same(fixture.logged, []);

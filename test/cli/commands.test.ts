@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { ClientCredentials } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
-import type { Mutation } from '../../src/control/control.js';
+import type { Mutation } from '../../src/control/changes/table.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast as run } from '../fixtures/agent/run-holdfast.js';
@@ -66,7 +66,7 @@ t.test('changes', async (t) => {
   });
   const parameters = { ip: '10.0.0.9', opts: 'a=b', x: '' };
   const options = { agent: 'ocf:heartbeat:IPaddr2', parameters, comment: 'two words', maxRestart: 0, state: 'stopped' };
-  t.same(control.mutations.at(-1), { type: 'add', sid: 'ocf:web', options });
+  t.same(control.mutations.at(-1), { path: '/v1/resources', name: '', body: { sid: 'ocf:web', ...options } });
   t.match(await run(add), {
     exitCode: 1,
     stdout: /^$/,
@@ -79,10 +79,10 @@ t.test('changes', async (t) => {
   t.match(await run(['config', '--definition']), { stderr: /needs a VM.*HF_ARGUMENT/ });
 
   t.match(await run(['set', 'ocf:web', 'ip=10.0.0.8', '--unset', 'x', '--unset', 'max-restart']), { exitCode: 0 });
-  const set = { options: { parameters: { ip: '10.0.0.8' } }, unset: ['x', 'max-restart'] };
-  t.same(control.mutations.at(-1), { type: 'set', sid: 'ocf:web', ...set });
+  const set = { parameters: { ip: '10.0.0.8' }, unset: ['x', 'max-restart'] };
+  t.same(control.mutations.at(-1), { path: '/v1/resources/{sid}', name: 'ocf:web', body: set });
   t.match(await run(['disable', 'ocf:web']), { exitCode: 0, stdout: 'disabled ocf:web\n' });
-  t.match(control.mutations.at(-1), { options: { state: 'disabled' } });
+  t.same(control.mutations.at(-1), { path: '/v1/resources/{sid}/disable', name: 'ocf:web', body: {} });
   t.match(await run(['enable', 'ocf:web']), { exitCode: 0, stdout: 'enabled ocf:web\n' });
   const removed = await run(['remove', 'ocf:web', '--json']);
   const answer = { sid: 'ocf:web', index: control.mutations.length, warnings: [], comigrated: [] };
@@ -105,79 +105,121 @@ t.test('notify test tells for each channel whether it worked', async (t) => {
 
 /** The command line, the mutation that the agent receives, and the printed text. */
 const changes: readonly (readonly [string, Mutation, RegExp])[] = [
-  ['add 1000', { type: 'add', sid: 'vm:1000', options: {} }, /^added vm:1000$/],
-  ['remove 1000', { type: 'remove', sid: '1000', purge: false }, /^stopping and removing vm:1000$/],
+  ['add 1000', { path: '/v1/resources', name: '', body: { sid: 'vm:1000' } }, /^added vm:1000$/],
+  [
+    'remove 1000',
+    { path: '/v1/resources/{sid}/remove', name: '1000', body: { purge: false } },
+    /^stopping and removing vm:1000$/,
+  ],
   [
     'add vm:100 --max_restart 2 --max_relocate 0 --failback 0 --group g --state enabled --node node2',
     {
-      type: 'add',
-      sid: 'vm:100',
-      options: { maxRestart: 2, maxRelocate: 0, failback: false, group: 'g', state: 'started' },
-      node: 'node2',
+      path: '/v1/resources',
+      name: '',
+      body: {
+        sid: 'vm:100',
+        maxRestart: 2,
+        maxRelocate: 0,
+        failback: false,
+        group: 'g',
+        state: 'started',
+        node: 'node2',
+      },
     },
     /^added vm:100$/,
   ],
   [
     'set 100 --max-relocate 3 --auto-rebalance 0 --priority -7 --requires vm:1,ct:2 --cpus 1.5 --memory 64',
     {
-      type: 'set',
-      sid: '100',
-      options: {
+      path: '/v1/resources/{sid}',
+      name: '100',
+      body: {
         maxRelocate: 3,
         autoRebalance: false,
         priority: -7,
         requires: ['vm:1', 'ct:2'],
         cpus: 1.5,
         memoryMiB: 64,
+        unset: [],
       },
-      unset: [],
     },
     /^changed vm:100$/,
   ],
   [
     'set vm:100 --probe http://192.0.2.7/health --probe-interval 5 --probe-failures 2 --probe-start 60',
     {
-      type: 'set',
-      sid: 'vm:100',
-      options: { probe: 'http://192.0.2.7/health', probeIntervalS: 5, probeFailures: 2, probeStartS: 60 },
-      unset: [],
+      path: '/v1/resources/{sid}',
+      name: 'vm:100',
+      body: { probe: 'http://192.0.2.7/health', probeIntervalS: 5, probeFailures: 2, probeStartS: 60, unset: [] },
     },
     /^changed vm:100$/,
   ],
   [
     'set vm:100 --delete max_relocate,group --unset memory',
-    { type: 'set', sid: 'vm:100', options: {}, unset: ['memory', 'max_relocate', 'group'] },
+    { path: '/v1/resources/{sid}', name: 'vm:100', body: { unset: ['memory', 'max_relocate', 'group'] } },
     /^changed vm:100$/,
   ],
   [
     'set 100 --requires vm:1 --requires ct:2,vm:3 --after a --after b --delete group --delete priority,memory',
     {
-      type: 'set',
-      sid: '100',
-      options: { requires: ['vm:1', 'ct:2', 'vm:3'], after: ['a', 'b'] },
-      unset: ['group', 'priority', 'memory'],
+      path: '/v1/resources/{sid}',
+      name: '100',
+      body: { requires: ['vm:1', 'ct:2', 'vm:3'], after: ['a', 'b'], unset: ['group', 'priority', 'memory'] },
     },
     /^changed vm:100$/,
   ],
-  ['add web --agent Dummy', { type: 'add', sid: 'ocf:web', options: { agent: 'Dummy' } }, /^added ocf:web$/],
-  ['remove web', { type: 'remove', sid: 'web', purge: false }, /^stopping and removing ocf:web$/],
-  ['retry 100', { type: 'retry', sid: '100' }, /^trying vm:100 again$/],
-  ['stop 100 --within 9', { type: 'stop', sid: '100', timeoutS: 9 }, /^stopping vm:100$/],
-  ['start vm:100', { type: 'set', sid: 'vm:100', options: { state: 'started' }, unset: [] }, /^enabled vm:100$/],
-  ['migrate 100 node2', { type: 'move', sid: '100', kind: 'migrate', node: 'node2' }, /^vm:100 will move to node2$/],
-  ['cancel 100', { type: 'cancel', sid: '100' }, /^cancelling the move of vm:100$/],
-  ['relocate 100 node2', { type: 'move', sid: '100', kind: 'relocate', node: 'node2' }, /will move to node2$/],
-  ['crm-command migrate 100 n2', { type: 'move', sid: '100', kind: 'migrate', node: 'n2' }, /will move to n2$/],
-  ['crm-command relocate 100 n2', { type: 'move', sid: '100', kind: 'relocate', node: 'n2' }, /will move to n2$/],
-  ['stop vm:100', { type: 'stop', sid: 'vm:100', timeoutS: null }, /^stopping vm:100$/],
-  ['stop vm:100 30', { type: 'stop', sid: 'vm:100', timeoutS: 30 }, /^stopping vm:100$/],
-  ['crm-command stop 100 0', { type: 'stop', sid: '100', timeoutS: 0 }, /^stopping vm:100$/],
+  [
+    'add web --agent Dummy',
+    { path: '/v1/resources', name: '', body: { sid: 'ocf:web', agent: 'Dummy' } },
+    /^added ocf:web$/,
+  ],
+  [
+    'remove web',
+    { path: '/v1/resources/{sid}/remove', name: 'web', body: { purge: false } },
+    /^stopping and removing ocf:web$/,
+  ],
+  ['retry 100', { path: '/v1/resources/{sid}/retry', name: '100', body: {} }, /^trying vm:100 again$/],
+  [
+    'stop 100 --within 9',
+    { path: '/v1/resources/{sid}/stop', name: '100', body: { timeoutS: 9 } },
+    /^stopping vm:100$/,
+  ],
+  ['start vm:100', { path: '/v1/resources/{sid}/enable', name: 'vm:100', body: {} }, /^enabled vm:100$/],
+  [
+    'migrate 100 node2',
+    { path: '/v1/resources/{sid}/migrate', name: '100', body: { node: 'node2' } },
+    /^vm:100 will move to node2$/,
+  ],
+  ['cancel 100', { path: '/v1/resources/{sid}/cancel', name: '100', body: {} }, /^cancelling the move of vm:100$/],
+  [
+    'relocate 100 node2',
+    { path: '/v1/resources/{sid}/relocate', name: '100', body: { node: 'node2' } },
+    /will move to node2$/,
+  ],
+  [
+    'crm-command migrate 100 n2',
+    { path: '/v1/resources/{sid}/migrate', name: '100', body: { node: 'n2' } },
+    /will move to n2$/,
+  ],
+  [
+    'crm-command relocate 100 n2',
+    { path: '/v1/resources/{sid}/relocate', name: '100', body: { node: 'n2' } },
+    /will move to n2$/,
+  ],
+  ['stop vm:100', { path: '/v1/resources/{sid}/stop', name: 'vm:100', body: {} }, /^stopping vm:100$/],
+  ['stop vm:100 30', { path: '/v1/resources/{sid}/stop', name: 'vm:100', body: { timeoutS: 30 } }, /^stopping vm:100$/],
+  [
+    'crm-command stop 100 0',
+    { path: '/v1/resources/{sid}/stop', name: '100', body: { timeoutS: 0 } },
+    /^stopping vm:100$/,
+  ],
   [
     'groupadd g --nodes n1:2,n2 --restricted --nofailback 0',
     {
-      type: 'group-add',
-      name: 'g',
-      options: {
+      path: '/v1/groups',
+      name: '',
+      body: {
+        name: 'g',
         nodes: [
           { name: 'n1', priority: 2 },
           { name: 'n2', priority: 0 },
@@ -190,92 +232,112 @@ const changes: readonly (readonly [string, Mutation, RegExp])[] = [
   ],
   [
     'groupset g --comment c --delete restricted',
-    { type: 'group-set', name: 'g', options: { comment: 'c' }, unset: ['restricted'] },
+    { path: '/v1/groups/{group}', name: 'g', body: { comment: 'c', unset: ['restricted'] } },
     /^changed group g$/,
   ],
-  ['groupremove g', { type: 'group-remove', name: 'g' }, /^removed group g$/],
+  ['groupremove g', { path: '/v1/groups/{group}/remove', name: 'g', body: {} }, /^removed group g$/],
   [
     'rules add node-affinity r --resources vm:100,7 --nodes n1 --strict 1 --disable',
     {
-      type: 'rule-add',
-      id: 'r',
-      ruleType: 'node-affinity',
-      options: { resources: ['vm:100', '7'], nodes: [{ name: 'n1', priority: 0 }], strict: true, disabled: true },
-      force: false,
+      path: '/v1/rules',
+      name: '',
+      body: {
+        id: 'r',
+        type: 'node-affinity',
+        resources: ['vm:100', '7'],
+        nodes: [{ name: 'n1', priority: 0 }],
+        strict: true,
+        disabled: true,
+      },
     },
     /^added rule r$/,
   ],
   [
     'rules set node-affinity r --affinity negative --force --delete disable',
     {
-      type: 'rule-set',
-      id: 'r',
-      ruleType: 'node-affinity',
-      options: { affinity: 'negative' },
-      unset: ['disable'],
-      force: true,
+      path: '/v1/rules/{rule}',
+      name: 'r',
+      body: { type: 'node-affinity', affinity: 'negative', unset: ['disable'], force: true },
     },
     /^changed rule r$/,
   ],
   [
     'rules set node-affinity r --resources web --resources db,vm:1 --nodes n1 --nodes n2:3,n3',
     {
-      type: 'rule-set',
-      id: 'r',
-      ruleType: 'node-affinity',
-      options: {
+      path: '/v1/rules/{rule}',
+      name: 'r',
+      body: {
+        type: 'node-affinity',
         resources: ['web', 'db', 'vm:1'],
         nodes: [
           { name: 'n1', priority: 0 },
           { name: 'n2', priority: 3 },
           { name: 'n3', priority: 0 },
         ],
+        unset: [],
       },
-      unset: [],
-      force: false,
     },
     /^changed rule r$/,
   ],
-  ['rules remove r', { type: 'rule-remove', id: 'r' }, /^removed rule r$/],
-  ['options isolated=keep', { type: 'options', changes: { isolated: 'keep' } }, /^changed the cluster options$/],
+  ['rules remove r', { path: '/v1/rules/{rule}/remove', name: 'r', body: {} }, /^removed rule r$/],
+  [
+    'options isolated=keep',
+    { path: '/v1/options', name: '', body: { isolated: 'keep' } },
+    /^changed the cluster options$/,
+  ],
   [
     'options ha=static ha-auto-rebalance-hold-duration=6 ha-auto-rebalance-threshold=0.25 freeze-limit=0',
     {
-      type: 'options',
-      changes: { scheduler: 'static', autoRebalanceHoldS: 60, autoRebalanceThreshold: 0.25, freezeLimitS: 0 },
+      path: '/v1/options',
+      name: '',
+      body: { scheduler: 'static', autoRebalanceHoldS: 60, autoRebalanceThreshold: 0.25, freezeLimitS: 0 },
     },
     /^changed the cluster options$/,
   ],
-  ['maintenance enable n1', { type: 'maintenance', node: 'n1', enabled: true }, /^n1 enters maintenance mode: /],
+  [
+    'maintenance enable n1',
+    { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: true } },
+    /^n1 enters maintenance mode: /,
+  ],
   [
     'crm-command node-maintenance disable n1',
-    { type: 'maintenance', node: 'n1', enabled: false },
+    { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: false } },
     /^n1 leaves maintenance mode$/,
   ],
-  ['disarm', { type: 'disarm', mode: 'freeze' }, /^disarming the cluster \(freeze\)/],
-  ['disarm ignore', { type: 'disarm', mode: 'ignore' }, /^disarming the cluster \(ignore\)/],
-  ['crm-command disarm-ha ignore', { type: 'disarm', mode: 'ignore' }, /^disarming the cluster \(ignore\)/],
-  ['arm', { type: 'arm' }, /^arming the cluster$/],
-  ['crm-command arm-ha', { type: 'arm' }, /^arming the cluster$/],
+  ['disarm', { path: '/v1/disarm', name: '', body: { mode: 'freeze' } }, /^disarming the cluster \(freeze\)/],
+  ['disarm ignore', { path: '/v1/disarm', name: '', body: { mode: 'ignore' } }, /^disarming the cluster \(ignore\)/],
+  [
+    'crm-command disarm-ha ignore',
+    { path: '/v1/disarm', name: '', body: { mode: 'ignore' } },
+    /^disarming the cluster \(ignore\)/,
+  ],
+  ['arm', { path: '/v1/arm', name: '', body: {} }, /^arming the cluster$/],
+  ['crm-command arm-ha', { path: '/v1/arm', name: '', body: {} }, /^arming the cluster$/],
   [
     'fence add n1 ip=192.0.2.1 cipher=3 --level 2',
     {
-      type: 'fence-add',
-      node: 'n1',
-      level: 2,
-      agent: 'fence_ipmilan',
-      parameters: { ip: '192.0.2.1', cipher: '3' },
+      path: '/v1/fence-devices',
+      name: '',
+      body: { node: 'n1', level: 2, agent: 'fence_ipmilan', parameters: { ip: '192.0.2.1', cipher: '3' } },
     },
     /^n1\/1 was added$/,
   ],
   [
     'fence set n1/1 ip=192.0.2.2 --unset cipher',
-    { type: 'fence-set', id: 'n1/1', parameters: { ip: '192.0.2.2' }, unset: ['cipher'] },
+    { path: '/v1/fence-devices/{device}', name: 'n1/1', body: { parameters: { ip: '192.0.2.2' }, unset: ['cipher'] } },
     /^n1\/1 was changed$/,
   ],
-  ['fence remove n1/1', { type: 'fence-remove', id: 'n1/1' }, /^n1\/1 was removed$/],
-  ['confirm-off n1 --yes', { type: 'confirm-off', node: 'n1' }, /^n1 is confirmed to be off$/],
-  ['remove 100 --purge', { type: 'remove', sid: '100', purge: true }, /^stopping and removing vm:100$/],
+  ['fence remove n1/1', { path: '/v1/fence-devices/{device}/remove', name: 'n1/1', body: {} }, /^n1\/1 was removed$/],
+  [
+    'confirm-off n1 --yes',
+    { path: '/v1/nodes/{node}/confirm-off', name: 'n1', body: { confirmed: true } },
+    /^n1 is confirmed to be off$/,
+  ],
+  [
+    'remove 100 --purge',
+    { path: '/v1/resources/{sid}/remove', name: '100', body: { purge: true } },
+    /^stopping and removing vm:100$/,
+  ],
 ];
 
 /** Command lines as users of Proxmox VE write them. */
@@ -283,24 +345,29 @@ const pveForms: typeof changes = [
   [
     'set vm:100 -state stopped -max_restart=2 -comment -state -delete group',
     {
-      type: 'set',
-      sid: 'vm:100',
-      options: { state: 'stopped', maxRestart: 2, comment: '-state' },
-      unset: ['group'],
+      path: '/v1/resources/{sid}',
+      name: 'vm:100',
+      body: { state: 'stopped', maxRestart: 2, comment: '-state', unset: ['group'] },
     },
     /^changed vm:100$/,
   ],
-  ['remove --purge vm:100', { type: 'remove', sid: 'vm:100', purge: true }, /^stopping and removing vm:100$/],
-  ['add vm:100', { type: 'add', sid: 'vm:100', options: {} }, /^added vm:100$/],
-  ['remove -purge 0 100', { type: 'remove', sid: '100', purge: false }, /^stopping and removing vm:100$/],
+  [
+    'remove --purge vm:100',
+    { path: '/v1/resources/{sid}/remove', name: 'vm:100', body: { purge: true } },
+    /^stopping and removing vm:100$/,
+  ],
+  ['add vm:100', { path: '/v1/resources', name: '', body: { sid: 'vm:100' } }, /^added vm:100$/],
+  [
+    'remove -purge 0 100',
+    { path: '/v1/resources/{sid}/remove', name: '100', body: { purge: false } },
+    /^stopping and removing vm:100$/,
+  ],
   [
     'rules add --strict node-affinity r -nodes my_node:3 -disable',
     {
-      type: 'rule-add',
-      id: 'r',
-      ruleType: 'node-affinity',
-      options: { nodes: [{ name: 'my_node', priority: 3 }], strict: true, disabled: true },
-      force: false,
+      path: '/v1/rules',
+      name: '',
+      body: { id: 'r', type: 'node-affinity', nodes: [{ name: 'my_node', priority: 3 }], strict: true, disabled: true },
     },
     /^added rule r$/,
   ],
@@ -519,10 +586,10 @@ t.test('import', async (t) => {
     exitCode: 0,
     stdout: /imported group web\n.*5 imported, 0 already existed\n$/s,
   });
-  const types = control.mutations.slice(before).map((mutation) => mutation.type);
+  const paths = control.mutations.slice(before).map((mutation) => mutation.path);
   t.same(
-    types,
-    ['group-add', 'rule-add', 'options', 'add', 'add'],
+    paths,
+    ['/v1/groups', '/v1/rules', '/v1/options', '/v1/resources', '/v1/resources'],
     'resources come after everything that restricts them',
   );
   const again = control.mutations.length;
@@ -576,9 +643,9 @@ t.test('an import skips the guests that this node does not have, and takes them 
     stderr: '',
   });
   t.match(control.mutations.slice(before), [
-    { type: 'rule-add', id: 'far' },
-    { sid: 'vm:201', options: { state: 'stopped', maxRestart: 3, maxRelocate: 2, comment: 'the shop' } },
-    { sid: 'ct:204' },
+    { path: '/v1/rules', name: '', body: { id: 'far' } },
+    { body: { sid: 'vm:201', state: 'stopped', maxRestart: 3, maxRelocate: 2, comment: 'the shop' } },
+    { body: { sid: 'ct:204' } },
   ]);
   t.match(await run(['import', files]), { exitCode: 0, stdout: /0 imported, 3 already existed, 2 skipped/ });
   t.equal(control.mutations.length, before + 3, 'repeating an import changes nothing');
@@ -630,8 +697,8 @@ t.test('a dry run of an import prints the warnings and errors of the import', as
   t.match(await both(), { exitCode: 3, stdout: '', stderr: `holdfast: ${message} [HF_CONFLICT]\n` });
   t.match(JSON.parse((await both('--json')).stdout), { error: { code: 'HF_CONFLICT', message }, done: [] });
   t.match(control.rehearsed.slice(rehearsed), [
-    { type: 'group-add', name: 'first' },
-    { type: 'rule-add', id: 'ra', force: false },
+    { path: '/v1/groups', name: '', body: { name: 'first' } },
+    { path: '/v1/rules', name: '', body: { id: 'ra' } },
   ]);
   control.refusal = null;
   writeFileSync(join(files, 'resources.cfg'), 'ocf: zz\n\tstate started\n\nvm: 1\n\tstate on\n');

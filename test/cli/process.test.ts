@@ -73,7 +73,7 @@ t.test('other users do not see the parameters of a resource in the list of proce
   const before = control.mutations.length;
   const { child, ended } = start(['add', 'ocf:db', '--agent', 'ocf:test:db', 'password=secret']);
   await until(() => control.mutations.length > before);
-  t.match(control.mutations.at(-1), { options: { parameters: { password: 'secret' } } });
+  t.match(control.mutations.at(-1), { body: { parameters: { password: 'secret' } } });
   t.equal(readFileSync(`/proc/${child.pid}/cmdline`, 'utf8').replaceAll('\0', ''), 'holdfast');
   child.kill('SIGINT');
   await ended;
@@ -118,7 +118,7 @@ t.test('a closed standard output is not a failure, and does not interrupt an imp
   mkdirSync(files);
   writeFileSync(join(files, 'groups.cfg'), 'group: unread\n\tnodes n1\n\ngroup: bad\n\tbogus 1\n');
   t.match(await runUnread(['import', files, '--partial']), { exitCode: 0, stderr: '' });
-  t.match(control.mutations.at(-1), { type: 'group-add', name: 'unread' });
+  t.match(control.mutations.at(-1), { path: '/v1/groups', name: '', body: { name: 'unread' } });
 });
 
 t.test('output that cannot be written is an error', async (t) => {

@@ -5,10 +5,12 @@ import { Checks } from '../../src/agent/checks.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/control/changes/nodes.js';
 import { type ChangeContext, ruleInput } from '../../src/control/changes/planned-change.js';
 import {
-  planGroup,
+  planGroupAdd,
   planGroupRemove,
-  planRule,
+  planGroupSet,
+  planRuleAdd,
   planRuleRemove,
+  planRuleSet,
   shownGroup,
   shownRule,
 } from '../../src/control/changes/policies.js';
@@ -112,13 +114,10 @@ const unused = (): never => {
   throw new Error('these tests run no resources');
 };
 
-const move = (sid: string, node: string, kind: 'migrate' | 'relocate' = 'migrate') =>
-  ({ type: 'move', sid, node, kind }) as const;
-
 t.test('a resource that cannot run on this node is not added, unless it is for another node', async (t) => {
   const cluster = new Cluster();
   cluster.findings = [{ text: 'its disk is missing: mount it', prevents: true }];
-  const add = { type: 'add', sid: 'vm:1', options: {} } as const;
+  const add = { sid: 'vm:1' } as const;
   await t.rejects(planAdd(cluster.context, add), {
     code: 'HF_CONFLICT',
     message: 'vm:1 cannot run on this node, because its disk is missing: mount it',
@@ -126,7 +125,7 @@ t.test('a resource that cannot run on this node is not added, unless it is for a
   await t.rejects(planAdd(cluster.context, { ...add, node: 'node1' }), { code: 'HF_CONFLICT' });
   t.match(await planAdd(cluster.context, { ...add, node: 'node2' }), { command: { nodeId: 2 } });
   cluster.run('vm:9', 1);
-  const dependent = { ...add, options: { requires: ['vm:9'] } };
+  const dependent = { ...add, requires: ['vm:9'] };
   t.match(await planAdd(cluster.context, dependent), { subject: 'vm:1' }, 'vm:9 may mount the disk');
 });
 
@@ -135,7 +134,7 @@ t.test('a resource that would start at boot is not added, unless that is mended'
   const mended: string[] = [];
   const mend = async () => void mended.push('vm:1');
   cluster.findings = [{ text: 'it starts at boot: disable it', prevents: false, mend }];
-  const add = { type: 'add', sid: 'vm:1', options: {}, node: 'node2' } as const;
+  const add = { sid: 'vm:1', node: 'node2' } as const;
   await t.rejects(planAdd(cluster.context, add), {
     code: 'HF_CONFLICT',
     message: 'vm:1 was not added, because it starts at boot: disable it, or repeat the command with --fix',
@@ -143,7 +142,7 @@ t.test('a resource that would start at boot is not added, unless that is mended'
   const preview = await planAdd({ ...cluster.context, isReal: false }, { ...add, fix: true });
   t.same(preview.warnings, ['to be mended: it starts at boot: disable it']);
   t.same(mended, [], 'a preview changes nothing');
-  await t.rejects(planAdd(cluster.context, { ...add, fix: true, options: { group: 'typo' } }));
+  await t.rejects(planAdd(cluster.context, { ...add, fix: true, group: 'typo' }));
   t.same(mended, [], 'nothing is mended for a resource that is refused');
   t.same((await planAdd(cluster.context, { ...add, fix: true })).warnings, ['mended: it starts at boot: disable it']);
   t.same(mended, ['vm:1']);
@@ -175,11 +174,11 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
     { ...missing, sid: 'vm:101' },
     { ...missing, prevents: false },
   ]);
-  t.throws(() => planMove(cluster.context, move('vm:100', 'node2')), {
+  t.throws(() => planMove(cluster.context, 'vm:100', 'node2', 'migrate'), {
     code: 'HF_CONFLICT',
     message: 'vm:100 cannot be moved to node2: its disk is missing: mount it',
   });
-  t.match(planMove(cluster.context, move('vm:100', 'node3')), {
+  t.match(planMove(cluster.context, 'vm:100', 'node3', 'migrate'), {
     subject: 'vm:100',
     warnings: ['on node3, its disk is missing: mount it'],
   });
@@ -188,21 +187,21 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
 t.test('a resource can be moved, and named by its number alone', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:100', 1);
-  t.same(planMove(cluster.context, move('100', 'node2', 'relocate')), {
+  t.same(planMove(cluster.context, '100', 'node2', 'relocate'), {
     command: { type: 'resource-move', sid: 'vm:100', kind: 'relocate', nodeId: 2 },
     subject: 'vm:100',
     warnings: [],
     comigrated: [],
   });
-  t.match(planMove(cluster.context, move('vm:100', 'node2')).warnings, [/vm:100 will be stopped and started/]);
+  t.match(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, [/vm:100 will be stopped and started/]);
   cluster.lrms.set(1, { ...lrm, migratesLive: ['vm'] });
-  t.same(planMove(cluster.context, move('vm:100', 'node2')).warnings, []);
+  t.same(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, []);
 });
 
 t.test('a migration can be cancelled', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:100', 1);
-  const cancel = () => planCancel(cluster.context, { type: 'cancel', sid: '100' });
+  const cancel = () => planCancel(cluster.context, '100');
   const moveTo = (state: 'migrate' | 'relocate', targetId: number) =>
     cluster.apply(serviceState(cluster.state, 'vm:100', state, 1, targetId));
   t.throws(cancel, { code: 'HF_CONFLICT', message: 'vm:100 is not moving, so there is nothing to cancel' });
@@ -222,7 +221,7 @@ t.test('a move is refused if the target cannot take the service', async (t) => {
   cluster.run('ct:7', 1);
   cluster.run('vm:7', 1);
   const refused = (sid: string, node: string, code: string, message: RegExp) =>
-    t.throws(() => planMove(cluster.context, move(sid, node)), { code, message }, `${sid} to ${node}`);
+    t.throws(() => planMove(cluster.context, sid, node, 'migrate'), { code, message }, `${sid} to ${node}`);
   refused('vm:100', 'node1', 'HF_EXISTS', /is already on node1/);
   refused('vm:100', 'nod2', 'HF_NOT_FOUND', /no node nod2: did you mean node\d\?/);
   refused('vm:101', 'node2', 'HF_NOT_FOUND', /did you mean vm:100\?/);
@@ -236,7 +235,7 @@ t.test('a move is refused if the target cannot take the service', async (t) => {
   cluster.lrms.set(4, { ...lrm, canRun: false });
   refused('vm:100', 'node4', 'HF_CONFLICT', /may not run services/);
   cluster.lrms.set(4, lrm);
-  t.equal(planMove(cluster.context, move('vm:100', 'node4')).subject, 'vm:100');
+  t.equal(planMove(cluster.context, 'vm:100', 'node4', 'migrate').subject, 'vm:100');
   cluster.apply({ type: 'disarm', mode: 'freeze' });
   refused('vm:100', 'node4', 'HF_CONFLICT', /while the cluster is disarmed: run 'holdfast arm' first/);
 });
@@ -262,7 +261,7 @@ t.test('a service cannot be moved while it is lost, in error, frozen, being remo
     ['vm:4', /being removed/],
     ['vm:5', /it is not managed/],
   ] as const) {
-    t.throws(() => planMove(cluster.context, move(sid, 'node2')), { code: 'HF_CONFLICT', message });
+    t.throws(() => planMove(cluster.context, sid, 'node2', 'migrate'), { code: 'HF_CONFLICT', message });
   }
 });
 
@@ -271,8 +270,7 @@ t.test('a service that its node cannot stop is not started, and the refusal says
   cluster.run('vm:1', 1);
   cluster.apply(serviceState(cluster.state, 'vm:1', 'request_stop', 1));
   cluster.apply(serviceState(cluster.state, 'vm:1', 'error', 1));
-  const start = { type: 'set', sid: 'vm:1', options: { state: 'started' }, unset: [] } as const;
-  await t.rejects(planSet(cluster.context, start), {
+  await t.rejects(planSet(cluster.context, 'vm:1', { state: 'started', unset: [] }), {
     code: 'HF_CONFLICT',
     message: /find out why node1 cannot stop it, or reboot node1, then run 'holdfast retry vm:1'/,
   });
@@ -316,13 +314,13 @@ t.test('a move is refused if a rule forbids it, and takes services along that a 
   cluster.rule({ ...strict, id: 'like', resources: ['vm:5'], strict: false, nodes: [{ name: 'node1', priority: 0 }] });
   const refusal = (sid: string, node: string) => {
     try {
-      planMove(cluster.context, move(sid, node));
+      planMove(cluster.context, sid, node, 'migrate');
       return null;
     } catch (error) {
       return (error as Error).message;
     }
   };
-  t.same(planMove(cluster.context, move('vm:1', 'node4')).comigrated, ['vm:2']);
+  t.same(planMove(cluster.context, 'vm:1', 'node4', 'migrate').comigrated, ['vm:2']);
   t.match(
     refusal('vm:1', 'node2'),
     /rule apart keeps it apart from vm:3, which is there: move vm:3 first/,
@@ -333,13 +331,13 @@ t.test('a move is refused if a rule forbids it, and takes services along that a 
   t.match(refusal('vm:4', 'node1'), /rule pin allows only node3, node4/);
   t.equal(refusal('vm:4', 'node4'), null);
   t.match(
-    planMove(cluster.context, move('vm:5', 'node2')).warnings.at(-1),
+    planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings.at(-1),
     /rule like prefers node1, so the service will move back/,
   );
   cluster.apply({ type: 'rule-remove', id: 'like' });
   cluster.rule({ ...strict, id: 'far', resources: ['vm:5'], strict: false, nodes: [{ name: 'node9', priority: 0 }] });
   t.notMatch(
-    planMove(cluster.context, move('vm:5', 'node2')).warnings,
+    planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings,
     [/node9/],
     'no service moves to a node that does not exist',
   );
@@ -349,116 +347,71 @@ t.test('a rule is checked before it is accepted', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:1', 1);
   cluster.run('vm:2', 2);
-  const ruleAdd = { type: 'rule-add', id: 'pair', force: false } as const;
-  const together = {
-    ruleType: 'resource-affinity',
-    options: { affinity: 'positive', resources: ['1', 'vm:2'] },
-  } as const;
-  const planned = planRule(cluster.context, { ...ruleAdd, ...together });
+  const together = { id: 'pair', type: 'resource-affinity', affinity: 'positive', resources: ['1', 'vm:2'] } as const;
+  const planned = planRuleAdd(cluster.context, together);
   t.same(planned.command, {
     type: 'rule-set',
     mode: 'add',
     rule: { ...common, id: 'pair', type: 'resource-affinity', affinity: 'positive', resources: ['vm:1', 'vm:2'] },
   });
   cluster.apply(planned.command);
-  const apart = { ...together, options: { ...together.options, affinity: 'negative' } } as const;
-  const opposed = { ...ruleAdd, ...apart, id: 'q' };
-  t.throws(() => planRule(cluster.context, opposed), {
+  const opposed = { ...together, id: 'q', affinity: 'negative' } as const;
+  t.throws(() => planRuleAdd(cluster.context, opposed), {
     code: 'HF_CONFLICT',
     message: /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]*$/,
   });
   t.ok(
-    planRule(cluster.context, { ...opposed, force: true }).warnings.length > 0,
+    planRuleAdd(cluster.context, { ...opposed, force: true }).warnings.length > 0,
     'with force, the contradiction is only a warning',
   );
-  t.same(
-    planRule(cluster.context, { ...opposed, options: { ...apart.options, disabled: true } }).command.type,
-    'rule-set',
-  );
+  t.same(planRuleAdd(cluster.context, { ...opposed, disabled: true }).command.type, 'rule-set');
   const cases: readonly (readonly [() => unknown, string, RegExp])[] = [
-    [() => planRule(cluster.context, { ...ruleAdd, ...together }), 'HF_EXISTS', /already exists/],
+    [() => planRuleAdd(cluster.context, together), 'HF_EXISTS', /already exists/],
+    [() => planRuleAdd(cluster.context, { id: 'x', type: 'resource-affinity' }), 'HF_ARGUMENT', /needs --affinity/],
     [
-      () => planRule(cluster.context, { ...ruleAdd, id: 'x', ruleType: 'resource-affinity', options: {} }),
-      'HF_ARGUMENT',
-      /needs --affinity/,
-    ],
-    [
-      () =>
-        planRule(cluster.context, { ...ruleAdd, id: 'x', ruleType: 'node-affinity', options: { resources: ['vm:1'] } }),
+      () => planRuleAdd(cluster.context, { id: 'x', type: 'node-affinity', resources: ['vm:1'] }),
       'HF_CONFLICT',
       /names no node/,
     ],
     [
-      () =>
-        planRule(cluster.context, { type: 'rule-set', id: 'pair', options: { strict: true }, unset: [], force: false }),
+      () => planRuleSet(cluster.context, 'pair', { strict: true, unset: [] }),
       'HF_ARGUMENT',
       /cannot have 'strict': only node-affinity rules can/,
     ],
     [
-      () =>
-        planRule(cluster.context, {
-          type: 'rule-set',
-          id: 'pair',
-          ruleType: 'node-affinity',
-          options: {},
-          unset: [],
-          force: false,
-        }),
+      () => planRuleSet(cluster.context, 'pair', { type: 'node-affinity', unset: [] }),
       'HF_ARGUMENT',
       /is of type resource-affinity/,
     ],
-    [
-      () => planRule(cluster.context, { type: 'rule-set', id: 'pair', options: {}, unset: ['affinity'], force: false }),
-      'HF_ARGUMENT',
-      /cannot unset 'affinity'/,
-    ],
-    [
-      () => planRule(cluster.context, { type: 'rule-set', id: 'pairs', options: {}, unset: [], force: false }),
-      'HF_NOT_FOUND',
-      /did you mean pair\?/,
-    ],
-    [
-      () => planRuleRemove(cluster.context, { type: 'rule-remove', id: 'constructor' }),
-      'HF_NOT_FOUND',
-      /no rule constructor/,
-    ],
+    [() => planRuleSet(cluster.context, 'pair', { unset: ['affinity'] }), 'HF_ARGUMENT', /cannot unset 'affinity'/],
+    [() => planRuleSet(cluster.context, 'pairs', { unset: [] }), 'HF_NOT_FOUND', /did you mean pair\?/],
+    [() => planRuleRemove(cluster.context, 'constructor'), 'HF_NOT_FOUND', /no rule constructor/],
   ];
   for (const [plan, code, message] of cases) t.throws(plan, { code, message });
-  const set = planRule(cluster.context, {
-    type: 'rule-set',
-    id: 'pair',
-    options: { comment: 'c' },
-    unset: [],
-    force: false,
-  });
+  const set = planRuleSet(cluster.context, 'pair', { comment: 'c', unset: [] });
   t.match(set.command, { mode: 'set', rule: { resources: ['vm:1', 'vm:2'], affinity: 'positive', comment: 'c' } });
 });
 
 t.test('a change to a group keeps the settings that it does not name', async (t) => {
   const cluster = new Cluster();
   const nodes = [{ name: 'node1', priority: 0 }];
-  const group = { type: 'group-add', name: 'web', options: { nodes, restricted: true } } as const;
-  const added = planGroup(cluster.context, group);
+  const group = { name: 'web', nodes, restricted: true };
+  const added = planGroupAdd(cluster.context, group);
   t.match(added.command, { mode: 'add', group: { nodes, restricted: true, nofailback: false, comment: '' } });
   cluster.apply(added.command);
-  const changed = planGroup(cluster.context, {
-    type: 'group-set',
-    name: 'web',
-    options: { comment: 'c' },
-    unset: ['restricted'],
-  });
+  const changed = planGroupSet(cluster.context, 'web', { comment: 'c', unset: ['restricted'] });
   t.match(changed.command, { mode: 'set', group: { nodes, restricted: false, comment: 'c' } });
-  const strange = planGroup(cluster.context, {
+  const strange = planGroupAdd(cluster.context, {
     ...group,
     name: 'h',
-    options: { nodes: [{ name: 'node9', priority: 1 }] },
+    nodes: [{ name: 'node9', priority: 1 }],
   });
   t.match(strange.warnings, [/node9, which is no node of this cluster/]);
-  t.throws(() => planGroup(cluster.context, { ...group, options: {} }), {
+  t.throws(() => planGroupAdd(cluster.context, { name: 'web' }), {
     code: 'HF_ARGUMENT',
     message: /needs nodes/,
   });
-  t.throws(() => planGroupRemove(cluster.context, { type: 'group-remove', name: 'webs' }), {
+  t.throws(() => planGroupRemove(cluster.context, 'webs'), {
     message: /did you mean web\?/,
   });
 });
@@ -471,22 +424,17 @@ t.test(
     cluster.run('vm:2', 2);
     cluster.rule({ ...common, id: 'r', type: 'resource-affinity', affinity: 'negative', resources: ['vm:1', 'vm:2'] });
     const { context } = cluster;
-    t.match(planRemove(context, { type: 'remove', sid: '1', purge: false }), {
+    t.match(planRemove(context, '1', false), {
       command: { sid: 'vm:1', purge: false },
       warnings: [/still named in these rules: r. --purge removes it there too/],
     });
-    t.same(planRemove(context, { type: 'remove', sid: '1', purge: true }).warnings, []);
-    t.match(planStop(context, { type: 'stop', sid: '2', timeoutS: 5 }).command, { sid: 'vm:2', timeoutS: 5 });
-    const depends = await planSet(context, {
-      type: 'set',
-      sid: 'vm:2',
-      options: { requires: ['1', 'vm:1'] },
-      unset: ['group', 'failback'],
-    });
+    t.same(planRemove(context, '1', true).warnings, []);
+    t.match(planStop(context, '2', 5).command, { sid: 'vm:2', timeoutS: 5 });
+    const depends = await planSet(context, 'vm:2', { requires: ['1', 'vm:1'], unset: ['group', 'failback'] });
     t.match(depends.command, { changes: { requires: ['vm:1'], group: null, failback: true } });
-    const added = await planAdd(context, { type: 'add', sid: 'vm:9', options: {}, node: 'node2' });
+    const added = await planAdd(context, { sid: 'vm:9', node: 'node2' });
     t.match(added.command, { nodeId: 2, agent: '', requested: 'started' }, 'a VM needs no resource agent');
-    await t.rejects(planAdd(context, { type: 'add', sid: 'vm:9', options: { after: ['vm:8'] } }), {
+    await t.rejects(planAdd(context, { sid: 'vm:9', after: ['vm:8'] }), {
       code: 'HF_NOT_FOUND',
     });
   },
@@ -494,21 +442,19 @@ t.test(
 
 t.test('maintenance and the confirmation that a machine is off are refused where they change nothing', async (t) => {
   const cluster = new Cluster();
-  const maintenance = { type: 'maintenance', node: 'node2' } as const;
-  t.throws(() => planMaintenance(cluster.context, { ...maintenance, enabled: false }), { code: 'HF_EXISTS' });
-  cluster.apply(planMaintenance(cluster.context, { ...maintenance, enabled: true }).command);
+  t.throws(() => planMaintenance(cluster.context, 'node2', false), { code: 'HF_EXISTS' });
+  cluster.apply(planMaintenance(cluster.context, 'node2', true).command);
   t.equal(cluster.state.nodes[2]?.maintenance, true);
-  t.throws(() => planMaintenance(cluster.context, { ...maintenance, enabled: true }), { code: 'HF_EXISTS' });
-  const off = { type: 'confirm-off', node: 'node3' } as const;
-  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_CONFLICT', message: /node3 is online/ });
+  t.throws(() => planMaintenance(cluster.context, 'node2', true), { code: 'HF_EXISTS' });
+  t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /node3 is online/ });
   cluster.apply({ type: 'node-state', nodeId: 3, state: 'unknown' });
   cluster.living.add(3);
-  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_CONFLICT', message: /its machine is on/ });
+  t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /its machine is on/ });
   cluster.living.clear();
-  const { command } = planConfirmOff(cluster.context, off);
+  const { command } = planConfirmOff(cluster.context, 'node3');
   t.same(command, { type: 'node-fenced', nodeId: 3, bootId: 'b3', proof: 'operator' });
   cluster.apply(command);
-  t.throws(() => planConfirmOff(cluster.context, off), { code: 'HF_EXISTS' });
+  t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_EXISTS' });
 });
 
 t.test('groups and rules can name a node whatever its name is', async (t) => {
@@ -516,18 +462,12 @@ t.test('groups and rules can name a node whatever its name is', async (t) => {
   cluster.run('vm:1', 1);
   cluster.apply({ type: 'node-up', nodeId: 3, name: 'fd77::3', bootId: 'b3', fenceBoundMs: 60_000 });
   const nodes = [{ name: 'fd77::3', priority: 2 }];
-  const group = planGroup(cluster.context, { type: 'group-add', name: 'g', options: { nodes } });
+  const group = planGroupAdd(cluster.context, { name: 'g', nodes });
   t.same(group.warnings, []);
   t.ok(commandSchema.safeParse(group.command).success, 'agents of every version can read it');
   cluster.apply(group.command);
   const options = { resources: ['vm:1'], nodes, strict: true };
-  const rule = planRule(cluster.context, {
-    type: 'rule-add',
-    id: 'r',
-    ruleType: 'node-affinity',
-    options,
-    force: false,
-  });
+  const rule = planRuleAdd(cluster.context, { id: 'r', type: 'node-affinity', ...options });
   t.same(rule.warnings, []);
   cluster.apply(rule.command);
   const { groups, rules } = cluster.state;

@@ -2,7 +2,9 @@
 
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
-import type { Mutation, ResourceConfig, ResourceOptions } from '../../src/control/control.js';
+import type { ResourceOptions } from '../../src/control/changes/bodies.js';
+import type { Mutation } from '../../src/control/changes/table.js';
+import type { ResourceConfig } from '../../src/control/control.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import type { Finding, ResourceDefinition } from '../../src/ports/resource-driver.js';
@@ -39,7 +41,7 @@ async function controlled(): Promise<Controlled> {
   const drivers = new Map([[all.driver.type, all.driver]]);
   const control = new LocalControl(all.agent, drivers, unaskedReports);
   const change = async (mutation: Mutation): Promise<void> => {
-    const changed = control.mutate(mutation);
+    const changed = control.changes.mutate(mutation);
     changed.catch(() => undefined);
     await all.settle(1_000);
     await changed;
@@ -67,15 +69,15 @@ function reportInput(agent: World['agent'], nowMs: number): ReportInput {
 }
 
 function add(sid: string, options: ResourceOptions = {}): Mutation {
-  return { type: 'add', sid, options: { agent, ...options } };
+  return { path: '/v1/resources', name: '', body: { sid, agent, ...options } };
 }
 
 function remove(sid: string): Mutation {
-  return { type: 'remove', sid, purge: false };
+  return { path: '/v1/resources/{sid}/remove', name: sid, body: { purge: false } };
 }
 
 function set(sid: string, options: ResourceOptions, unset: readonly string[] = []): Mutation {
-  return { type: 'set', sid, options, unset };
+  return { path: '/v1/resources/{sid}', name: sid, body: { ...options, unset } };
 }
 
 t.test('a new resource has the defaults for all settings that are not given', async (t) => {
@@ -110,16 +112,16 @@ t.test('a new resource has the defaults for all settings that are not given', as
 
 t.test('a new resource needs a resource agent, a known type, and the consent of its driver', async (t) => {
   const { agent: node, control, driver } = await controlled();
-  await t.rejects(control.mutate({ type: 'add', sid: 'ocf:web', options: {} }), {
+  await t.rejects(control.changes.mutate({ path: '/v1/resources', name: '', body: { sid: 'ocf:web' } }), {
     code: 'HF_ARGUMENT',
     message: /needs a resource agent/,
   });
-  await t.rejects(control.mutate(add('vm:100')), {
+  await t.rejects(control.changes.mutate(add('vm:100')), {
     code: 'HF_ARGUMENT',
     message: /type 'vm', which this node does not know: use one of ocf/,
   });
   driver.refusal = new HoldfastError('HF_AGENT', 'ocf:web needs the parameter ip');
-  await t.rejects(control.mutate(add('ocf:web')), driver.refusal);
+  await t.rejects(control.changes.mutate(add('ocf:web')), driver.refusal);
   t.strictSame(node.node.log.committed.services, {});
 });
 
@@ -137,7 +139,7 @@ t.test('changed parameters are merged with the others, and checked together', as
     definition: '',
   });
   driver.refusal = new HoldfastError('HF_AGENT', 'this is no address');
-  await t.rejects(control.mutate(set('ocf:web', { parameters: { ip: 'x' } })), driver.refusal);
+  await t.rejects(control.changes.mutate(set('ocf:web', { parameters: { ip: 'x' } })), driver.refusal);
   await change(set('ocf:web', { state: 'disabled', comment: 'new', maxRestart: 0 }));
   t.match(
     control.resources(),
@@ -193,7 +195,7 @@ t.test('an unknown name is answered with the most similar one', async (t) => {
     [add('ocf:self', { after: ['ocf:self'] }), 'HF_ARGUMENT', /ocf:self cannot depend on itself/],
     [set('ocf:webserver', {}, ['constructor']), 'HF_ARGUMENT', /cannot unset 'constructor'/],
   ];
-  for (const [mutation, code, message] of cases) await t.rejects(control.mutate(mutation), { code, message });
+  for (const [mutation, code, message] of cases) await t.rejects(control.changes.mutate(mutation), { code, message });
   t.equal(control.resources().length, 1);
 });
 
@@ -202,7 +204,7 @@ t.test('a service that is in error or being removed cannot be started', async (t
   driver.startFailure = 'no disk';
   await change(add('ocf:broken'));
   driver.startFailure = null;
-  await t.rejects(control.mutate(set('ocf:broken', { state: 'started' })), {
+  await t.rejects(control.changes.mutate(set('ocf:broken', { state: 'started' })), {
     code: 'HF_CONFLICT',
     message: /is in error \(start failed: no disk.*\): repair the cause, then run 'holdfast retry ocf:broken'/,
   });
@@ -211,7 +213,7 @@ t.test('a service that is in error or being removed cannot be started', async (t
   t.ok(driver.running.has('ocf:broken'), 'it starts after it was disabled and enabled');
   driver.hangs = true;
   await change(remove('ocf:broken'));
-  await t.rejects(control.mutate(set('ocf:broken', { comment: 'c' })), {
+  await t.rejects(control.changes.mutate(set('ocf:broken', { comment: 'c' })), {
     code: 'HF_CONFLICT',
     message: /being removed/,
   });
@@ -223,12 +225,12 @@ t.test('a retry starts a resource in error at once, and keeps what was requested
   await change(add('ocf:web', { maxRelocate: 0 }));
   const service = () => node.node.log.committed.services['ocf:web'];
   t.match(service(), { state: 'error' });
-  const preview = await control.preview({ type: 'retry', sid: 'web' });
+  const preview = await control.changes.preview({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} });
   t.match(preview.after, { 'ocf:web': { state: 'started' } });
   driver.startFailure = null;
-  await change({ type: 'retry', sid: 'web' });
+  await change({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} });
   t.match(service(), { state: 'started', requested: 'started', running: true });
-  await t.rejects(control.mutate({ type: 'retry', sid: 'web' }), {
+  await t.rejects(control.changes.mutate({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} }), {
     code: 'HF_CONFLICT',
     message: 'ocf:web is not in error, so there is nothing to try again: its state is started',
   });
@@ -237,8 +239,8 @@ t.test('a retry starts a resource in error at once, and keeps what was requested
 t.test('many changes have one preview, without those that would be refused', async (t) => {
   const { control, change } = await controlled();
   for (const sid of ['ocf:a', 'ocf:b']) await change(add(sid));
-  const stop = (sid: string): Mutation => ({ type: 'stop', sid, timeoutS: null });
-  const preview = await control.previewAll([stop('a'), stop('c'), stop('b')]);
+  const stop = (sid: string): Mutation => ({ path: '/v1/resources/{sid}/stop', name: sid, body: {} });
+  const preview = await control.changes.previewAll([stop('a'), stop('c'), stop('b')]);
   t.strictSame(
     preview.moves.map(({ sid, how }) => [sid, how]),
     [
@@ -263,21 +265,19 @@ t.test('a preview changes nothing, and is refused like the change itself', async
   const { agent: running, control, change } = await controlled();
   await change(add('ocf:web'));
   const before = JSON.stringify(running.node.log.committed);
-  t.same(await control.preview(remove('web:')).catch((error: HoldfastError) => error.code), 'HF_NOT_FOUND');
-  await t.rejects(control.preview(add('ocf:web')), { code: 'HF_EXISTS' }, 'by the committed state');
-  await t.rejects(control.preview(set('ocf:web', { parameters: { x: '1' } })), { code: 'HF_CONFLICT' });
-  t.match(await control.preview({ type: 'stop', sid: 'web', timeoutS: null }), {
+  t.same(await control.changes.preview(remove('web:')).catch((error: HoldfastError) => error.code), 'HF_NOT_FOUND');
+  await t.rejects(control.changes.preview(add('ocf:web')), { code: 'HF_EXISTS' }, 'by the committed state');
+  await t.rejects(control.changes.preview(set('ocf:web', { parameters: { x: '1' } })), { code: 'HF_CONFLICT' });
+  t.match(await control.changes.preview({ path: '/v1/resources/{sid}/stop', name: 'web', body: {} }), {
     before: { 'ocf:web': { node: 'node1', state: 'started' } },
     after: { 'ocf:web': { node: 'node1', state: 'stopped' } },
     moves: [{ sid: 'ocf:web', how: 'stop', from: 'node1' }],
   });
-  t.match(await control.preview(add('ocf:db')), { moves: [{ sid: 'ocf:db', how: 'start', to: 'node1' }] });
-  const { warnings } = await control.preview({
-    type: 'rule-add',
-    id: 'r',
-    ruleType: 'node-affinity',
-    force: false,
-    options: { resources: ['ocf:web'], nodes: [{ name: 'nowhere', priority: 0 }] },
+  t.match(await control.changes.preview(add('ocf:db')), { moves: [{ sid: 'ocf:db', how: 'start', to: 'node1' }] });
+  const { warnings } = await control.changes.preview({
+    path: '/v1/rules',
+    name: '',
+    body: { id: 'r', type: 'node-affinity', resources: ['ocf:web'], nodes: [{ name: 'nowhere', priority: 0 }] },
   });
   t.match(warnings, [/there is no node nowhere/]);
   t.equal(JSON.stringify(running.node.log.committed), before);
@@ -288,14 +288,14 @@ t.test('groups, rules and options are reported as they were set', async (t) => {
   await change(add('ocf:web'));
   await change(add('ocf:db'));
   const nodes = [{ name: 'node1', priority: 3 }];
-  await change({ type: 'group-add', name: 'g', options: { nodes } });
+  await change({ path: '/v1/groups', name: '', body: { name: 'g', nodes } });
   t.strictSame(control.groups(), [{ name: 'g', nodes, restricted: false, nofailback: false, comment: '' }]);
   const apart = { resources: ['ocf:web', 'ocf:db'], affinity: 'negative' } as const;
-  const force = { type: 'rule-add', ruleType: 'resource-affinity', force: true } as const;
-  await change({ ...force, id: 'apart', options: apart });
-  await change({ ...force, id: 'alone', options: { ...apart, resources: ['ocf:db'] } });
+  const force = { type: 'resource-affinity', force: true } as const;
+  await change({ path: '/v1/rules', name: '', body: { ...force, id: 'apart', ...apart } });
+  await change({ path: '/v1/rules', name: '', body: { ...force, id: 'alone', ...apart, resources: ['ocf:db'] } });
   t.match(control.rules(), [{ rule: { id: 'alone' }, dropped: /./ }, { rule: { id: 'apart' } }]);
-  await change({ type: 'options', changes: { scheduler: 'static' } });
+  await change({ path: '/v1/options', name: '', body: { scheduler: 'static' } });
   t.match(control.options(), { scheduler: 'static', shutdownPolicy: 'conditional' });
   t.equal(control.decisions({ limit: 3 }).decisions.length, 3);
   t.match(control.decisions({ limit: 1 }).decisions, [{ text: /^options were changed/ }]);
@@ -325,18 +325,18 @@ t.test('the status says what is under way', async (t) => {
     rulesDropped: [],
     resourceTypes: ['ocf'],
   });
-  await change({ type: 'stop', sid: 'ocf:db', timeoutS: null });
-  await change({ type: 'stop', sid: 'ocf:web', timeoutS: null });
+  await change({ path: '/v1/resources/{sid}/stop', name: 'ocf:db', body: {} });
+  await change({ path: '/v1/resources/{sid}/stop', name: 'ocf:web', body: {} });
   await change(set('ocf:db', { state: 'started' }));
   t.match(status().services, [
     { sid: 'ocf:db', requested: 'started', state: /request_start|stopped/, detail: /requires ocf:web/ },
     { sid: 'ocf:web', state: 'stopped', requested: 'stopped' },
   ]);
-  const rule = { type: 'rule-add', id: 'alone', ruleType: 'resource-affinity', force: true } as const;
-  await change({ ...rule, options: { resources: ['ocf:web'], affinity: 'positive' } });
-  await change({ type: 'maintenance', node: 'node1', enabled: true });
+  const rule = { id: 'alone', type: 'resource-affinity', force: true } as const;
+  await change({ path: '/v1/rules', name: '', body: { ...rule, resources: ['ocf:web'], affinity: 'positive' } });
+  await change({ path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } });
   t.match(status(), { rulesDropped: [{ ruleId: 'alone' }], nodes: [{ state: 'maintenance', mode: 'maintenance' }] });
-  await change({ type: 'disarm', mode: 'ignore' });
+  await change({ path: '/v1/disarm', name: '', body: { mode: 'ignore' } });
   t.match(status().disarm, { mode: 'ignore', phase: /disarm/ });
 });
 
@@ -345,13 +345,13 @@ t.test(
   async (t) => {
     const { agent: node, clock, control, change, settle } = await controlled();
     await change(add('ocf:db'));
-    const maintenance = { type: 'maintenance', node: 'node1', enabled: true } as const;
+    const maintenance = { path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } } as const;
     const cause = { reason: 'the cluster has no other node', remedy: 'stop ocf:db' };
     const text = `ocf:db cannot leave node1, because ${cause.reason}: ${cause.remedy}`;
-    t.match(await control.preview(maintenance), { staying: [{ sid: 'ocf:db', node: 'node1', ...cause }] });
+    t.match(await control.changes.preview(maintenance), { staying: [{ sid: 'ocf:db', node: 'node1', ...cause }] });
     t.match(control.previewShutdown('poweroff'), [{ sid: 'ocf:db', ...cause }]);
     t.same(control.previewShutdown('reboot'), [], 'by the policy, it waits for its node');
-    const changed = control.mutate(maintenance);
+    const changed = control.changes.mutate(maintenance);
     await settle(1_000);
     t.match(await changed, { warnings: [text] });
     const report = () => statusReport(reportInput(node, clock.bootMs()));
@@ -361,8 +361,8 @@ t.test(
       services: [{ detail: `cannot leave, because ${cause.reason}` }],
     });
     t.match(control.explain('ocf:db').sentences, ['It runs on node1.', `${text.replace('ocf:db', 'It')}.`]);
-    t.match(await control.preview(add('ocf:web')), { staying: [] }, 'what stays anyway is no news');
-    await change({ ...maintenance, enabled: false });
+    t.match(await control.changes.preview(add('ocf:web')), { staying: [] }, 'what stays anyway is no news');
+    await change({ ...maintenance, body: { enabled: false } });
     t.match(report(), { warnings: [], nodes: [{ staying: [] }], services: [{ detail: null }] });
   },
 );
@@ -387,33 +387,30 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
     affinity: 'positive' | 'negative',
     resources: readonly string[],
     force = false,
-  ): Mutation => ({
-    type: 'rule-add',
-    id,
-    ruleType: 'resource-affinity',
-    options: { affinity, resources },
-    force,
-  });
+  ): Mutation => ({ path: '/v1/rules', name: '', body: { id, type: 'resource-affinity', affinity, resources, force } });
   const steps: readonly Mutation[] = [
-    { type: 'group-add', name: 'web', options: { nodes: [...nodes, { name: 'node9', priority: 0 }] } },
+    { path: '/v1/groups', name: '', body: { name: 'web', nodes: [...nodes, { name: 'node9', priority: 0 }] } },
     add('ocf:a', { group: 'web' }),
     add('ocf:b'),
     rule('r1', 'positive', ['ocf:a', 'ocf:b']),
   ];
-  t.match(await control.rehearse(steps), {
+  t.match(await control.changes.rehearse(steps), {
     refusal: null,
     warnings: [[/node9, which is no node of this cluster/], [], [], []],
   });
-  const opposed = await control.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b']), add('ocf:c')]);
+  const opposed = await control.changes.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b']), add('ocf:c')]);
   t.equal(opposed.warnings.length, 4);
   t.match(opposed.refusal, { code: 'HF_CONFLICT', message: /^rules r1 and r2: r2 keeps ocf:a and ocf:b apart/ });
   t.equal(opposed.refusal?.message.split('none of these rules').length, 2, 'the reason is given once for both rules');
-  const forced = await control.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b'], true)]);
+  const forced = await control.changes.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b'], true)]);
   t.match(forced, { refusal: null, warnings: [[], [], [], [], [/^rules r1 and r2: /]] });
-  t.match(await control.rehearse([...steps, rule('r3', 'positive', ['ocf:a'])]), {
+  t.match(await control.changes.rehearse([...steps, rule('r3', 'positive', ['ocf:a'])]), {
     refusal: { code: 'HF_CONFLICT', message: /^rule r3: a resource-affinity rule needs two resources/ },
   });
-  t.match(await control.rehearse([add('ocf:a'), add('ocf:a')]), { warnings: [[]], refusal: { code: 'HF_EXISTS' } });
+  t.match(await control.changes.rehearse([add('ocf:a'), add('ocf:a')]), {
+    warnings: [[]],
+    refusal: { code: 'HF_EXISTS' },
+  });
   t.equal(JSON.stringify(running.node.log.committed), before);
 });
 
@@ -445,9 +442,11 @@ t.test('what may harm a resource is mended on its node, and in the cluster', asy
   t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice, 'its disk is not monitored']);
   Object.assign(driver, { remarks: undefined });
   t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice], 'before it is added');
-  const added: Mutation = { type: 'add', sid: 'ocf:web', options: { agent } };
-  t.same((await control.preview({ ...added, fix: true })).warnings, ['to be mended: it may break']);
-  t.same((await settled(control.mutate(added))).warnings, [advice], 'it is added all the same');
+  const added = { path: '/v1/resources', name: '', body: { sid: 'ocf:web', agent } } as const;
+  t.same((await control.changes.preview({ ...added, body: { ...added.body, fix: true } })).warnings, [
+    'to be mended: it may break',
+  ]);
+  t.same((await settled(control.changes.mutate(added))).warnings, [advice], 'it is added all the same');
   t.match(await control.check({ sid: 'web' }), { warnings: [advice], nodes: [{ canRun: true }] });
   t.equal(here.mended, 0);
 
@@ -479,7 +478,11 @@ t.test('a new resource is stored without its flaw', async (t) => {
     find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
     flawOf: () => ({ text: 'it may break', mend: async () => 'sound' }),
   });
-  const answer = control.mutate({ type: 'add', sid: 'ocf:web', options: { agent }, fix: true });
+  const answer = control.changes.mutate({
+    path: '/v1/resources',
+    name: '',
+    body: { sid: 'ocf:web', agent, fix: true },
+  });
   await settle(1_000);
   t.same((await answer).warnings, ['mended from its next start on; until then, it may break']);
   t.equal(running.node.log.committed.services['ocf:web']?.definition, 'sound');
@@ -507,17 +510,22 @@ t.test('no resource is said to be missing while this node knows nothing of the c
     unaskedReports,
   );
   const refusal = { code: 'HF_NO_QUORUM', message: /^corosync does not answer, so nothing is known/ };
-  const maintenance: Mutation = { type: 'maintenance', node: 'n1', enabled: true };
-  for (const mutation of [maintenance, { type: 'confirm-off', node: 'n1' } as const, remove('ocf:x'), add('ocf:x')]) {
-    await t.rejects(unconnected.mutate(mutation), refusal);
-    await t.rejects(unconnected.preview(mutation), refusal);
-    await t.rejects(unconnected.rehearse([mutation]), refusal);
+  const maintenance: Mutation = { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: true } };
+  for (const mutation of [
+    maintenance,
+    { path: '/v1/nodes/{node}/confirm-off', name: 'n1', body: { confirmed: true } } as const,
+    remove('ocf:x'),
+    add('ocf:x'),
+  ]) {
+    await t.rejects(unconnected.changes.mutate(mutation), refusal);
+    await t.rejects(unconnected.changes.preview(mutation), refusal);
+    await t.rejects(unconnected.changes.rehearse([mutation]), refusal);
   }
   t.throws(() => unconnected.explain('ocf:x'), refusal);
   t.throws(() => unconnected.resource('ocf:x'), refusal);
   cluster.emit({ type: 'quorum', quorate: false, ring: { nodeId: 1, seq: 9 }, members: [1] });
-  await t.rejects(control.mutate(maintenance), { code: 'HF_NO_QUORUM', message: /there is no quorum/ });
-  await t.rejects(control.rehearse([]), { code: 'HF_NO_QUORUM' });
+  await t.rejects(control.changes.mutate(maintenance), { code: 'HF_NO_QUORUM', message: /there is no quorum/ });
+  await t.rejects(control.changes.rehearse([]), { code: 'HF_NO_QUORUM' });
 });
 
 t.test('a preview is refused without a quorum, like the change itself', async (t) => {
@@ -525,8 +533,8 @@ t.test('a preview is refused without a quorum, like the change itself', async (t
   await change(add('ocf:web'));
   cluster.emit({ type: 'quorum', quorate: false, ring: { nodeId: 1, seq: 9 }, members: [1] });
   const refusal = { code: 'HF_NO_QUORUM', message: 'nothing was changed: there is no quorum' };
-  await t.rejects(control.mutate(remove('ocf:web')), refusal);
-  await t.rejects(control.preview(remove('ocf:web')), refusal);
+  await t.rejects(control.changes.mutate(remove('ocf:web')), refusal);
+  await t.rejects(control.changes.preview(remove('ocf:web')), refusal);
 });
 
 t.test('reports and events are passed on', async (t) => {
@@ -542,10 +550,10 @@ t.test('reports and events are passed on', async (t) => {
     acknowledgeResets: async () => 2,
     testNotifications: async () => [],
   });
-  t.equal(control.resets(), resets);
-  t.equal(await control.acknowledgeResets(), 2);
-  t.equal(control.status(), status);
-  t.equal(control.timing(), timing);
+  t.equal(control.reports.resets(), resets);
+  t.equal(await control.reports.acknowledgeResets(), 2);
+  t.equal(control.reports.status(), status);
+  t.equal(control.reports.timing(), timing);
   let heard = 0;
   const leave = control.subscribe(() => heard++);
   await all.settle();

@@ -66,8 +66,7 @@ class Cluster {
 
   async add(node: string, level = 1, more: Record<string, string> = {}): Promise<readonly string[]> {
     const parameters = { ip: `bmc-${node}`, password, ...more };
-    const mutation = { type: 'fence-add', node, level, agent: 'fence_ipmilan', parameters } as const;
-    const { command, warnings } = await planFenceAdd(this.context, mutation);
+    const { command, warnings } = await planFenceAdd(this.context, { node, level, agent: 'fence_ipmilan', parameters });
     this.apply(command);
     return warnings;
   }
@@ -102,8 +101,7 @@ t.test('only a change that may concern another machine needs a new validation', 
   await cluster.add('node3');
   const change = async (parameters: Record<string, string>, unset: string[] = []) => {
     cluster.judge('node3/1', 'm3');
-    const mutation = { type: 'fence-set', id: 'node3/1', parameters, unset } as const;
-    cluster.apply((await planFenceSet(cluster.context, mutation)).command);
+    cluster.apply((await planFenceSet(cluster.context, 'node3/1', { parameters, unset })).command);
     return cluster.machineOf('node3/1');
   };
   t.equal(await change({ password: 'new', username: 'root', cipher: '3' }), 'm3');
@@ -118,8 +116,8 @@ t.test('only a change that may concern another machine needs a new validation', 
   cluster.judge('node3/1', 'm3');
   await cluster.add('node3', 2);
   t.equal(cluster.machineOf('node3/1'), 'm3');
-  t.throws(() => planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/9' }), { code: 'HF_NOT_FOUND' });
-  cluster.apply(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).command);
+  t.throws(() => planFenceRemove(cluster.context, 'node3/9'), { code: 'HF_NOT_FOUND' });
+  cluster.apply(planFenceRemove(cluster.context, 'node3/2').command);
   t.equal(cluster.machineOf('node3/1'), null);
 });
 
@@ -129,7 +127,7 @@ t.test('adding the same device again changes nothing', async (t) => {
   cluster.judge('node3/1', 'm3');
   const before = structuredClone(cluster.state.fenceDevices);
   const device = { node: 'node3', level: 1, agent: 'fence_ipmilan', parameters: { password, ip: 'bmc-node3' } };
-  const again = await planFenceAdd(cluster.context, { type: 'fence-add', ...device });
+  const again = await planFenceAdd(cluster.context, device);
   t.match(again, { subject: 'node3/1', unchanged: true });
   cluster.apply(again.command);
   await t.rejects(cluster.add('node3', 1, { password: 'other' }), {
@@ -144,7 +142,7 @@ t.test('every change that ends a validation says so', async (t) => {
   const lost = (warnings: readonly string[]) =>
     warnings.flatMap((each) => /^(\S+) is no longer validated/.exec(each)?.[1] ?? []);
   const set = async (parameters: Record<string, string>) =>
-    (await planFenceSet(cluster.context, { type: 'fence-set', id: 'node3/2', parameters, unset: [] })).warnings;
+    (await planFenceSet(cluster.context, 'node3/2', { parameters, unset: [] })).warnings;
   await cluster.add('node3');
   cluster.judge('node3/1', 'm3');
   t.strictSame(lost(await cluster.add('node3', 1, { ip: 'second' })), ['node3/1']);
@@ -153,14 +151,14 @@ t.test('every change that ends a validation says so', async (t) => {
   t.strictSame(lost(await set({ password: 'new' })), []);
   cluster.problem = 'does not answer: check its address';
   t.strictSame(lost(await set({ ip: 'third' })), ['node3/1', 'node3/2']);
-  t.strictSame(planFenceRemove(cluster.context, { type: 'fence-remove', id: 'node3/2' }).warnings, [
+  t.strictSame(planFenceRemove(cluster.context, 'node3/2').warnings, [
     "node3/1 is no longer validated, so it is not used: run 'holdfast fence validate node3'",
   ]);
 });
 
 t.test('a node is switched off for a validation only if that costs nobody anything', async (t) => {
   const cluster = new Cluster();
-  const validate = (node = 'node3') => planFenceValidate(cluster.context, { type: 'fence-validate', node });
+  const validate = (node = 'node3') => planFenceValidate(cluster.context, node);
   t.throws(() => validate(), /node3 has no fence devices of level 1: add one/);
   await cluster.add('node3', 2);
   t.throws(() => validate(), /with its services: run 'holdfast maintenance enable node3' first/);

@@ -31,7 +31,7 @@ const contextOf = (state: ClusterState) => ({ state, livesOutside: () => false }
 t.test('a name means the node that has it now', async (t) => {
   const state = reinstalled(back);
   t.equal(knownNode(state, 'node3').nodeId, 4);
-  t.match(planMaintenance(contextOf(state), { type: 'maintenance', node: 'node3', enabled: true }), {
+  t.match(planMaintenance(contextOf(state), 'node3', true), {
     command: { nodeId: 4 },
     subject: 'node3',
   });
@@ -49,10 +49,10 @@ t.test('a name never means the former node while the new one has not joined', as
 
 t.test('the former machine can be confirmed to be off', async (t) => {
   const context = contextOf(reinstalled(back));
-  t.throws(() => planConfirmOff(context, { type: 'confirm-off', node: 'node3' }), {
+  t.throws(() => planConfirmOff(context, 'node3'), {
     code: 'HF_CONFLICT',
     message: "node3 is online, so its machine is not off: the machine that had its name is 'node id 3'",
   });
-  const { command } = planConfirmOff(context, { type: 'confirm-off', node: 'node id 3' });
+  const { command } = planConfirmOff(context, 'node id 3');
   t.match(command, { type: 'node-fenced', nodeId: 3 });
 });

@@ -49,7 +49,7 @@ t.test('a disabled resource is not started by a retry', async (t) => {
   const web = services['ocf:web'];
   if (web === undefined) throw new Error('there is no ocf:web');
   const context = { state: { ...rest, services: { 'ocf:web': { ...web, requested: 'disabled' as const } } } };
-  t.throws(() => planRetry(context, { type: 'retry', sid: 'ocf:web' }), {
+  t.throws(() => planRetry(context, 'ocf:web'), {
     code: 'HF_CONFLICT',
     message: /is disabled, .*: run 'holdfast enable ocf:web'/,
   });

@@ -108,7 +108,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
-    file: 'src/control/local-control.ts',
+    file: 'src/control/changes/cluster-changes.ts',
     code: 'const tooNew = this.#agent.whyTooNew(change.command);',
     replacement: 'const tooNew = isReal ? this.#agent.whyTooNew(change.command) : null;',
   },

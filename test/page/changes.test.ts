@@ -1,7 +1,8 @@
 /** Tests how the page reads a preview, and the settings that a person enters. */
 
 import t from 'tap';
-import type { Mutation, ShownResource } from '../../src/control/control.js';
+import type { Mutation } from '../../src/control/changes/table.js';
+import type { ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
 import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
@@ -11,7 +12,7 @@ import { everything, found } from '../../src/page/text/resources.js';
 import { plainResource } from '../fixtures/agent/fake-agent-control.js';
 
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
-const maintenance: Mutation = { type: 'maintenance', node: 'node1', enabled: true };
+const maintenance: Mutation = { path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } };
 const here = { node: 'node1', state: 'started' };
 
 t.test('only a change that interrupts nothing needs no question', async (t) => {
@@ -26,11 +27,11 @@ t.test('only a change that interrupts nothing needs no question', async (t) => {
   t.notOk(isHarmless(maintenance, { ...quiet, refused: 'no' }));
   t.notOk(isHarmless(maintenance, { ...quiet, warnings: ['rule r1 has no effect'] }));
   const removals: readonly Mutation[] = [
-    { type: 'remove', sid: 'vm:1', purge: false },
-    { type: 'rule-remove', id: 'r1' },
-    { type: 'group-remove', name: 'g' },
+    { path: '/v1/resources/{sid}/remove', name: 'vm:1', body: { purge: false } },
+    { path: '/v1/rules/{rule}/remove', name: 'r1', body: {} },
+    { path: '/v1/groups/{group}/remove', name: 'g', body: {} },
   ];
-  for (const removal of removals) t.notOk(isHarmless(removal, quiet), removal.type);
+  for (const removal of removals) t.notOk(isHarmless(removal, quiet), removal.path);
   // It had no node before, either.
   const homeless = { ...quiet, unplaced: [{ sid: 'vm:1', reason: 'no node has room' }] };
   t.ok(isHarmless(maintenance, homeless));
@@ -70,11 +71,11 @@ t.test('only what a person has touched and changed is sent', async (t) => {
 });
 
 t.test('each change has its request', async (t) => {
-  t.same(requestOf({ type: 'stop', sid: 'vm:1', timeoutS: 0 }), {
+  t.same(requestOf({ path: '/v1/resources/{sid}/stop', name: 'vm:1', body: { timeoutS: 0 } }), {
     ...{ path: '/v1/resources/vm%3A1/stop', change: { timeoutS: 0 } },
   });
-  t.same(requestOf({ type: 'stop', sid: 'vm:1', timeoutS: null }).change, {});
-  t.same(requestOf({ type: 'cancel', sid: 'vm:1' }).path, '/v1/resources/vm%3A1/cancel');
+  t.same(requestOf({ path: '/v1/resources/{sid}/stop', name: 'vm:1', body: {} }).change, {});
+  t.same(requestOf({ path: '/v1/resources/{sid}/cancel', name: 'vm:1', body: {} }).path, '/v1/resources/vm%3A1/cancel');
 });
 
 t.test('services are found by all words, and sorted', async (t) => {

@@ -40,7 +40,7 @@ t.test('nothing is interrupted before a person has seen what follows', async (t)
   await button(page, 'Do it').click();
   await dialog(page).waitFor({ state: 'hidden' });
   await until(() => control.mutations.length > 0);
-  t.same(control.mutations, [{ type: 'maintenance', node: 'node1', enabled: true }]);
+  t.same(control.mutations, [{ path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } }]);
 
   // A change that interrupts nothing needs no question, but a removal always does.
   control.foretold = quiet;
@@ -48,21 +48,21 @@ t.test('nothing is interrupted before a person has seen what follows', async (t)
   await button(page, 'ocf:web').click();
   await button(page, 'Stop').click();
   await until(() => control.mutations.length > 0);
-  t.match(control.mutations, [{ type: 'stop', sid: 'ocf:web', timeoutS: null }]);
+  t.same(control.mutations, [{ path: '/v1/resources/{sid}/stop', name: 'ocf:web', body: {} }]);
   await button(page, 'Remove').click();
   await dialog(page).getByRole('checkbox').check();
-  await until(() => control.previews.at(-1)?.type === 'remove');
+  await until(() => control.previews.at(-1)?.path === '/v1/resources/{sid}/remove');
   t.equal(control.mutations.length, 1);
   await button(page, 'Do it').click();
   await until(() => control.mutations.length > 1);
-  t.match(control.mutations[1], { type: 'remove', sid: 'ocf:web', purge: true });
+  t.match(control.mutations[1], { path: '/v1/resources/{sid}/remove', name: 'ocf:web', body: { purge: true } });
 });
 
 t.test('rules, groups and the shutdown policy change only after a question', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   const options = { resources: ['ocf:web', 'ocf:db'], affinity: 'positive' } as const;
-  await control.mutate({ type: 'rule-add', id: 'r1', ruleType: 'resource-affinity', options, force: false });
-  await control.mutate({ type: 'group-add', name: 'g', options: { nodes: [{ name: 'node1', priority: 1 }] } });
+  await control.mutate({ path: '/v1/rules', name: '', body: { id: 'r1', type: 'resource-affinity', ...options } });
+  await control.mutate({ path: '/v1/groups', name: '', body: { name: 'g', nodes: [{ name: 'node1', priority: 1 }] } });
   control.mutations.length = 0;
   const refuse = async (question: RegExp): Promise<void> => {
     t.match((await dialog(page).textContent()) ?? '', question);
@@ -125,7 +125,7 @@ t.test('a resource of an OCF agent is added with the fields of its metadata, and
   await button(page, 'Add').first().click();
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [
-    { type: 'add', sid: 'ocf:ip', options: { agent, parameters: { ip: '10.0.0.7' }, maxRestart: 3 } },
+    { path: '/v1/resources', name: '', body: { sid: 'ocf:ip', agent, parameters: { ip: '10.0.0.7' }, maxRestart: 3 } },
   ]);
 });
 
@@ -138,17 +138,23 @@ t.test('a changed parameter leaves the others as they are, and a reader sees no 
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   control.foretold = quiet;
   control.installed = { [agent]: { agent, summary: '', parameters } };
-  await control.mutate({ type: 'set', sid: 'ocf:db', options: { agent, parameters: known }, unset: [] });
+  await control.mutate({ path: '/v1/resources/{sid}', name: 'ocf:db', body: { agent, parameters: known, unset: [] } });
   control.mutations.length = 0;
   await button(page, 'ocf:db').click();
   await page.getByText('Settings and parameters').click();
   await page.getByLabel('user *').fill('new');
   await button(page, 'Save').click();
   await until(() => control.mutations.length > 0);
-  t.same(control.mutations, [{ type: 'set', sid: 'ocf:db', options: { parameters: { user: 'new' } }, unset: [] }]);
+  t.same(control.mutations, [
+    { path: '/v1/resources/{sid}', name: 'ocf:db', body: { parameters: { user: 'new' }, unset: [] } },
+  ]);
 
   const reader = await openLivePage(t, clusterOf(nodes, services), { mayChange: false });
-  await reader.control.mutate({ type: 'set', sid: 'ocf:db', options: { agent, parameters: known }, unset: [] });
+  await reader.control.mutate({
+    path: '/v1/resources/{sid}',
+    name: 'ocf:db',
+    body: { agent, parameters: known, unset: [] },
+  });
   const answer = reader.page.waitForResponse((response) => response.url().includes('explain='));
   await button(reader.page, 'ocf:db').click();
   t.match(await (await answer).json(), { configuration: { agent, parameters: { password: null } } });
@@ -169,7 +175,7 @@ t.test('a service in error looks like one, and is tried again', async (t) => {
   t.same(control.mutations, []);
   await button(page, 'Do it').click();
   await until(() => control.mutations.length > 0);
-  t.same(control.mutations, [{ type: 'retry', sid: 'ocf:mail' }]);
+  t.same(control.mutations, [{ path: '/v1/resources/{sid}/retry', name: 'ocf:mail', body: {} }]);
 });
 
 t.test('an old state is never shown as the present one', async (t) => {

@@ -207,19 +207,25 @@ t.test('changes are carried out as a real agent would, and refused with its word
   const simulation = await open();
   const rule = { resources: ['vm:200'], nodes: [{ name: 'node2', priority: 0 }], affinity: 'positive' } as const;
   const changes = [
-    simulation.change({ type: 'add', sid: 'vm:200', options: {} }),
-    simulation.change({ type: 'rule-add', id: 'r1', ruleType: 'node-affinity', options: rule, force: false }),
+    simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200' } }),
+    simulation.change({ path: '/v1/rules', name: '', body: { id: 'r1', type: 'node-affinity', ...rule } }),
   ];
   await simulation.advance(15_000);
   await Promise.all(changes);
   const added = simulation.view();
   t.match(added.services.at(-1), { sid: 'vm:200', runsOn: 'node2' });
   t.match(added.rules, [{ id: 'r1', text: 'vm:200 should run on node2' }]);
-  await t.rejects(simulation.change({ type: 'add', sid: 'vm:200', options: {} }), { code: 'HF_EXISTS' });
-  const twoNames = simulation.change({ type: 'add', sid: 'vm:201 vm:202', options: {} });
+  await t.rejects(simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200' } }), {
+    code: 'HF_EXISTS',
+  });
+  const twoNames = simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:201 vm:202' } });
   await t.rejects(twoNames, { code: 'HF_ARGUMENT', message: /^the name "vm:201 vm:202" must be written TYPE:NAME/ });
 
-  const maintenance = simulation.change({ type: 'maintenance', node: 'node1', enabled: true });
+  const maintenance = simulation.change({
+    path: '/v1/nodes/{node}/maintenance',
+    name: 'node1',
+    body: { enabled: true },
+  });
   await simulation.advance(30_000);
   await maintenance;
   t.match(simulation.view().nodes[0], { state: 'In maintenance' });

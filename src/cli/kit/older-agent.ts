@@ -5,7 +5,8 @@
 
 import type { Acts, Reads } from '../../api/answers.js';
 import { packageVersion } from '../../api/version.js';
-import type { CheckReport, DecisionAnswer } from '../../control/control.js';
+import type { DecisionAnswer } from '../../control/decision-search.js';
+import type { CheckReport } from '../../control/resource-check.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Problem } from '../../core/problem.js';

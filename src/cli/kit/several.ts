@@ -4,8 +4,8 @@
  */
 
 import type { ChangeAnswer } from '../../api/answers.js';
+import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { stackNamed } from '../../control/changes/stacks.js';
-import type { ListPreview } from '../../control/control.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
 import { type ChangeOptions, change, made } from '../actions.js';

@@ -8,18 +8,16 @@ import { whyNotTested } from '../../core/state/apply/fence-devices.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../../ports/fence-devices.js';
-import type { Mutation } from '../control.js';
 import { knownNode } from '../known-nodes.js';
+import type { FenceAdd, FenceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
-
-type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 
 /** A device that answers needs a fraction of this, milliseconds. */
 const firstAnswerMs = 8_000;
 
 export async function planFenceAdd(
   context: ChangeContext,
-  { node, level, agent, parameters: typed }: Of<'fence-add'>,
+  { node, level, agent, parameters: typed }: FenceAdd,
 ): Promise<PlannedChange> {
   const { nodeId, name } = knownNode(context.state, node);
   if (context.isWitness(nodeId))
@@ -69,7 +67,8 @@ function validateCommand(id: string, level: number): string {
 
 export async function planFenceSet(
   context: ChangeContext,
-  { id, level, parameters: typed, unset }: Of<'fence-set'>,
+  id: string,
+  { level, parameters: typed, unset }: FenceSet,
 ): Promise<PlannedChange> {
   const known = deviceNamed(context.state, id);
   const missing = unset.find((name) => !Object.hasOwn(known.parameters, name));
@@ -114,7 +113,7 @@ async function firstAnswer(
   return 'problem' in answer ? `this node cannot use ${device.id}, because it ${answer.problem}` : null;
 }
 
-export function planFenceRemove({ state }: ChangeContext, { id }: Of<'fence-remove'>): PlannedChange {
+export function planFenceRemove({ state }: ChangeContext, id: string): PlannedChange {
   const command = { type: 'fence-device-remove', id: deviceNamed(state, id).id } as const;
   return planned(id, command, lostValidations(state, command));
 }
@@ -122,12 +121,13 @@ export function planFenceRemove({ state }: ChangeContext, { id }: Of<'fence-remo
 /** Without a level, the first one that proves nothing yet is validated, or else the first one. */
 export function planFenceValidate(
   { state, quorumWithout }: ChangeContext,
-  mutation: Of<'fence-validate'>,
+  node: string,
+  level?: number,
 ): PlannedChange {
-  const { nodeId, name, bootId, state: now } = knownNode(state, mutation.node);
+  const { nodeId, name, bootId, state: now } = knownNode(state, node);
   const levels = levelsOf(state, nodeId);
   const next = levels.find((devices) => devices.some(({ machine }) => machine === null)) ?? levels[0];
-  const testedLevel = mutation.level ?? next?.[0]?.level ?? 1;
+  const testedLevel = level ?? next?.[0]?.level ?? 1;
   const refusal = now === 'online' ? whyNotTested(state, nodeId, testedLevel) : `${name} is not online: bring it back`;
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
   // The quorum device may be out of reach, which the log does not know.

@@ -11,8 +11,17 @@ import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
 import { isMentioned } from '../../core/state/apply/nodes.js';
 import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
-import type { ForcedQuorumPlan } from '../control.js';
 import { type PlannedChange, planned } from './planned-change.js';
+
+/** What it would mean to force quorum now. */
+export interface ForcedQuorumPlan {
+  /** The nodes that would continue. */
+  readonly present: readonly string[];
+  /** The nodes that the operator has to confirm to be off. */
+  readonly off: readonly string[];
+  /** Sentences. */
+  readonly risks: readonly string[];
+}
 
 /** @throws HF_CONFLICT, HF_BUSY, HF_NO_QUORUM */
 export function forcedQuorumPlan(node: LocalNode, cluster: ClusterPart, nowMs: number): ForcedQuorumPlan {

@@ -5,17 +5,14 @@ import { typeOf } from '../../core/names.js';
 import { riskOfMaintenance } from '../../core/node/risks.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { Bundle } from '../../core/placement/rules.js';
-import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
+import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
-import type { Mutation } from '../control.js';
 import { serviceNamed } from '../known-names.js';
 import { knownNode, nameById } from '../known-nodes.js';
 import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
 import { movedFor } from './stacks.js';
 
-type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
-
-export function planMaintenance({ state }: ChangeContext, { node, enabled }: Of<'maintenance'>): PlannedChange {
+export function planMaintenance({ state }: ChangeContext, node: string, enabled: boolean): PlannedChange {
   const { nodeId, name, maintenance } = knownNode(state, node);
   if (maintenance === enabled) {
     throw new HoldfastError(
@@ -27,7 +24,7 @@ export function planMaintenance({ state }: ChangeContext, { node, enabled }: Of<
   return planned(name, { type: 'node-maintenance', nodeId, enabled }, risk === null ? [] : [risk]);
 }
 
-export function planConfirmOff({ state, livesOutside }: ChangeContext, { node }: Of<'confirm-off'>): PlannedChange {
+export function planConfirmOff({ state, livesOutside }: ChangeContext, node: string): PlannedChange {
   const record = knownNode(state, node);
   const { nodeId, name, bootId } = record;
   if (record.state === 'online') {
@@ -58,7 +55,7 @@ function isOff({ services }: ClusterState, { nodeId, bootId, fencedBootIds }: No
   return fencedBootIds.includes(bootId) && !Object.values(services).some(isUnwatched);
 }
 
-export function planMove(context: ChangeContext, { sid, kind, node }: Of<'move'>): PlannedChange {
+export function planMove(context: ChangeContext, sid: string, node: string, kind: Order['kind']): PlannedChange {
   const service = serviceNamed(context.state, movedFor(context.state, sid));
   const target = knownNode(context.state, node);
   if (context.state.disarm !== null) {
@@ -85,8 +82,8 @@ export function planMove(context: ChangeContext, { sid, kind, node }: Of<'move'>
   };
 }
 
-export function planCancel({ state }: ChangeContext, mutation: Of<'cancel'>): PlannedChange {
-  const { sid, state: now, nodeId, targetId } = serviceNamed(state, mutation.sid);
+export function planCancel({ state }: ChangeContext, name: string): PlannedChange {
+  const { sid, state: now, nodeId, targetId } = serviceNamed(state, name);
   const nameOf = (id: number | null): string => state.nodes[id ?? 0]?.name ?? `node ${id}`;
   if (now === 'relocate') {
     const text = `${sid} is being stopped, to start on ${nameOf(targetId)}: move it back when it runs there`;

@@ -4,8 +4,8 @@ import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeName, loggedNodeNamePattern, nodeNameInLog } from '../../core/names.js';
 import { checkRule } from '../../core/placement/compiled-rules.js';
 import type { Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
-import type { GroupOptions, Mutation, RuleOptions } from '../control.js';
 import { groupNamed, ruleNamed, serviceNamed, settingOf } from '../known-names.js';
+import type { GroupAdd, GroupOptions, GroupSet, RuleAdd, RuleOptions, RuleSet } from './bodies.js';
 import {
   type ChangeContext,
   type PlannedChange,
@@ -16,16 +16,19 @@ import {
 } from './planned-change.js';
 import { unknownName } from './resources.js';
 
-type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
-
 const groupDefaults = { restricted: false, nofailback: false, comment: '' } as const;
 
-export function planGroup(context: ChangeContext, mutation: Of<'group-add'> | Of<'group-set'>): PlannedChange {
-  const { name } = mutation;
-  const adds = mutation.type === 'group-add';
-  const base: GroupOptions = adds ? groupDefaults : groupNamed(context.state, name);
-  const reset = defaultsOf(adds ? [] : mutation.unset, groupDefaults);
-  const { nodes = [], ...rest } = { ...groupDefaults, ...base, ...reset, ...mutation.options };
+export function planGroupAdd(context: ChangeContext, { name, ...options }: GroupAdd): PlannedChange {
+  return planGroup(context, name, options, 'add');
+}
+
+export function planGroupSet(context: ChangeContext, name: string, { unset, ...options }: GroupSet): PlannedChange {
+  const known = groupNamed(context.state, name);
+  return planGroup(context, name, { ...known, ...defaultsOf(unset, groupDefaults), ...options }, 'set');
+}
+
+function planGroup(context: ChangeContext, name: string, options: GroupOptions, mode: 'add' | 'set'): PlannedChange {
+  const { nodes = [], ...rest } = { ...groupDefaults, ...options };
   if (nodes.length === 0) {
     throw new HoldfastError(
       'HF_ARGUMENT',
@@ -33,12 +36,12 @@ export function planGroup(context: ChangeContext, mutation: Of<'group-add'> | Of
     );
   }
   const group: Group = { ...rest, name, nodes: loggedNodes(nodes) };
-  const command = { type: 'group-set', group, mode: adds ? 'add' : 'set' } as const;
+  const command = { type: 'group-set', group, mode } as const;
   return planned(name, command, [...unknownNodes(context, name, nodes), ...ruleWarnings(context, command)]);
 }
 
-export function planGroupRemove(context: ChangeContext, mutation: Of<'group-remove'>): PlannedChange {
-  const { name } = groupNamed(context.state, mutation.name);
+export function planGroupRemove(context: ChangeContext, given: string): PlannedChange {
+  const { name } = groupNamed(context.state, given);
   return planned(name, { type: 'group-remove', name });
 }
 
@@ -73,14 +76,19 @@ function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readon
 
 const ruleDefaults = { strict: false, affinity: 'positive', disabled: false, comment: '' } as const;
 
-export function planRule(context: ChangeContext, mutation: Of<'rule-add'> | Of<'rule-set'>): PlannedChange {
-  const { id, force } = mutation;
-  const adds = mutation.type === 'rule-add';
-  const rule = adds ? newRule(context, mutation) : changedRule(context, mutation);
+export function planRuleAdd(context: ChangeContext, { force = false, ...body }: RuleAdd): PlannedChange {
+  return planRule(context, newRule(context, body), force, 'add');
+}
+
+export function planRuleSet(context: ChangeContext, id: string, { force = false, ...body }: RuleSet): PlannedChange {
+  return planRule(context, changedRule(context, id, body), force, 'set');
+}
+
+function planRule(context: ChangeContext, rule: Rule, force: boolean, mode: 'add' | 'set'): PlannedChange {
   const { errors: conflicts, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
   const errors = [...conflicts, ...onlyWitnesses(context, rule)];
   if (errors.length > 0 && !force) throw new HoldfastError('HF_CONFLICT', saidOnce(errors).join('; '));
-  return planned(id, { type: 'rule-set', rule, mode: adds ? 'add' : 'set' }, [...errors, ...warnings]);
+  return planned(rule.id, { type: 'rule-set', rule, mode }, [...errors, ...warnings]);
 }
 
 function onlyWitnesses({ state, isWitness }: ChangeContext, rule: Rule): string[] {
@@ -93,12 +101,12 @@ function onlyWitnesses({ state, isWitness }: ChangeContext, rule: Rule): string[
   return [`rule ${rule.id} allows only a witness, which runs no resources: allow a server`];
 }
 
-export function planRuleRemove(context: ChangeContext, mutation: Of<'rule-remove'>): PlannedChange {
-  const { id } = ruleNamed(context.state, mutation.id);
+export function planRuleRemove(context: ChangeContext, given: string): PlannedChange {
+  const { id } = ruleNamed(context.state, given);
   return planned(id, { type: 'rule-remove', id });
 }
 
-function newRule(context: ChangeContext, { id, ruleType, options }: Of<'rule-add'>): Rule {
+function newRule(context: ChangeContext, { id, type: ruleType, ...options }: Omit<RuleAdd, 'force'>): Rule {
   if (Object.hasOwn(context.state.rules, id)) {
     throw new HoldfastError('HF_EXISTS', `rule ${id} already exists: change it with 'holdfast rules set'`);
   }
@@ -115,7 +123,11 @@ function newRule(context: ChangeContext, { id, ruleType, options }: Of<'rule-add
   return withOptions(context, { ...common, type: ruleType, affinity: options.affinity }, options);
 }
 
-function changedRule(context: ChangeContext, { id, ruleType, options, unset }: Of<'rule-set'>): Rule {
+function changedRule(
+  context: ChangeContext,
+  id: string,
+  { type: ruleType, unset, ...options }: Omit<RuleSet, 'force'>,
+): Rule {
   const known = ruleNamed(context.state, id);
   if (ruleType !== undefined && ruleType !== known.type) {
     throw new HoldfastError(

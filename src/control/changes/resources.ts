@@ -9,14 +9,12 @@ import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
-import type { Mutation, ResourceOptions } from '../control.js';
 import { mendFindings, mendFlaw, type Wish } from '../fixes.js';
 import { serviceNamed, settingOf, typedName } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
+import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
 import { stackedRequires } from './stacks.js';
-
-type Of<Type extends Mutation['type']> = Extract<Mutation, { readonly type: Type }>;
 
 /** The settings that can be reset to their defaults, by the names that users give them. */
 const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
@@ -24,8 +22,10 @@ const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
   state: { requested: 'started' },
 };
 
-export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Promise<PlannedChange> {
-  const { sid, options } = mutation;
+export async function planAdd(
+  context: ChangeContext,
+  { sid, node, fix, ...options }: ResourceAdd,
+): Promise<PlannedChange> {
   const { agent: typed = '', parameters = {}, state: requested = 'started', ...rest } = options;
   if (typed === '' && typeOf(sid) === 'ocf') {
     throw new HoldfastError(
@@ -39,7 +39,7 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
       `${sid} cannot depend on itself: name other resources in 'requires' and 'after'`,
     );
   }
-  const place = mutation.node === undefined ? null : knownNode(context.state, mutation.node);
+  const place = node === undefined ? null : knownNode(context.state, node);
   if (context.isWitness(context.selfId ?? 0))
     throw new HoldfastError('HF_CONFLICT', `this node is a witness, and cannot check ${sid}: add it on another node`);
   if (place !== null && context.isWitness(place.nodeId))
@@ -58,7 +58,7 @@ export async function planAdd(context: ChangeContext, mutation: Of<'add'>): Prom
   const { result } = tryOut(context.state, command);
   // Nothing is mended for a resource that is refused anyway.
   if (!result.ok) throw new HoldfastError(result.code, result.message);
-  const wish = { fix: mutation.fix === true, isReal: context.isReal };
+  const wish = { fix: fix === true, isReal: context.isReal };
   const fixes = await mendObstacles(context, command, wish);
   // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
@@ -108,9 +108,12 @@ async function mendObstacles(
   return mended;
 }
 
-export async function planSet(context: ChangeContext, mutation: Of<'set'>): Promise<PlannedChange> {
-  const { options } = mutation;
-  const known = serviceNamed(context.state, mutation.sid);
+export async function planSet(
+  context: ChangeContext,
+  name: string,
+  { unset, ...options }: ResourceSet,
+): Promise<PlannedChange> {
+  const known = serviceNamed(context.state, name);
   const { sid } = known;
   if (known.removing) {
     throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone, then add it again`);
@@ -120,7 +123,7 @@ export async function planSet(context: ChangeContext, mutation: Of<'set'>): Prom
   }
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
-  const { parametersToUnset, defaults } = split(mutation.unset, merged);
+  const { parametersToUnset, defaults } = split(unset, merged);
   const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
   if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {
     await driverOf(context, sid).validate({
@@ -152,26 +155,25 @@ function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: Servic
   return `find out why ${node} cannot stop it, or reboot ${node}, then run 'holdfast retry ${sid}'`;
 }
 
-export function planRemove(context: ChangeContext, mutation: Of<'remove'>): PlannedChange {
-  const { sid } = serviceNamed(context.state, mutation.sid);
+export function planRemove(context: ChangeContext, name: string, purge: boolean): PlannedChange {
+  const { sid } = serviceNamed(context.state, name);
   const ruled = Object.values(context.state.rules).filter((rule) => rule.resources.includes(sid));
   const named = ruled.map((rule) => rule.id).join(', ');
   const left =
-    mutation.purge || ruled.length === 0
-      ? []
-      : [`${sid} is still named in these rules: ${named}. --purge removes it there too`];
-  return planned(sid, { type: 'resource-remove', sid, purge: mutation.purge }, left);
+    purge || ruled.length === 0 ? [] : [`${sid} is still named in these rules: ${named}. --purge removes it there too`];
+  return planned(sid, { type: 'resource-remove', sid, purge }, left);
 }
 
-export function planStop(context: ChangeContext, mutation: Of<'stop'>): PlannedChange {
-  const { sid, state, reason } = serviceNamed(context.state, mutation.sid);
+/** @param timeoutS 0 forces the stop at once; null leaves the limit to the resource agent */
+export function planStop(context: ChangeContext, name: string, timeoutS: number | null): PlannedChange {
+  const { sid, state, reason } = serviceNamed(context.state, name);
   if (state === 'error') {
     throw new HoldfastError(
       'HF_CONFLICT',
       `${sid} is in error (${reason}): run 'holdfast disable ${sid}', which stops it and clears the error`,
     );
   }
-  return planned(sid, { type: 'resource-stop', sid, timeoutS: mutation.timeoutS });
+  return planned(sid, { type: 'resource-stop', sid, timeoutS });
 }
 
 export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: string): ResourceDriver {

@@ -1,6 +1,6 @@
 /** The messages between the page and the thread in which the simulator runs. */
 
-import type { Mutation } from '../../control/control.js';
+import type { Mutation } from '../../control/changes/table.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Fault } from '../../sim/faults.js';
 import type { View } from '../view.js';

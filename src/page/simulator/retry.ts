@@ -1,6 +1,6 @@
 /** Lets a service in error start again in the simulator, whose agents carry out one command at a time. */
 
-import type { Mutation } from '../../control/control.js';
+import type { Mutation } from '../../control/changes/table.js';
 import { HoldfastError } from '../../core/errors.js';
 
 const lookEveryMs = 300;
@@ -16,7 +16,8 @@ export async function retryInTwoSteps(
   change: (mutation: Mutation) => Promise<unknown>,
   stateOf: () => string | undefined | Promise<string | undefined>,
 ): Promise<void> {
-  const request = (state: 'disabled' | 'started') => change({ type: 'set', sid, options: { state }, unset: [] });
+  const request = (state: 'disabled' | 'started') =>
+    change({ path: '/v1/resources/{sid}', name: sid, body: { state, unset: [] } });
   await request('disabled');
   const endMs = performance.now() + patienceMs;
   while ((await stateOf()) === 'error') {

@@ -1,7 +1,10 @@
 /** The simulator behind the page: lets time pass at the wanted speed, and does to the cluster what people want. */
 
-import type { Mutation, ShownResource } from '../../control/control.js';
-import { type ControlledAgent, LocalControl } from '../../control/local-control.js';
+import type { Mutation } from '../../control/changes/table.js';
+import { changeTable, targetOf } from '../../control/changes/table.js';
+import type { ShownResource } from '../../control/control.js';
+import type { ControlledAgent } from '../../control/controlled-agent.js';
+import { LocalControl } from '../../control/local-control.js';
 import { AssertionError, HoldfastError } from '../../core/errors.js';
 import type { Explanation } from '../../core/explain/explanation.js';
 import type { Preview } from '../../core/explain/preview.js';
@@ -106,13 +109,13 @@ export class Simulation {
   /** Resolves with warnings when the change is committed, for which time has to pass. Rejects as an agent does. */
   async change(mutation: Mutation): Promise<readonly string[]> {
     refuseNames(mutation);
-    return (await this.#control().mutate(mutation)).warnings;
+    return (await this.#control().changes.mutate(mutation)).warnings;
   }
 
   /** Returns what a change would lead to. No time has to pass for it. Rejects as an agent does. */
   async preview(mutation: Mutation): Promise<Preview> {
     refuseNames(mutation);
-    return this.#control().preview(mutation);
+    return this.#control().changes.preview(mutation);
   }
 
   /** @param sid the service whose place is to be explained */
@@ -166,11 +169,13 @@ export class Simulation {
 
 /** A real agent checks these names when it reads the request. */
 function refuseNames(mutation: Mutation): void {
-  if ('sid' in mutation && !sidPattern.test(mutation.sid)) {
-    throw new HoldfastError('HF_ARGUMENT', `the name "${mutation.sid}" ${sidRule}`);
+  const { subject } = changeTable[mutation.path];
+  const name = targetOf(mutation);
+  if (subject === 'sid' && !sidPattern.test(name)) {
+    throw new HoldfastError('HF_ARGUMENT', `the name "${name}" ${sidRule}`);
   }
-  if ('name' in mutation && !isIdentifier(mutation.name)) {
-    throw new HoldfastError('HF_ARGUMENT', `the name "${mutation.name}" ${identifierRule}`);
+  if (subject === 'group' && !isIdentifier(name)) {
+    throw new HoldfastError('HF_ARGUMENT', `the name "${name}" ${identifierRule}`);
   }
 }
 

@@ -1,15 +1,12 @@
 /** Says what follows from a change, before a person makes it. */
 
-import type { Mutation } from '../../control/control.js';
+import type { Mutation } from '../../control/changes/table.js';
 import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.js';
 
-/** The changes that delete something which a person would have to write again. */
-const removals: ReadonlySet<Mutation['type']> = new Set(['remove', 'rule-remove', 'group-remove']);
-
 /** A change that interrupts and removes nothing can be made without a question. */
-export function isHarmless({ type }: Mutation, preview: Preview): boolean {
+export function isHarmless({ path }: Mutation, preview: Preview): boolean {
   const { refused, moves, unplaced, staying, warnings, before, after } = preview;
-  if (refused !== null || warnings.length > 0 || staying.length > 0 || removals.has(type)) return false;
+  if (refused !== null || warnings.length > 0 || staying.length > 0 || path.endsWith('/remove')) return false;
   // A service that had no node before is no consequence of the change.
   if (unplaced.some(({ sid }) => Object.hasOwn(before, sid) || Object.hasOwn(after, sid))) return false;
   if (moves.some(({ how }) => how !== 'start')) return false;
@@ -21,39 +18,40 @@ function isInterrupted(before: Place, after: Place | undefined): boolean {
 }
 
 /** Asks for the change in a few words. */
-export function questionOf(mutation: Mutation): string {
-  switch (mutation.type) {
-    case 'add':
-      return `Add ${mutation.sid}?`;
-    case 'set': {
-      const { state } = mutation.options;
-      if (state === 'started') return `Start ${mutation.sid}?`;
-      if (state === 'ignored') return `Leave ${mutation.sid} unmanaged?`;
-      return `${state === undefined ? 'Change' : 'Stop'} ${mutation.sid}?`;
+export function questionOf({ path, name, body }: Mutation): string {
+  switch (path) {
+    case '/v1/resources':
+      return `Add ${body.sid}?`;
+    case '/v1/resources/{sid}': {
+      const { state } = body;
+      if (state === 'started') return `Start ${name}?`;
+      if (state === 'ignored') return `Leave ${name} unmanaged?`;
+      return `${state === undefined ? 'Change' : 'Stop'} ${name}?`;
     }
-    case 'remove':
-      return `Stop and remove ${mutation.sid}?`;
-    case 'stop':
-      return `Stop ${mutation.sid}${mutation.timeoutS === 0 ? ' by force' : ''}?`;
-    case 'cancel':
-      return `Cancel the move of ${mutation.sid}?`;
-    case 'move':
-      return `Move ${mutation.sid} to ${mutation.node}?`;
-    case 'maintenance':
-      return `${mutation.enabled ? 'Begin' : 'End'} the maintenance of ${mutation.node}?`;
-    case 'group-add':
-      return `Add the group ${mutation.name}?`;
-    case 'group-set':
-      return `Change the group ${mutation.name}?`;
-    case 'group-remove':
-      return `Remove the group ${mutation.name}?`;
-    case 'rule-add':
+    case '/v1/resources/{sid}/remove':
+      return `Stop and remove ${name}?`;
+    case '/v1/resources/{sid}/stop':
+      return `Stop ${name}${body.timeoutS === 0 ? ' by force' : ''}?`;
+    case '/v1/resources/{sid}/cancel':
+      return `Cancel the move of ${name}?`;
+    case '/v1/resources/{sid}/migrate':
+    case '/v1/resources/{sid}/relocate':
+      return `Move ${name} to ${body.node}?`;
+    case '/v1/nodes/{node}/maintenance':
+      return `${body.enabled ? 'Begin' : 'End'} the maintenance of ${name}?`;
+    case '/v1/groups':
+      return `Add the group ${body.name}?`;
+    case '/v1/groups/{group}':
+      return `Change the group ${name}?`;
+    case '/v1/groups/{group}/remove':
+      return `Remove the group ${name}?`;
+    case '/v1/rules':
       return 'Add this rule?';
-    case 'rule-set':
-      return `Change the rule ${mutation.id}?`;
-    case 'rule-remove':
-      return `Remove the rule ${mutation.id}?`;
-    case 'options':
+    case '/v1/rules/{rule}':
+      return `Change the rule ${name}?`;
+    case '/v1/rules/{rule}/remove':
+      return `Remove the rule ${name}?`;
+    case '/v1/options':
       return 'Change the options of the cluster?';
     default:
       return 'Change the cluster?';

@@ -1,6 +1,7 @@
 /** Follows a live cluster, and asks its agent for changes. */
 
-import type { AgentDescription, History, Mutation } from '../../control/control.js';
+import type { Mutation } from '../../control/changes/table.js';
+import type { AgentDescription, History } from '../../control/control.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Incident } from '../../incidents/story.js';
 import type { AgentEvent } from '../../status/report.js';

@@ -3,9 +3,9 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { Checks } from '../../../src/agent/checks.js';
+import type { ResourceOptions } from '../../../src/control/changes/bodies.js';
 import type { ChangeContext } from '../../../src/control/changes/planned-change.js';
 import { planAdd } from '../../../src/control/changes/resources.js';
-import type { ResourceOptions } from '../../../src/control/control.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState, type ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { DiskLocation } from '../../../src/core/state/disk-locations.js';
@@ -63,7 +63,7 @@ class Cluster {
       checks: new Checks(drivers),
       isReal: true,
     };
-    const { command, warnings } = await planAdd(context, { type: 'add', sid, options });
+    const { command, warnings } = await planAdd(context, { sid, ...options });
     this.commit(command);
     return warnings.join('\n');
   }

@@ -36,6 +36,6 @@ t.test('nothing is forced without a confirmation, and the risk is explained firs
 t.test('the request names the nodes that were confirmed', async (t) => {
   t.match(await forceQuorum('y'), { exitCode: 0, stdout: /quorum is forced/ });
   t.match(await forceQuorum(null, '--yes'), { exitCode: 0, stderr: /run twice/ });
-  const mutation = { type: 'force-quorum', off: ['node2', 'node3'] };
+  const mutation = { path: '/v1/force-quorum', name: '', body: { off: ['node2', 'node3'] } };
   t.strictSame(control.mutations, [mutation, mutation]);
 });

@@ -45,8 +45,8 @@ t.test('finishing an upgrade leaves unreachable nodes behind only with --force',
   t.match(await holdfast('upgrade', 'finish'), { exitCode: 0 });
   t.match(await holdfast('upgrade', 'finish', '--force'), { exitCode: 0 });
   t.strictSame(control.mutations, [
-    { type: 'upgrade-finish', force: false },
-    { type: 'upgrade-finish', force: true },
+    { path: '/v1/upgrade/finish', name: '', body: { force: false } },
+    { path: '/v1/upgrade/finish', name: '', body: { force: true } },
   ]);
 });
 

@@ -7,7 +7,8 @@ import { listFenceDevices } from '../../../src/cli/fence-devices/list.js';
 import { fenceLine } from '../../../src/cli/fence-devices/render.js';
 import { validateFence } from '../../../src/cli/fence-devices/validate.js';
 import { output } from '../../../src/cli/kit/output.js';
-import type { Committed, Mutation } from '../../../src/control/control.js';
+import type { Committed } from '../../../src/control/changes/cluster-changes.js';
+import type { Mutation } from '../../../src/control/changes/table.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 
@@ -54,9 +55,10 @@ class Cluster extends FakeAgentControl {
   }
 
   override async mutate(mutation: Mutation): Promise<Committed> {
-    if (mutation.type === 'maintenance') this.#isInMaintenance = mutation.enabled;
-    if (mutation.type === 'fence-validate') this.#steps = ['off', 'off', 'on', 'on', 'end'];
-    this.asked.push(mutation.type === 'maintenance' ? `maintenance ${mutation.enabled}` : mutation.type);
+    const { path, body } = mutation;
+    if (path === '/v1/nodes/{node}/maintenance') this.#isInMaintenance = body.enabled;
+    if (path === '/v1/nodes/{node}/fence-validation') this.#steps = ['off', 'off', 'on', 'on', 'end'];
+    this.asked.push(path === '/v1/nodes/{node}/maintenance' ? `maintenance ${body.enabled}` : path);
     return super.mutate(mutation);
   }
 }
@@ -94,7 +96,7 @@ const options = { socket, json: false, yes: true, timeoutMs: 5_000, lookMs: 5 };
 t.test('validate empties the node, follows the cluster, and ends the maintenance', async (t) => {
   const { exitCode, text } = await captured(() => validateFence('node2', options));
   t.equal(exitCode, 0);
-  t.strictSame(control.asked, ['maintenance true', 'fence-validate', 'maintenance false']);
+  t.strictSame(control.asked, ['maintenance true', '/v1/nodes/{node}/fence-validation', 'maintenance false']);
   t.strictSame(text.trim().split('\n'), [
     'node2 is emptied: its services move to other nodes',
     'node2 is being switched off by its fence devices of level 1',

@@ -40,7 +40,7 @@ const services = [
   service('unit:db'),
 ];
 control.report = { ...healthyReport, services };
-for (const { sid } of services) await control.mutate({ type: 'add', sid, options: {} });
+for (const { sid } of services) await control.mutate({ path: '/v1/resources', name: '', body: { sid } });
 
 t.beforeEach(() => {
   control.mutations.length = 0;
@@ -56,7 +56,8 @@ function answer(text: string): void {
   terminal.input = input;
 }
 
-const stopped = (): string[] => control.mutations.flatMap((each) => (each.type === 'stop' ? each.sid : []));
+const stopped = (): string[] =>
+  control.mutations.flatMap((each) => (each.path === '/v1/resources/{sid}/stop' ? each.name : []));
 
 t.test('several names and patterns mean the resources that fit them, each once', async (t) => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -96,21 +97,21 @@ t.test('a name or pattern that fits nothing or too much changes nothing', async 
 t.test('the last words of a command keep their meaning', async (t) => {
   await run(['stop', 'app?', '7', '--yes']);
   t.match(control.mutations, [
-    { sid: 'ocf:app1', timeoutS: 7 },
-    { sid: 'ocf:app2', timeoutS: 7 },
+    { name: 'ocf:app1', body: { timeoutS: 7 } },
+    { name: 'ocf:app2', body: { timeoutS: 7 } },
   ]);
   control.mutations.length = 0;
   await run(['migrate', 'app1', 'app2', 'node2', '--yes']);
   t.match(control.mutations, [
-    { type: 'move', sid: 'ocf:app1', node: 'node2' },
-    { type: 'move', sid: 'ocf:app2', node: 'node2' },
+    { path: '/v1/resources/{sid}/migrate', name: 'ocf:app1', body: { node: 'node2' } },
+    { path: '/v1/resources/{sid}/migrate', name: 'ocf:app2', body: { node: 'node2' } },
   ]);
   control.mutations.length = 0;
   await run(['set', 'app1', 'app2', 'ip=1', 'x=2', '--priority', '5', '--yes']);
   const options = { parameters: { ip: '1', x: '2' }, priority: 5 };
   t.match(control.mutations, [
-    { type: 'set', sid: 'ocf:app1', options },
-    { type: 'set', sid: 'ocf:app2', options },
+    { path: '/v1/resources/{sid}', name: 'ocf:app1', body: options },
+    { path: '/v1/resources/{sid}', name: 'ocf:app2', body: options },
   ]);
 });
 
@@ -247,7 +248,7 @@ nothing was changed (dry run)
   t.same(control.mutations, []);
   answer('y\n');
   t.match(await run(['balance', '--interrupt']), { exitCode: 0, stderr: 'Move this resource? [y/N] ' });
-  t.match(control.mutations, [{ type: 'move', kind: 'migrate', sid: 'ocf:app2', node: 'node2' }]);
+  t.match(control.mutations, [{ path: '/v1/resources/{sid}/migrate', name: 'ocf:app2', body: { node: 'node2' } }]);
   t.equal(control.mutations.length, 1, 'a rule takes the other one along');
   control.plan = { moves: [], stays: [], nodes: [] };
   t.match(await run(['balance']), { exitCode: 0, stdout: 'no service has a reason to move\n' });

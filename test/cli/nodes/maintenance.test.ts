@@ -16,10 +16,10 @@ const socketPath = join(directory, 'holdfast.sock');
 
 /** Its status is the next of these reports each time, and then the last one again and again. */
 class ChangingAgent extends FakeAgentControl {
-  reports: StatusReport[] = [];
+  statuses: StatusReport[] = [];
 
   override status(): StatusReport {
-    const next = this.reports.length > 1 ? this.reports.shift() : this.reports[0];
+    const next = this.statuses.length > 1 ? this.statuses.shift() : this.statuses[0];
     // The other nodes were heard a moment ago.
     return { ...(next ?? healthyReport), wallMs: Date.now() + 1 };
   }
@@ -51,7 +51,7 @@ const db = { sid: 'ocf:db', reason: 'rule r allows only node2', remedy: 'change 
 const stuck: StatusReport = { ...empty, nodes: [node1, { ...maintained, empty: false, staying: [db] }] };
 
 async function ask(reports: readonly StatusReport[], more: { readonly json?: boolean; readonly waitMs?: number } = {}) {
-  control.reports = [...reports];
+  control.statuses = [...reports];
   const before = { ...output };
   const text = { stdout: '', stderr: '' };
   const capture = (name: keyof typeof text) => ({
@@ -82,7 +82,7 @@ t.test('it tells what moves and what has left, and then that the node may be swi
     ].join('\n'),
     stderr: '',
   });
-  t.match(control.mutations.at(-1), { type: 'maintenance', node: 'node2', enabled: true });
+  t.match(control.mutations.at(-1), { path: '/v1/nodes/{node}/maintenance', name: 'node2', body: { enabled: true } });
 });
 
 t.test('it ends early if something cannot leave, but not because of a single report', async (t) => {
@@ -124,7 +124,7 @@ t.test('when the time is over or the user interrupts, the answer is no, and the 
 });
 
 t.test('the command has the options', async (t) => {
-  control.reports = [empty];
+  control.statuses = [empty];
   const asked = ['--socket', socketPath, 'maintenance', 'enable', 'node2', '--wait'];
   t.match(await runHoldfast([...asked, '--wait-timeout', '5']), {
     exitCode: 0,

@@ -42,8 +42,8 @@ t.test('remove lets guests go on running, and takes them out of their rules', as
     control.looks = 0;
     t.match(await run('remove', sid), { exitCode: 0, stdout: /^removed .*, which goes on as it is\n$/, stderr: '' });
     const [ignore, remove, ...others] = control.mutations.slice(before);
-    t.match(ignore, { type: 'set', sid, options: { state: 'ignored' } });
-    t.same([remove, others], [{ type: 'remove', sid, purge: true }, []]);
+    t.match(ignore, { path: '/v1/resources/{sid}', name: sid, body: { state: 'ignored' } });
+    t.same([remove, others], [{ path: '/v1/resources/{sid}/remove', name: sid, body: { purge: true } }, []]);
     t.ok(control.looks > 2, 'only when the manager has let go of it');
   }
 });
@@ -56,7 +56,7 @@ t.test('remove stops a resource if asked to, and where Proxmox VE has no such re
     const [sid = ''] = words;
     await run('add', sid);
     t.match(await run('remove', ...words), { exitCode: 0, stdout: `stopping and removing ${sid}\n` });
-    t.same(control.mutations.at(-1), { type: 'remove', sid, purge: false });
+    t.same(control.mutations.at(-1), { path: '/v1/resources/{sid}/remove', name: sid, body: { purge: false } });
   }
 });
 
@@ -65,7 +65,11 @@ t.test('holdfast remove lets a resource go on running only if asked to', async (
   control.looks = 0;
   const removed = await runHoldfast(['remove', 'unit:web.service', '--keep-running']);
   t.match(removed, { exitCode: 0, stdout: 'removed unit:web.service, which goes on as it is\n' });
-  t.same(control.mutations.at(-1), { type: 'remove', sid: 'unit:web.service', purge: false });
+  t.same(control.mutations.at(-1), {
+    path: '/v1/resources/{sid}/remove',
+    name: 'unit:web.service',
+    body: { purge: false },
+  });
 });
 
 t.test('a resource that the manager does not let go of is not removed', async (t) => {
@@ -73,7 +77,7 @@ t.test('a resource that the manager does not let go of is not removed', async (t
   control.looks = Number.NEGATIVE_INFINITY;
   const { exitCode, stderr } = await run('remove', 'vm:100', '--timeout', '1');
   t.match([exitCode, stderr], [3, /vm:100 is not removed yet, because it is still in the state started: repeat/]);
-  t.equal(control.mutations.at(-1)?.type, 'set');
+  t.equal(control.mutations.at(-1)?.path, '/v1/resources/{sid}');
 });
 
 t.test('what is already so is no error', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { parseAdd, parseGroupAdd, parseOptions, parseRuleAdd } from '../../../src/api/requests.js';
 import { type ImportPlan, type PresentConfiguration, planImport } from '../../../src/cli/pve/import-plan.js';
+import { parseMutation } from '../../../src/control/changes/table.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
 import { defaultOptions } from '../../../src/core/state/settings.js';
 import { parseDatacenter } from '../../../src/pve/datacenter.js';
@@ -256,16 +256,10 @@ t.test('files of any content are read, and the agent can read what is planned', 
     maxLength: 25,
   });
   const joined = text.map((parts) => parts.join(''));
-  const parsers = {
-    '/v1/groups': parseGroupAdd,
-    '/v1/resources': parseAdd,
-    '/v1/rules': parseRuleAdd,
-    '/v1/options': parseOptions,
-  };
   fc.assert(
     fc.property(joined, joined, joined, joined, (resources, groups, rules, datacenter) => {
       const { steps, notes } = plan({ resources, groups, rules, datacenter });
-      for (const { path, body } of steps) parsers[path]('', body);
+      for (const { path, body } of steps) parseMutation(path, '', body);
       for (const { file, line, text } of notes) {
         if (file === '' || !(line >= 0) || text === '') throw new Error('a note names no place or no problem');
       }

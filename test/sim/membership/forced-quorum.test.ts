@@ -15,7 +15,10 @@ const device = { ...short, deviceVotes: 1 };
 async function force(world: World, nodeId: number): Promise<void> {
   const control = controlOf(world.node(nodeId));
   const { off } = control.forcedQuorumPlan();
-  await Promise.all([control.mutate({ type: 'force-quorum', off }, 'root'), world.runFor(25_000)]);
+  await Promise.all([
+    control.changes.mutate({ path: '/v1/force-quorum', name: '', body: { off } }, 'root'),
+    world.runFor(25_000),
+  ]);
 }
 
 /** All nodes lose power, and only these return. */
@@ -297,8 +300,14 @@ t.test(
     world.node(2).powerOff();
     await world.runFor(20_000);
     t.match(control().forcedQuorumPlan(), { present: ['node1'], off: ['node2', 'node3'] });
-    await t.rejects(control().mutate({ type: 'force-quorum', off: ['node3'] }), { code: 'HF_CONFLICT' });
-    const { warnings } = await control().preview({ type: 'force-quorum', off: ['node3', 'node2'] });
+    await t.rejects(control().changes.mutate({ path: '/v1/force-quorum', name: '', body: { off: ['node3'] } }), {
+      code: 'HF_CONFLICT',
+    });
+    const { warnings } = await control().changes.preview({
+      path: '/v1/force-quorum',
+      name: '',
+      body: { off: ['node3', 'node2'] },
+    });
     t.match(warnings.join('\n'), /run twice.*changes of the configuration are lost.*could form a quorum/s);
     await world.runFor(20_000);
     t.equal(world.state.forcedIndex, undefined);

@@ -13,7 +13,7 @@ const { encode } = await import('../../../src/wire/codec.js');
 const { isAtHome, lostIn } = await import('../../fixtures/corosync/cluster-at-home.js');
 const { change, clusterOfVersions, install, membersOf } = await import('../../fixtures/sim/upgrades.js');
 
-const useIt = { type: 'options', changes: { madeUp: true } as object } as const;
+const useIt = { path: '/v1/options', name: '', body: { madeUp: true } as object } as const;
 const textOf = (message: Message): string => Buffer.concat(encode(message, 1, 1 << 24)).toString();
 
 for (const order of [
@@ -48,7 +48,7 @@ for (const order of [
     }
     t.match(seen, { mentions: 0 }, 'no older agent was sent a word that it does not know');
     t.ok(seen.snapshots >= 3);
-    t.equal(await change(world, 2, { type: 'upgrade-finish', force: false }), 'done');
+    t.equal(await change(world, 2, { path: '/v1/upgrade/finish', name: '', body: { force: false } }), 'done');
     t.equal(await change(world, 2, useIt), 'done');
     for (const { agent } of world.nodes)
       t.match(agent?.node.log.committed, { clusterVersion: next, options: { madeUp: true } });

@@ -13,9 +13,9 @@ import { statusOf } from '../../fixtures/sim/simulated-status.js';
 import { change, clusterOfVersions, epochOf, install, membersOf } from '../../fixtures/sim/upgrades.js';
 
 const latest = protocolVersion;
-const finish = { type: 'upgrade-finish', force: false } as const;
-const anyChange = { type: 'options', changes: { maxWorkers: 5 } } as const;
-const ofVersion2 = { type: 'options', changes: { isolated: 'keep' } } as const;
+const finish = { path: '/v1/upgrade/finish', name: '', body: { force: false } } as const;
+const anyChange = { path: '/v1/options', name: '', body: { maxWorkers: 5 } } as const;
+const ofVersion2 = { path: '/v1/options', name: '', body: { isolated: 'keep' } } as const;
 
 /** An agent that is left out refuses the log of the others, and nothing else may go wrong. */
 const violationsBut = ({ violations }: World, name: string) =>
@@ -35,7 +35,7 @@ t.test('the cluster version is raised an hour after the last node was upgraded',
   const world = await clusterOfVersions([2, 2, 2]);
   await install(world, 1, latest);
   await install(world, 2, latest);
-  t.match(await change(world, 1, { ...finish, force: true }), /^HF_CONFLICT: node3 runs an older version/);
+  t.match(await change(world, 1, { ...finish, body: { force: true } }), /^HF_CONFLICT: node3 runs an older version/);
   t.match(statusOf(world.node(1)).versions, { downgradeTo: String, finishesInMs: null });
   await install(world, 3, latest);
   await world.runFor(600_000);
@@ -64,7 +64,7 @@ for (const old of [1, 2]) {
       for (const nodeId of others) await install(world, nodeId, latest);
       await world.runFor(1_000);
       t.match(await change(world, 2, finish), new RegExp(`^HF_CONFLICT: node${offId} is unreachable`));
-      t.equal(await change(world, 2, { ...finish, force: true }), 'done');
+      t.equal(await change(world, 2, { ...finish, body: { force: true } }), 'done');
       const before = epochOf(world, 2);
       world.node(offId).powerOn();
       await world.runFor(30_000);
@@ -112,7 +112,7 @@ t.test('a node with an outdated log does not follow an agent that the others lea
   const world = await clusterOfVersions([2, latest, latest, latest, latest]);
   for (const nodeId of [1, 2]) world.node(nodeId).powerOff();
   await world.runFor(100_000);
-  t.equal(await change(world, 3, { ...finish, force: true }), 'done');
+  t.equal(await change(world, 3, { ...finish, body: { force: true } }), 'done');
   world.node(1).powerOn();
   await world.runFor(20_000);
   world.node(2).powerOn();
@@ -134,7 +134,7 @@ t.test('an old agent whose first heartbeat is late neither leads nor gets into a
     const world = await clusterOfVersions(protocols, { observer: { sent } });
     world.node(oldId).powerOff();
     await world.runFor(100_000);
-    t.equal(await change(world, 2, { ...finish, force: true }), 'done');
+    t.equal(await change(world, 2, { ...finish, body: { force: true } }), 'done');
     isWatched = true;
     world.node(oldId).powerOn();
     await world.runUntil(() => world.node(oldId).agent !== null, world.nowMs + 10_000);
@@ -157,7 +157,7 @@ t.test('with a quorum device, an agent that is left out costs no more than one t
   const world = await clusterOfVersions([latest, 2], { deviceVotes: 1 });
   world.node(2).powerOff();
   await world.runFor(150_000);
-  t.equal(await change(world, 1, { ...finish, force: true }), 'done');
+  t.equal(await change(world, 1, { ...finish, body: { force: true } }), 'done');
   world.node(2).powerOn();
   await world.runFor(200_000);
   t.equal(await change(world, 1, anyChange), 'done');

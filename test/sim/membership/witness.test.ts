@@ -115,15 +115,31 @@ t.test('requests that treat a witness as a server are refused', async (t) => {
   const world = await withWitness();
   const refusal = { code: 'HF_CONFLICT', message: /witness/ };
   const server = controlOf(world.node(1));
-  await t.rejects(server.preview({ type: 'move', sid: 'vm:1', kind: 'migrate', node: 'node3' }), refusal);
-  await t.rejects(server.preview({ type: 'add', sid: 'vm:9', options: {}, node: 'node3' }), refusal);
-  await t.rejects(server.preview({ type: 'fence-add', node: 'node3', level: 1, agent: 'a', parameters: {} }), refusal);
-  const options = { resources: ['vm:1'], nodes: [{ name: 'node3', priority: 0 }], strict: true };
   await t.rejects(
-    server.preview({ type: 'rule-add', id: 'r', ruleType: 'node-affinity', options, force: false }),
+    server.changes.preview({ path: '/v1/resources/{sid}/migrate', name: 'vm:1', body: { node: 'node3' } }),
     refusal,
   );
-  await t.rejects(controlOf(world.node(3)).preview({ type: 'add', sid: 'vm:9', options: {} }), refusal);
+  await t.rejects(
+    server.changes.preview({ path: '/v1/resources', name: '', body: { sid: 'vm:9', node: 'node3' } }),
+    refusal,
+  );
+  await t.rejects(
+    server.changes.preview({
+      path: '/v1/fence-devices',
+      name: '',
+      body: { node: 'node3', level: 1, agent: 'a', parameters: {} },
+    }),
+    refusal,
+  );
+  const options = { resources: ['vm:1'], nodes: [{ name: 'node3', priority: 0 }], strict: true };
+  await t.rejects(
+    server.changes.preview({ path: '/v1/rules', name: '', body: { id: 'r', type: 'node-affinity', ...options } }),
+    refusal,
+  );
+  await t.rejects(
+    controlOf(world.node(3)).changes.preview({ path: '/v1/resources', name: '', body: { sid: 'vm:9' } }),
+    refusal,
+  );
 });
 
 t.test('a server that becomes a witness stays protected until its resources have left', async (t) => {

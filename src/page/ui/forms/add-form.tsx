@@ -47,11 +47,15 @@ export function AddForm({ view, propose, catalogue }: AddFormProps) {
       setProblem('');
       propose(
         {
-          type: 'add',
-          sid: name.startsWith(`${type}:`) ? name : `${type}:${name}`,
-          options: agent === '' ? options : { ...options, agent },
-          ...(node === '' ? {} : { node }),
-          ...(fieldOf(form, 'fix') === '' ? {} : { fix: true }),
+          path: '/v1/resources',
+          name: '',
+          body: {
+            sid: name.startsWith(`${type}:`) ? name : `${type}:${name}`,
+            ...options,
+            ...(agent === '' ? {} : { agent }),
+            ...(node === '' ? {} : { node }),
+            ...(fieldOf(form, 'fix') === '' ? {} : { fix: true }),
+          },
         },
         () => {
           form.reset();

@@ -1,7 +1,7 @@
 /** Makes changes of the cluster, after a person has seen what follows from them. */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Mutation } from '../../../control/control.js';
+import type { Mutation } from '../../../control/changes/table.js';
 import type { Preview } from '../../../core/explain/preview.js';
 import type { FromSimulator, Reply, ToSimulator } from '../../simulator/messages.js';
 import { isHarmless, moveText, questionOf, quietChanges } from '../../text/consequences.js';
@@ -50,8 +50,7 @@ export function useChanges(tell: Send, say: (text: string, isRefused: boolean) =
     else if (news.length > 0) say(news.join('. '), false);
   };
   const make = async ({ mutation, preview, onDone, isRetry }: Question): Promise<void> => {
-    const isAgain = isRetry && 'sid' in mutation;
-    const reply = await ask(isAgain ? { type: 'retry', sid: mutation.sid } : { type: 'change', mutation });
+    const reply = await ask(isRetry ? { type: 'retry', sid: mutation.name } : { type: 'change', mutation });
     if (reply.refusal === null) onDone?.();
     tellEnd(reply, preview?.warnings);
   };
@@ -72,7 +71,7 @@ export function useChanges(tell: Send, say: (text: string, isRefused: boolean) =
   };
   const propose: Propose = (mutation, onDone) => void consider(mutation, onDone);
   const retry = (sid: string, mayRun: boolean): void => {
-    const mutation: Mutation = { type: 'set', sid, options: { state: 'disabled' }, unset: [] };
+    const mutation: Mutation = { path: '/v1/resources/{sid}', name: sid, body: { state: 'disabled', unset: [] } };
     if (mayRun) void consider(mutation, undefined, true);
     else void make({ mutation, preview: null, onDone: undefined, isRetry: true });
   };
@@ -124,12 +123,12 @@ export function ChangeDialog({
         )}
       </div>
       {isRetry && !isRefused && <p>Then it is started again.</p>}
-      {mutation.type === 'remove' && (
+      {mutation.path === '/v1/resources/{sid}/remove' && (
         <label class="check">
           <input
             type="checkbox"
-            checked={mutation.purge}
-            onChange={({ currentTarget }) => propose({ ...mutation, purge: currentTarget.checked }, onDone)}
+            checked={mutation.body.purge}
+            onChange={({ currentTarget }) => propose({ ...mutation, body: { purge: currentTarget.checked } }, onDone)}
           />
           Also take it out of rules, and out of the dependencies of other services
         </label>
@@ -153,7 +152,7 @@ function Consequences({ mutation, preview }: { mutation: Mutation; preview: Prev
   const quiet = quietChanges(preview);
   return (
     <>
-      {mutation.type === 'remove' && <p>Its settings are deleted.</p>}
+      {mutation.path === '/v1/resources/{sid}/remove' && <p>Its settings are deleted.</p>}
       {moves.length === 0 && quiet.length === 0 && <p>No service stops, starts or moves.</p>}
       {moves.length > 0 && (
         <>

@@ -18,7 +18,7 @@ export function Rules({ view, propose }: PolicyProps) {
     <Policies
       title="Rules"
       items={view.rules.map(({ id, text }) => ({ name: id, text }))}
-      remove={propose && ((id) => propose({ type: 'rule-remove', id }))}
+      remove={propose && ((id) => propose({ path: '/v1/rules/{rule}/remove', name: id, body: {} }))}
     >
       {propose && <RuleForm view={view} propose={propose} />}
     </Policies>
@@ -30,7 +30,7 @@ export function Groups({ view, propose }: PolicyProps) {
     <Policies
       title="Groups"
       items={view.groups}
-      remove={propose && ((name) => propose({ type: 'group-remove', name }))}
+      remove={propose && ((name) => propose({ path: '/v1/groups/{group}/remove', name, body: {} }))}
     >
       {propose && <GroupForm view={view} propose={propose} />}
     </Policies>
@@ -83,7 +83,7 @@ function RuleForm({ view, propose }: { view: View; propose: Propose }) {
       onSubmit={submitting((form) => {
         const resources = splitList(fieldOf(form, 'resources'));
         const ids = view.rules.map(({ id }) => Number(id.slice(1)) || 0);
-        const rule = { type: 'rule-add', id: `r${Math.max(0, ...ids) + 1}`, force: false } as const;
+        const id = `r${Math.max(0, ...ids) + 1}`;
         const affinity = kind === 'apart' || kind === 'avoid' ? 'negative' : 'positive';
         const clear = (): void => {
           form.reset();
@@ -92,9 +92,9 @@ function RuleForm({ view, propose }: { view: View; propose: Propose }) {
         if (needsNode) {
           const nodes = [{ name: fieldOf(form, 'node'), priority: 0 }];
           const options = { resources, nodes, affinity, ...(kind === 'must' ? { strict: true } : {}) } as const;
-          propose({ ...rule, ruleType: 'node-affinity', options }, clear);
+          propose({ path: '/v1/rules', name: '', body: { type: 'node-affinity', id, ...options } }, clear);
         } else {
-          propose({ ...rule, ruleType: 'resource-affinity', options: { resources, affinity } }, clear);
+          propose({ path: '/v1/rules', name: '', body: { type: 'resource-affinity', id, resources, affinity } }, clear);
         }
       })}
     >
@@ -121,7 +121,9 @@ function GroupForm({ view, propose }: { view: View; propose: Propose }) {
       onSubmit={submitting((form) => {
         const nodes = [{ name: fieldOf(form, 'node'), priority: 1 }];
         const restricted = fieldOf(form, 'restricted') !== '';
-        propose({ type: 'group-add', name: fieldOf(form, 'name'), options: { nodes, restricted } }, () => form.reset());
+        propose({ path: '/v1/groups', name: '', body: { name: fieldOf(form, 'name'), nodes, restricted } }, () =>
+          form.reset(),
+        );
       })}
     >
       <label>
@@ -154,7 +156,7 @@ export function ShutdownPolicy({ view, propose }: PolicyProps) {
           const shutdownPolicy = currentTarget.value as keyof typeof policies;
           // The list shows the policy of the cluster, which is still the old one.
           currentTarget.value = view.shutdownPolicy;
-          propose?.({ type: 'options', changes: { shutdownPolicy } });
+          propose?.({ path: '/v1/options', name: '', body: { shutdownPolicy } });
         }}
       >
         {Object.entries(policies).map(([policy, text]) => (

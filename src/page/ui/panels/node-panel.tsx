@@ -1,6 +1,6 @@
 /** The chosen node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
 
-import type { Mutation } from '../../../control/control.js';
+import type { Mutation } from '../../../control/changes/table.js';
 import type { NodeView } from '../../view.js';
 import type { Changes } from '../forms/changes.js';
 import { partsInPanel, Switch } from '../overview/node-card.js';
@@ -103,7 +103,7 @@ function Links({ node: { name, nodeId, links }, tell }: { node: NodeView; tell: 
 
 /** Begins the maintenance of a node, or ends it. */
 export function otherMaintenance({ name, maintenance }: NodeView): Mutation {
-  return { type: 'maintenance', node: name, enabled: !maintenance };
+  return { path: '/v1/nodes/{node}/maintenance', name, body: { enabled: !maintenance } };
 }
 
 /** A machine that is shut down stays off until somebody switches it on. */

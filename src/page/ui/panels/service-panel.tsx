@@ -80,7 +80,7 @@ export function ServicePanel({ view, sid, changes, catalogue, close, tell }: Ser
 
 function StateButtons({ service: { sid, state, requested, runsOn }, changes: { propose, retry } }: StateProps) {
   const request = (wanted: 'started' | 'disabled') => (): void =>
-    propose({ type: 'set', sid, options: { state: wanted }, unset: [] });
+    propose({ path: '/v1/resources/{sid}', name: sid, body: { state: wanted, unset: [] } });
   const isOff = requested === 'stopped' || requested === 'disabled';
   return (
     <p class="buttons">
@@ -95,7 +95,7 @@ function StateButtons({ service: { sid, state, requested, runsOn }, changes: { p
         </>
       )}
       {state !== 'error' && requested === 'started' && (
-        <button type="button" onClick={() => propose({ type: 'stop', sid, timeoutS: null })}>
+        <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/stop', name: sid, body: {} })}>
           Stop
         </button>
       )}
@@ -109,7 +109,10 @@ function StateButtons({ service: { sid, state, requested, runsOn }, changes: { p
           Manage it again
         </button>
       )}
-      <button type="button" onClick={() => propose({ type: 'remove', sid, purge: false })}>
+      <button
+        type="button"
+        onClick={() => propose({ path: '/v1/resources/{sid}/remove', name: sid, body: { purge: false } })}
+      >
         Remove
       </button>
     </p>
@@ -127,7 +130,13 @@ function RareChanges({ service: { sid, state, requested }, propose }: { service:
       <summary>Other changes</summary>
       {state !== 'error' && requested === 'started' && (
         <form
-          onSubmit={submitting((form) => propose({ type: 'stop', sid, timeoutS: Number(fieldOf(form, 'seconds')) }))}
+          onSubmit={submitting((form) =>
+            propose({
+              path: '/v1/resources/{sid}/stop',
+              name: sid,
+              body: { timeoutS: Number(fieldOf(form, 'seconds')) },
+            }),
+          )}
         >
           <label>
             Seconds <input type="number" name="seconds" min="0" max="86400" required placeholder="0: at once" />
@@ -137,7 +146,10 @@ function RareChanges({ service: { sid, state, requested }, propose }: { service:
       )}
       <p class="muted">Nobody starts, stops or moves an unmanaged service, not even when its node is lost.</p>
       <p class="buttons">
-        <button type="button" onClick={() => propose({ type: 'set', sid, options: { state: 'ignored' }, unset: [] })}>
+        <button
+          type="button"
+          onClick={() => propose({ path: '/v1/resources/{sid}', name: sid, body: { state: 'ignored', unset: [] } })}
+        >
           Leave unmanaged
         </button>
       </p>
@@ -154,7 +166,7 @@ function MoveForm({ view, service, propose }: { view: View; service: ServiceView
       <>
         <h4>Moving to {target}</h4>
         <p class="buttons">
-          <button type="button" onClick={() => propose({ type: 'cancel', sid })}>
+          <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/cancel', name: sid, body: {} })}>
             Cancel the move
           </button>
         </p>
@@ -170,7 +182,11 @@ function MoveForm({ view, service, propose }: { view: View; service: ServiceView
         onSubmit={(event) => {
           event.preventDefault();
           const kind = (event.submitter as HTMLButtonElement | null)?.value === 'relocate' ? 'relocate' : 'migrate';
-          propose({ type: 'move', sid, kind, node: fieldOf(event.currentTarget, 'node') });
+          propose({
+            path: `/v1/resources/{sid}/${kind}`,
+            name: sid,
+            body: { node: fieldOf(event.currentTarget, 'node') },
+          });
         }}
       >
         <ChoiceField label="To" name="node" none="choose a node">
@@ -213,7 +229,7 @@ function SettingsForm({ view, configuration: current, propose, catalogue }: Sett
       const isSame = Object.keys(options).length === 0 && unset.length === 0;
       setProblem(isSame ? 'Nothing was changed.' : '');
       if (isSame) return;
-      propose({ type: 'set', sid: configuration.sid, options, unset }, () => {
+      propose({ path: '/v1/resources/{sid}', name: configuration.sid, body: { ...options, unset } }, () => {
         const parameters = { ...configuration.parameters, ...options.parameters };
         for (const name of unset) delete parameters[name];
         const group = unset.includes('group') ? { group: null } : {};

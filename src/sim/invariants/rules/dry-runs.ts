@@ -1,9 +1,8 @@
 /** Checks that a dry run refuses an option that the agent would refuse because a node has an older version. */
 
-import { LocalControl } from '../../../control/local-control.js';
+import { ClusterChanges } from '../../../control/changes/cluster-changes.js';
 import { HoldfastError } from '../../../core/errors.js';
 import type { Command } from '../../../core/state/cluster-state.js';
-import { noReports } from '../../world/no-reports.js';
 import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
 import type { Verdict } from '../verdict.js';
@@ -22,7 +21,11 @@ export async function checkDryRun(
   // A refusal that takes time comes from the leader, which may know more.
   if (!(await answer.then(() => false, isRefusal)) || world.nowMs > askedMs) return;
   verdict.exercised.add('dry-run-differs');
-  const preview = new LocalControl(agent, new Map(), noReports).preview({ type: 'options', changes: command.changes });
+  const preview = new ClusterChanges(agent, new Map()).preview({
+    path: '/v1/options',
+    name: '',
+    body: command.changes,
+  });
   if (
     await preview.then(
       () => true,

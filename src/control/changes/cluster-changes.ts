@@ -1,0 +1,192 @@
+/** Commits and previews requested changes. Each is planned by its row in table.ts, and then goes into the log. */
+
+import { setImmediate } from 'node:timers/promises';
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { type Preview, previewSteps } from '../../core/explain/preview.js';
+import { placementOf, servicesOf } from '../../core/manager/round.js';
+import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
+import { quorumWithout } from '../../core/node/risks.js';
+import { whyTooSmall } from '../../core/placement/reasons.js';
+import { tryOut } from '../../core/state/apply/apply.js';
+import type { ClusterState } from '../../core/state/cluster-state.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import { warningsAfter } from '../../status/blocked.js';
+import {
+  type ControlledAgent,
+  clusterOf,
+  isWitnessNode,
+  managerInputOf,
+  nodeNamesOf,
+  obstaclesOf,
+  refuseIfClosed,
+} from '../controlled-agent.js';
+import { finishRetry } from '../retry.js';
+import { forcedQuorumPlan } from './forced-quorum.js';
+import { type PlannedChange, saidOnce } from './planned-change.js';
+import { type ChangePath, changeTable, type Mutation, type RowContext } from './table.js';
+
+export interface Committed {
+  /** Log index of the command. */
+  readonly index: number;
+  /** The full name of what was changed; empty for the cluster itself. */
+  readonly subject: string;
+  readonly warnings: readonly string[];
+  /** Resources that move too, because a rule keeps them together with the moved one. */
+  readonly comigrated: readonly string[];
+  /** Set if what was to be added already existed, with the same settings. */
+  readonly unchanged?: true;
+}
+
+/** The answers that a list of changes would get, made one after the other up to the first refusal. */
+export interface Rehearsal {
+  /** The warnings about each accepted change. */
+  readonly warnings: readonly (readonly string[])[];
+  /** The refusal of the next change; null if all would be accepted. */
+  readonly refusal: { readonly code: ErrorCode; readonly message: string } | null;
+}
+
+/** The result of many changes if they were made together. Those that would be refused are left out. */
+export interface ListPreview extends Preview {
+  readonly refusals: readonly Refusal[];
+}
+
+export interface Refusal {
+  /** The place of the change in the list, from 0. */
+  readonly at: number;
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+export class ClusterChanges {
+  readonly #agent: ControlledAgent;
+  readonly #drivers: ReadonlyMap<string, ResourceDriver>;
+
+  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>) {
+    this.#agent = agent;
+    this.#drivers = drivers;
+  }
+
+  /**
+   * Resolves when the change is committed. Rejects with HF_OUTCOME_UNKNOWN if it may still be.
+   * @param user the one who asks, for the log
+   */
+  async mutate(mutation: Mutation, user?: string): Promise<Committed> {
+    if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
+    const { command, then, warnings, ...answer } = await this.#plan(mutation, this.#state, true);
+    const staying = command.type === 'node-maintenance' ? warningsAfter(managerInputOf(this.#agent), command) : [];
+    if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
+    const by = user ?? null;
+    const first = await this.#agent.request(command, by);
+    const index = then === undefined ? first : await finishRetry(this.#agent, answer.subject, then, by);
+    return { index, ...answer, warnings: saidOnce([...warnings, ...staying]) };
+  }
+
+  /** Returns what a change would lead to, without making it. Rejects if the change would be refused. */
+  async preview(mutation: Mutation): Promise<Preview> {
+    if (mutation.path === '/v1/force-quorum') {
+      await this.#plan(mutation, this.#state);
+      const { risks: warnings } = forcedQuorumPlan(
+        this.#agent.node,
+        clusterOf(this.#agent),
+        managerInputOf(this.#agent).nowMs,
+      );
+      return { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings };
+    }
+    refuseIfClosed(this.#agent);
+    const { refusals, ...preview } = await this.previewAll([mutation]);
+    const [refusal] = refusals;
+    if (refusal !== undefined) throw new HoldfastError(refusal.code, refusal.message);
+    return preview;
+  }
+
+  /** Returns what many changes would lead to together, without making them. Rejects with HF_NO_QUORUM. */
+  async previewAll(mutations: readonly Mutation[]): Promise<ListPreview> {
+    const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip');
+    const steps = [accepted.map(({ command }) => command), accepted.flatMap(({ then }) => then ?? [])];
+    const preview = await unhurried(previewSteps(managerInputOf(this.#agent), steps));
+    const warnings = accepted.flatMap((change) => change.warnings);
+    return { ...preview, warnings: saidOnce([...warnings, ...preview.warnings]), refusals };
+  }
+
+  /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */
+  async rehearse(mutations: readonly Mutation[]): Promise<Rehearsal> {
+    const { accepted, refusals } = await this.#tryInOrder(mutations, 'stop');
+    const [first] = refusals;
+    const refusal = first === undefined ? null : { code: first.code, message: first.message };
+    return { warnings: accepted.map(({ warnings }) => saidOnce(warnings)), refusal };
+  }
+
+  /** Plans each change against the state that the accepted ones before it would leave. */
+  async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop') {
+    refuseIfClosed(this.#agent);
+    const accepted: PlannedChange[] = [];
+    const refusals: Refusal[] = [];
+    let state = this.#state;
+    for (const [at, mutation] of mutations.entries()) {
+      try {
+        const change = await this.#plan(mutation, state);
+        const { result, after } = tryOut(state, change.command);
+        if (!result.ok) throw new HoldfastError(result.code, result.message);
+        state = after;
+        accepted.push(change);
+      } catch (error) {
+        if (!(error instanceof HoldfastError)) throw error;
+        refusals.push({ at, code: error.code, message: error.message });
+        if (onRefusal === 'stop') break;
+      }
+      // A long list takes a while, and must not delay heartbeats.
+      if (mutations.length > 1) await setImmediate();
+    }
+    return { accepted, refusals };
+  }
+
+  /** Real changes and dry runs are planned here alike, so both are refused with the same error. */
+  async #plan<Path extends ChangePath>(
+    { path, name, body }: Mutation<Path>,
+    state: ClusterState,
+    isReal = false,
+  ): Promise<PlannedChange> {
+    const change = await changeTable[path].plan(this.#context(state, isReal), name, body);
+    const tooNew = this.#agent.whyTooNew(change.command);
+    if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
+    return change;
+  }
+
+  get #state(): ClusterState {
+    return this.#agent.node.log.committed;
+  }
+
+  #context(state: ClusterState, isReal: boolean): RowContext {
+    const { cluster } = this.#agent.node;
+    const peers = cluster?.peers;
+    return {
+      agent: this.#agent,
+      state,
+      nodeNames: nodeNamesOf(this.#agent),
+      drivers: this.#drivers,
+      lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
+      obstaclesOf: (nodeId, sid) => obstaclesOf(this.#agent, nodeId, sid),
+      whyTooSmall: (nodeId, sid) => {
+        const input = this.#agent.managerInput();
+        const context = input && placementOf(input, servicesOf(input));
+        const node = context?.node(nodeId);
+        return context && node ? whyTooSmall(context, sid, node) : null;
+      },
+      livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, managerInputOf(this.#agent).nowMs),
+      fenceDevices: this.#agent.fenceDevices,
+      quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),
+      selfId: cluster?.selfId ?? null,
+      isWitness: (nodeId) => isWitnessNode(this.#agent, nodeId),
+      checks: this.#agent.checks,
+      isReal,
+    };
+  }
+}
+
+/** Does long work in parts, so that it does not delay heartbeats. */
+async function unhurried<Result>(work: Generator<undefined, Result>): Promise<Result> {
+  for (let part = work.next(); ; part = work.next()) {
+    if (part.done) return part.value;
+    await setImmediate();
+  }
+}

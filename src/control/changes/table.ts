@@ -1,0 +1,259 @@
+/**
+ * Every change that a client can request, one row each, keyed by the path of its POST request. The routes, dry runs and
+ * batch previews of the socket, and the `Mutation` type, all derive from this table.
+ */
+
+import * as z from 'zod';
+import { HoldfastError } from '../../core/errors.js';
+import { clusterOptions, resourceSettings } from '../../core/state/settings.js';
+import { type ControlledAgent, clusterOf, managerInputOf } from '../controlled-agent.js';
+import { boolean, integer, level, type NameKind, node, optionalShapeOf, word } from '../fields.js';
+import { newSid, settingOf } from '../known-names.js';
+import { type BodySchema, parseBody } from '../parse-body.js';
+import { planRetry } from '../retry.js';
+import { fenceAdd, fenceSet, groupAdd, groupSet, resourceAdd, resourceSet, ruleAdd, ruleSet } from './bodies.js';
+import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
+import { planForcedQuorum } from './forced-quorum.js';
+import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
+import { planAdd, planRemove, planSet, planStop } from './resources.js';
+import { planFinishUpgrade } from './upgrade.js';
+
+/** Forcing quorum and finishing an upgrade depend on the agent's view of its peers, not only on the log. */
+export type RowContext = ChangeContext & { readonly agent: ControlledAgent };
+
+/** `name` is the part of the path in braces, or empty if there is none. */
+interface Row<Body> {
+  /** Shown by `GET /v1`. */
+  readonly description: string;
+  /** The field of the answer that holds the full name of what was changed; null for the cluster itself. */
+  readonly subject: NameKind | null;
+  readonly body: BodySchema<Body>;
+  /** Validates what the schema cannot, without knowing the cluster. @throws HF_ARGUMENT */
+  readonly check?: (name: string, body: Body) => void;
+  /** Runs after `check`. @throws HF_ARGUMENT */
+  readonly normalize?: (body: Body) => Body;
+  /** Checks the change against the cluster state, and returns its command. */
+  readonly plan: (context: RowContext, name: string, body: Body) => PlannedChange | Promise<PlannedChange>;
+}
+
+/** Infers the body's type from the schema, and holds the row's functions to it. */
+function row<Schema extends z.ZodObject>(
+  definition: Row<z.output<Schema>> & { readonly body: Schema },
+): Row<z.output<Schema>> {
+  return definition;
+}
+
+const empty = z.strictObject({});
+const resourceFields = ['agent', 'parameters', 'state', ...Object.keys(resourceSettings)].join(', ');
+
+const rows = {
+  '/v1/resources': row({
+    description: `adds a resource: {sid, node, ${resourceFields}}`,
+    subject: 'sid',
+    body: resourceAdd,
+    normalize: (body) => ({ ...body, sid: newSid(body.sid, body.agent ?? '') }),
+    plan: (context, _name, body) => planAdd(context, body),
+  }),
+  '/v1/resources/{sid}': row({
+    description: `changes its settings: {${resourceFields}, unset}`,
+    subject: 'sid',
+    body: resourceSet,
+    check: (sid, { unset, ...options }) => refuseNoChange(sid, { ...options, ...options.parameters }, unset),
+    normalize: (body) => ({ ...body, unset: [...new Set(body.unset)] }),
+    plan: planSet,
+  }),
+  '/v1/resources/{sid}/remove': row({
+    description: 'stops it and deletes its configuration: {purge}',
+    subject: 'sid',
+    body: z.strictObject({ purge: boolean.default(false) }),
+    plan: (context, sid, { purge }) => planRemove(context, sid, purge),
+  }),
+  '/v1/resources/{sid}/enable': row({
+    description: 'starts it',
+    subject: 'sid',
+    body: empty,
+    plan: (context, sid) => planSet(context, sid, { state: 'started', unset: [] }),
+  }),
+  '/v1/resources/{sid}/disable': row({
+    description: 'stops it, and clears the error state',
+    subject: 'sid',
+    body: empty,
+    plan: (context, sid) => planSet(context, sid, { state: 'disabled', unset: [] }),
+  }),
+  '/v1/resources/{sid}/retry': row({
+    description: 'tries it again if it is in error: disables it, and enables it again',
+    subject: 'sid',
+    body: empty,
+    plan: planRetry,
+  }),
+  '/v1/resources/{sid}/stop': row({
+    description: 'stops it within {timeoutS} seconds; 0 forces it',
+    subject: 'sid',
+    body: z.strictObject({ timeoutS: z.exactOptional(integer(0, 86_400)) }),
+    plan: (context, sid, { timeoutS = null }) => planStop(context, sid, timeoutS),
+  }),
+  '/v1/resources/{sid}/migrate': row({
+    description: 'moves it to {node}, live if its type allows it',
+    subject: 'sid',
+    body: z.strictObject({ node }),
+    plan: (context, sid, { node }) => planMove(context, sid, node, 'migrate'),
+  }),
+  '/v1/resources/{sid}/cancel': row({
+    description: 'ends its move, so that it stays where it is',
+    subject: 'sid',
+    body: empty,
+    plan: planCancel,
+  }),
+  '/v1/resources/{sid}/relocate': row({
+    description: 'stops it and starts it on {node}',
+    subject: 'sid',
+    body: z.strictObject({ node }),
+    plan: (context, sid, { node }) => planMove(context, sid, node, 'relocate'),
+  }),
+  '/v1/groups': row({
+    description: 'adds a group: {name, nodes, restricted, nofailback, comment}',
+    subject: 'group',
+    body: groupAdd,
+    plan: (context, _name, body) => planGroupAdd(context, body),
+  }),
+  '/v1/groups/{group}': row({
+    description: 'changes its settings: {nodes, restricted, nofailback, comment, unset}',
+    subject: 'group',
+    body: groupSet,
+    check: (name, { unset, ...options }) => refuseNoChange(`group ${name}`, options, unset),
+    plan: planGroupSet,
+  }),
+  '/v1/groups/{group}/remove': row({ description: 'removes it', subject: 'group', body: empty, plan: planGroupRemove }),
+  '/v1/rules': row({
+    description: 'adds a rule: {type, id, resources, nodes, strict, affinity, disabled, comment, force}',
+    subject: 'rule',
+    body: ruleAdd,
+    plan: (context, _name, body) => planRuleAdd(context, body),
+  }),
+  '/v1/rules/{rule}': row({
+    description: 'changes its settings: {type, resources, nodes, strict, affinity, disabled, comment, unset, force}',
+    subject: 'rule',
+    body: ruleSet,
+    check: (id, { type: _type, force: _force, unset, ...options }) => refuseNoChange(`rule ${id}`, options, unset),
+    plan: planRuleSet,
+  }),
+  '/v1/rules/{rule}/remove': row({ description: 'removes it', subject: 'rule', body: empty, plan: planRuleRemove }),
+  '/v1/options': row({
+    description: 'changes some of the cluster options',
+    subject: null,
+    body: z.strictObject(optionalShapeOf(clusterOptions)),
+    check: (_name, changes) => refuseNoChange('the cluster options', changes, []),
+    plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
+  }),
+  '/v1/nodes/{node}/maintenance': row({
+    description: 'begins or ends its maintenance: {enabled}',
+    subject: 'node',
+    body: z.strictObject({ enabled: boolean }),
+    plan: (context, node, { enabled }) => planMaintenance(context, node, enabled),
+  }),
+  '/v1/nodes/{node}/confirm-off': row({
+    description: 'confirms that its machine is off: {confirmed}',
+    subject: 'node',
+    body: z.strictObject({ confirmed: boolean.default(false) }),
+    check: (node, { confirmed }) => refuseUnconfirmed(node, confirmed),
+    plan: planConfirmOff,
+  }),
+  '/v1/fence-devices': row({
+    description: 'adds a fence device: {node, level, agent, parameters}',
+    subject: 'device',
+    body: fenceAdd,
+    plan: (context, _name, body) => planFenceAdd(context, body),
+  }),
+  '/v1/fence-devices/{device}': row({
+    description: 'changes its settings: {level, parameters, unset}',
+    subject: 'device',
+    body: fenceSet,
+    check: (id, { parameters, unset, ...options }) => refuseNoChange(id, { ...options, ...parameters }, unset),
+    plan: planFenceSet,
+  }),
+  '/v1/fence-devices/{device}/remove': row({
+    description: 'removes it',
+    subject: 'device',
+    body: empty,
+    plan: planFenceRemove,
+  }),
+  '/v1/nodes/{node}/fence-validation': row({
+    description: 'switches an empty node off and on, to validate its fence devices: {level}',
+    subject: 'node',
+    body: z.strictObject({ level: z.exactOptional(level) }),
+    plan: (context, node, { level }) => planFenceValidate(context, node, level),
+  }),
+  '/v1/disarm': row({
+    description: 'suspends fencing and recovery: {mode: freeze or ignore}',
+    subject: null,
+    body: z.strictObject({ mode: word(['freeze', 'ignore']) }),
+    plan: (_context, _name, { mode }) => planned('', { type: 'disarm', mode }),
+  }),
+  '/v1/arm': row({
+    description: 'resumes fencing and recovery',
+    subject: null,
+    body: empty,
+    plan: () => planned('', { type: 'arm' }),
+  }),
+  '/v1/force-quorum': row({
+    description: 'continues without these nodes, which are confirmed to be off: {off}',
+    subject: null,
+    body: z.strictObject({ off: z.array(z.string().max(256)).max(1_024).readonly() }),
+    plan: ({ agent }, _name, { off }) =>
+      planForcedQuorum(agent.node, clusterOf(agent), off, managerInputOf(agent).nowMs),
+  }),
+  '/v1/upgrade/finish': row({
+    description: 'raises the cluster version: {force}',
+    subject: null,
+    body: z.strictObject({ force: boolean.default(false) }),
+    plan: ({ agent }, _name, { force }) => planFinishUpgrade(clusterOf(agent), force),
+  }),
+};
+
+export type ChangePath = keyof typeof rows;
+type BodyOf<Path extends ChangePath> = (typeof rows)[Path] extends Row<infer Body> ? Body : never;
+
+/** The mapped type lets the compiler match a row with the body for the same path. */
+export const changeTable: { readonly [Path in ChangePath]: Row<BodyOf<Path>> } = rows;
+export const changePaths = Object.keys(rows).filter((path): path is ChangePath => path in rows);
+
+/** A validated request for a change. `name` replaces the braces in `path`, and is empty if there are none. */
+export type Mutation<Paths extends ChangePath = ChangePath> = {
+  [Path in Paths]: { readonly path: Path; readonly name: string; readonly body: BodyOf<Path> };
+}[Paths];
+
+/** @throws HF_ARGUMENT */
+export function parseMutation<Path extends ChangePath>(path: Path, name: string, sent: unknown): Mutation<Path> {
+  const { body: schema, check, normalize } = changeTable[path];
+  const body = parseBody(schema, sent);
+  check?.(name, body);
+  return { path, name, body: normalize?.(body) ?? body };
+}
+
+/** Returns the name that a mutation refers to: the one in its path or, for an addition, in its body. */
+export function targetOf({ name, body }: Mutation): string {
+  if (name !== '') return name;
+  if ('sid' in body) return body.sid;
+  if ('name' in body) return body.name;
+  if ('id' in body) return body.id;
+  return 'node' in body ? body.node : '';
+}
+
+function refuseUnconfirmed(node: string, confirmed: boolean): void {
+  if (confirmed) return;
+  throw new HoldfastError(
+    'HF_ARGUMENT',
+    `if ${node} is still running, its services will run twice and damage their data: check that its machine is off, then send "confirmed": true`,
+  );
+}
+
+/** Refuses a request that sets and unsets the same setting, or that changes nothing. */
+function refuseNoChange(what: string, settings: object, unset: readonly string[]): void {
+  const given = Object.keys(settings);
+  const both = unset.find((each) => given.includes(each) || given.includes(settingOf(each)));
+  if (both !== undefined) throw new HoldfastError('HF_ARGUMENT', `"${both}" cannot be both set and unset`);
+  if (given.length > 0 || unset.length > 0) return;
+  throw new HoldfastError('HF_ARGUMENT', `no change of ${what} was requested: name a setting`);
+}

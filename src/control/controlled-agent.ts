@@ -1,0 +1,73 @@
+/** The part of the agent that control/ depends on, and the lookups that reads, checks and changes share. */
+
+import type { Checks } from '../agent/checks.js';
+import type { Decision } from '../agent/history.js';
+import { HoldfastError } from '../core/errors.js';
+import type { ManagerInput } from '../core/manager/round.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { isWitness } from '../core/node/members.js';
+import { stallOf } from '../core/node/progress.js';
+import type { Obstacle } from '../core/protocol/messages.js';
+import type { Command } from '../core/state/cluster-state.js';
+import type { FenceDevices } from '../ports/fence-devices.js';
+import { supplyObstacles } from '../status/health.js';
+import type { AgentEvent } from '../status/report.js';
+
+export interface ControlledAgent {
+  readonly node: LocalNode;
+  readonly revision: number;
+  /** To corosync. */
+  readonly connected: boolean;
+  readonly checks: Checks;
+  readonly fenceDevices: FenceDevices;
+  managerInput(): ManagerInput | null;
+  request(command: Command, user: string | null): Promise<number>;
+  whyTooNew(command: Command): string | null;
+  subscribe(listener: (event: AgentEvent) => void): () => void;
+  decisions(limit: number): readonly Decision[];
+  eventsAfter(number: number): readonly AgentEvent[];
+  prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void>;
+}
+
+/** @throws HF_NO_QUORUM if the cluster takes no changes now. A preview would then show what cannot happen. */
+export function refuseIfClosed(agent: ControlledAgent): void {
+  const stall = stallOf(agent.node, clusterOf(agent));
+  if (stall !== null) throw new HoldfastError('HF_NO_QUORUM', `nothing was changed: ${stall.text}`);
+}
+
+/** @throws HF_NO_QUORUM without corosync */
+export function managerInputOf(agent: ControlledAgent): ManagerInput {
+  const input = agent.managerInput();
+  if (input === null) throw clusterUnknown();
+  return input;
+}
+
+/** @throws HF_NO_QUORUM without corosync */
+export function clusterOf({ node }: ControlledAgent): ClusterPart {
+  if (node.cluster === null) throw clusterUnknown();
+  return node.cluster;
+}
+
+export function isWitnessNode({ node }: ControlledAgent, nodeId: number): boolean {
+  return node.cluster !== null && isWitness(node.cluster, nodeId);
+}
+
+export function nodeNamesOf({ node }: ControlledAgent): readonly string[] {
+  return (node.cluster?.electorate.nodes ?? []).map(({ name }) => name);
+}
+
+/** Returns all that a node has reported against running the resource. */
+export function obstaclesOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
+  const checked = agent.node.cluster?.peers.get(nodeId)?.load?.obstacles ?? [];
+  return [...checked.filter((each) => each.sid === sid), ...lacksOf(agent, nodeId, sid)];
+}
+
+/** Returns the storage and networks that the resource needs and the node has lost. */
+export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
+  return supplyObstacles(agent.managerInput()?.loads ?? new Map(), nodeId, sid);
+}
+
+export function clusterUnknown(): HoldfastError {
+  const text = "corosync does not answer, so nothing is known of the cluster: check 'corosync-quorumtool -s'";
+  return new HoldfastError('HF_NO_QUORUM', text);
+}

@@ -1,0 +1,45 @@
+/** Validates the body of a request, and describes its first error in one sentence. */
+
+import type { z } from 'zod';
+import { HoldfastError } from '../core/errors.js';
+import { nearestName } from '../core/names.js';
+import { parameterRule } from './fields.js';
+
+/** The schema must be an object, so that an error can suggest the nearest known field. */
+export type BodySchema<Body> = z.ZodObject & z.ZodType<Body>;
+
+/** @throws HF_ARGUMENT */
+export function parseBody<Body>(schema: BodySchema<Body>, body: unknown): Body {
+  const result = schema.safeParse(body);
+  if (result.success) return result.data;
+  const issue = result.error.issues[0];
+  const known = Object.keys(schema.shape);
+  throw new HoldfastError('HF_ARGUMENT', issue ? sentenceOf(issue, known, body) : 'the body is malformed');
+}
+
+function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unknown): string {
+  if (issue.code === 'unrecognized_keys' && issue.path.length === 0) {
+    const key = issue.keys[0] ?? '';
+    const near = nearestName(key, known);
+    const hint = near === undefined ? `the known fields are ${known.join(', ')}` : `did you mean "${near}"?`;
+    return `unknown field ${quoted(key)}: ${known.length === 0 ? 'the body must be empty' : hint}`;
+  }
+  if (issue.path.length === 0) return 'the body must be a JSON object';
+  const [first, second, ...rest] = issue.path.map(String);
+  if (first === 'parameters' && second !== undefined) {
+    return issue.code === 'invalid_key'
+      ? `the name of the parameter ${quoted(second)} ${parameterRule}`
+      : `the parameter ${quoted(second)} ${issue.message}`;
+  }
+  const where = second === undefined ? `${first}` : `${first}[${second}]${rest.map((key) => `.${key}`).join('')}`;
+  if (issue.code === 'unrecognized_keys') return `${where} has an unknown field ${quoted(issue.keys[0])}`;
+  const given = issue.path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
+  if (given === undefined) return `${where} is missing: it ${issue.message}`;
+  // Lists and objects are too long to repeat.
+  return `${where} ${issue.message}${typeof given === 'object' ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
+}
+
+/** Quotes at most 80 characters of a value. */
+export function quoted(value: unknown): string {
+  return JSON.stringify(String(value).slice(0, 80));
+}

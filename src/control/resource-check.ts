@@ -1,0 +1,117 @@
+/** `holdfast check`: finds out which nodes can run a resource, and fixes its findings on this node on request. */
+
+import { sharingRemarks } from '../agent/health/shared-disks.js';
+import { HoldfastError } from '../core/errors.js';
+import { compareText } from '../core/names.js';
+import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { mayRun } from '../core/state/service-states.js';
+import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
+import { agentNamed, driverOf } from './changes/resources.js';
+import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
+import { mendFindings, mendFlaw } from './fixes.js';
+import { newSid, serviceNamed } from './known-names.js';
+
+/** The resource to check. Those that are already managed need only their sid. */
+export interface CheckRequest {
+  readonly sid: string;
+  readonly agent?: string;
+  readonly parameters?: Readonly<Record<string, string>>;
+  /** Mend on this node what can be mended there. */
+  readonly fix?: boolean;
+}
+
+export interface CheckReport {
+  readonly sid: string;
+  /** Sentences about what was mended, and about what else may harm the resource although it can run. */
+  readonly warnings: readonly string[];
+  /** All nodes, by name; only this one if the resource is not managed yet. */
+  readonly nodes: readonly {
+    readonly node: string;
+    /** Null if nobody can tell now. */
+    readonly canRun: boolean | null;
+    /** The things that are wrong, each with its remedy, as clauses. */
+    readonly findings: readonly string[];
+    /** The check was made now. Otherwise, the node has made it during the last minutes. */
+    readonly isFresh: boolean;
+  }[];
+}
+
+export async function checkResource(
+  agent: ControlledAgent,
+  drivers: ReadonlyMap<string, ResourceDriver>,
+  request: CheckRequest,
+  user?: string,
+): Promise<CheckReport> {
+  const { sid: given, agent: typed = '', parameters = {}, fix = false } = request;
+  const { cluster, log } = agent.node;
+  const { nodes } = log.committed;
+  if (isWitnessNode(agent, cluster?.selfId ?? 0))
+    throw new HoldfastError('HF_CONFLICT', 'this node is a witness, and runs no resources: run this on another node');
+  const known = managed(log.committed, given);
+  const sid = known?.sid ?? newSid(given, typed);
+  const driver = driverOf({ drivers }, sid);
+  const agentName = await agentNamed(driver, typed);
+  const found = known === undefined ? await driver.find?.(sid) : known;
+  const resource = known ?? { sid, agent: agentName, parameters, definition: found?.definition ?? '' };
+  if (known === undefined) await driver.validate(resource);
+  const warnings = await mend(agent, driver, resource, fix, user ?? null);
+  // Once it is added, the other nodes report this.
+  const located = known === undefined ? await agent.checks.locateDisks(resource).catch(() => null) : null;
+  if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
+  warnings.push(...((await driver.remarks?.(resource).catch(() => [])) ?? []));
+  const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
+  const lacks = lacksOf(agent, cluster?.selfId ?? 0, sid);
+  const own = await agent.checks.of(resource).then(
+    (findings) => ({ ...self, ...verdictOn([...findings, ...lacks]) }),
+    (error: Error) => ({ ...self, canRun: null, findings: [error.message] }),
+  );
+  const others = Object.values(known === undefined ? {} : nodes).filter(
+    ({ nodeId, state }) => nodeId !== cluster?.selfId && state !== 'gone' && !isWitnessNode(agent, nodeId),
+  );
+  const reports = others.map(({ nodeId, name: node }) => {
+    const load = cluster?.peers.get(nodeId)?.load;
+    if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is out of reach'] };
+    return { node, isFresh: false, ...verdictOn(obstaclesOf(agent, nodeId, sid)) };
+  });
+  return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
+}
+
+/** Mends a resource on this node if that is wanted. Returns what there is to say about it. */
+async function mend(
+  agent: ControlledAgent,
+  driver: ResourceDriver,
+  resource: ResourceDefinition | ServiceRecord,
+  fix: boolean,
+  user: string | null,
+): Promise<string[]> {
+  const service = 'state' in resource ? resource : null;
+  // The cluster could not store a new definition.
+  if (fix && service !== null) refuseIfClosed(agent);
+  const wish = { fix, isReal: true };
+  const mended = fix ? await mendFindings(await agent.checks.of(resource), wish) : [];
+  const { definition, warnings } = await mendFlaw(driver, resource, wish, otherNodeOf(agent, service));
+  if (service !== null && definition !== service.definition) {
+    const command = { type: 'resource-set', sid: service.sid, changes: { definition }, unset: [] } as const;
+    await agent.request(command, user);
+  }
+  return [...mended, ...warnings];
+}
+
+/** Returns the name of the node that may run a service, unless that is this one. */
+function otherNodeOf(agent: ControlledAgent, service: ServiceRecord | null): string | null {
+  if (service === null || !mayRun(service.state) || service.nodeId === agent.node.cluster?.selfId) return null;
+  return agent.node.log.committed.nodes[service.nodeId ?? 0]?.name ?? null;
+}
+
+function managed(state: ClusterState, sid: string): ServiceRecord | undefined {
+  try {
+    return serviceNamed(state, sid);
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code === 'HF_NOT_FOUND') return undefined;
+    throw error;
+  }
+}
+
+function verdictOn(findings: readonly Pick<Finding, 'text' | 'prevents'>[]) {
+  return { canRun: !findings.some(({ prevents }) => prevents), findings: findings.map(({ text }) => text) };
+}
