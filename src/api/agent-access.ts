@@ -104,7 +104,8 @@ function subjectOf(mutation: Mutation): string {
   const { subject } = changeTable[mutation.path];
   const name = targetOf(mutation);
   if (subject === 'group') return `group ${name}`;
-  if (subject === 'rule' || mutation.path.includes('{device}')) return `rule ${name}`;
+  if (subject === 'rule') return `rule ${name}`;
+  if (mutation.path.includes('{device}')) return `fence device ${name}`;
   return subject === null ? 'the cluster' : name;
 }
 

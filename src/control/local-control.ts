@@ -10,6 +10,7 @@ import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
 import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
+import { capitalized } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
@@ -129,7 +130,7 @@ export class LocalControl implements AgentControl {
     if (cutOff === null) return explanation;
     // The log only tells what was decided before.
     const sentence = cutOffWarning(cutOff).text;
-    const first = `${sentence.charAt(0).toUpperCase()}${sentence.slice(1)}.`;
+    const first = `${capitalized(sentence)}.`;
     return { ...explanation, sentences: [first, ...explanation.sentences] };
   }
 

@@ -1,7 +1,6 @@
 /** The commands for rules, groups and the options of the cluster. */
 
 import { type Command, Option } from 'commander';
-import { HoldfastError } from '../../core/errors.js';
 import type { NodePriority } from '../../core/state/cluster-state.js';
 import { splitList } from '../../core/state/settings.js';
 import { type Change, segment } from '../kit/agent-client.js';
@@ -18,7 +17,6 @@ import {
   withUnset,
 } from '../kit/command-line.js';
 import { parseNodes } from '../kit/node-list.js';
-import type { ExitCode } from '../kit/output.js';
 
 interface GroupArguments extends UnsetArguments {
   readonly nodes?: unknown;
@@ -106,19 +104,6 @@ function ruleBody(given: RuleArguments): Readonly<Record<string, unknown>> {
   return { resources, nodes, strict, affinity, disabled: disable, comment, force };
 }
 
-/** Mentions --force in the error if the agent refuses a rule because it could not be applied. */
-async function runRule(command: Command, change: Change, { force }: RuleArguments): Promise<ExitCode> {
-  try {
-    return await run(command, change);
-  } catch (error) {
-    // Only these refusals begin with the name of a rule.
-    const mayBeForced =
-      error instanceof HoldfastError && error.code === 'HF_CONFLICT' && /^rules? /.test(error.message);
-    if (force === true || !mayBeForced) throw error;
-    throw new HoldfastError(error.code, `${error.message} (--force accepts the rule anyway)`);
-  }
-}
-
 export function addRuleCommands(program: Command, finish: Finish): void {
   const rules = program.command('rules').description('show or change the rules for where resources run');
   for (const [name, description] of [
@@ -138,14 +123,14 @@ export function addRuleCommands(program: Command, finish: Finish): void {
     async (type: string, id: string, given: RuleArguments, command: Command) => {
       const body = { type, id, ...ruleBody(given) };
       const change: Change = { path: '/v1/rules', body, done: (rule) => `added rule ${rule}` };
-      finish(await runRule(command, change, given));
+      finish(await run(command, change));
     },
   );
   withUnset(withRuleOptions(changing(rules, 'set <type> <id>', 'change a rule')), 'a setting').action(
     async (type: string, id: string, given: RuleArguments, command: Command) => {
       const body = { type, ...ruleBody(given), unset: parseUnset(given) };
       const change: Change = { path: `/v1/rules/${segment(id)}`, body, done: (rule) => `changed rule ${rule}` };
-      finish(await runRule(command, change, given));
+      finish(await run(command, change));
     },
   );
   changing(rules, 'remove <id>', 'remove a rule').action(async (id: string, _options, command: Command) => {

@@ -22,7 +22,7 @@ import {
 } from '../controlled-agent.js';
 import { finishRetry } from '../retry.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
-import { type PlannedChange, saidOnce } from './planned-change.js';
+import type { PlannedChange } from './planned-change.js';
 import { type ChangePath, changeTable, type Mutation, type RowContext } from './table.js';
 
 export interface Committed {
@@ -78,7 +78,7 @@ export class ClusterChanges {
     const by = user ?? null;
     const first = await this.#agent.request(command, by);
     const index = then === undefined ? first : await finishRetry(this.#agent, answer.subject, then, by);
-    return { index, ...answer, warnings: saidOnce([...warnings, ...staying]) };
+    return { index, ...answer, warnings: distinct([...warnings, ...staying]) };
   }
 
   /** Returns what a change would lead to, without making it. Rejects if the change would be refused. */
@@ -105,7 +105,7 @@ export class ClusterChanges {
     const steps = [accepted.map(({ command }) => command), accepted.flatMap(({ then }) => then ?? [])];
     const preview = await unhurried(previewSteps(managerInputOf(this.#agent), steps));
     const warnings = accepted.flatMap((change) => change.warnings);
-    return { ...preview, warnings: saidOnce([...warnings, ...preview.warnings]), refusals };
+    return { ...preview, warnings: distinct([...warnings, ...preview.warnings]), refusals };
   }
 
   /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */
@@ -113,7 +113,7 @@ export class ClusterChanges {
     const { accepted, refusals } = await this.#tryInOrder(mutations, 'stop');
     const [first] = refusals;
     const refusal = first === undefined ? null : { code: first.code, message: first.message };
-    return { warnings: accepted.map(({ warnings }) => saidOnce(warnings)), refusal };
+    return { warnings: accepted.map(({ warnings }) => distinct(warnings)), refusal };
   }
 
   /** Plans each change against the state that the accepted ones before it would leave. */
@@ -189,4 +189,8 @@ async function unhurried<Result>(work: Generator<undefined, Result>): Promise<Re
     if (part.done) return part.value;
     await setImmediate();
   }
+}
+
+function distinct(warnings: readonly string[]): string[] {
+  return [...new Set(warnings)];
 }

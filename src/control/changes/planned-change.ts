@@ -10,7 +10,6 @@ import type { RuleInput } from '../../core/placement/rules.js';
 import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
-import { list } from '../../core/text.js';
 import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 
@@ -70,17 +69,4 @@ export function ruleWarnings({ state, nodeNames }: ChangeContext, command: Comma
   if (!result.ok) return [];
   const { errors, warnings } = problemsOfChange(ruleInput(state, nodeNames), ruleInput(after, nodeNames));
   return [...errors, ...warnings];
-}
-
-/** Joins equal warnings about several rules into one, for instance about two rules that contradict each other. */
-export function saidOnce(sentences: readonly string[]): string[] {
-  const rulesOf = new Map<string, string[]>();
-  for (const sentence of new Set(sentences)) {
-    const [, rule, reason = sentence] = /^rule (\S+): (.*)$/s.exec(sentence) ?? [];
-    rulesOf.set(reason, [...(rulesOf.get(reason) ?? []), ...(rule === undefined ? [] : [rule])]);
-  }
-  return [...rulesOf].map(([reason, rules]) => {
-    if (rules.length === 0) return reason;
-    return `${rules.length === 1 ? 'rule' : 'rules'} ${list(rules)}: ${reason}`;
-  });
 }

@@ -6,14 +6,7 @@ import { checkRule } from '../../core/placement/compiled-rules.js';
 import type { Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
 import { groupNamed, ruleNamed, serviceNamed, settingOf } from '../known-names.js';
 import type { GroupAdd, GroupOptions, GroupSet, RuleAdd, RuleOptions, RuleSet } from './bodies.js';
-import {
-  type ChangeContext,
-  type PlannedChange,
-  planned,
-  ruleInput,
-  ruleWarnings,
-  saidOnce,
-} from './planned-change.js';
+import { type ChangeContext, type PlannedChange, planned, ruleInput, ruleWarnings } from './planned-change.js';
 import { unknownName } from './resources.js';
 
 const groupDefaults = { restricted: false, nofailback: false, comment: '' } as const;
@@ -87,7 +80,8 @@ export function planRuleSet(context: ChangeContext, id: string, { force = false,
 function planRule(context: ChangeContext, rule: Rule, force: boolean, mode: 'add' | 'set'): PlannedChange {
   const { errors: conflicts, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
   const errors = [...conflicts, ...onlyWitnesses(context, rule)];
-  if (errors.length > 0 && !force) throw new HoldfastError('HF_CONFLICT', saidOnce(errors).join('; '));
+  if (errors.length > 0 && !force)
+    throw new HoldfastError('HF_CONFLICT', `${errors.join('; ')} (--force accepts the rule anyway)`);
   return planned(rule.id, { type: 'rule-set', rule, mode }, [...errors, ...warnings]);
 }
 

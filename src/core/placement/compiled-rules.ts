@@ -5,7 +5,7 @@
 
 import { compareText, nodeNameInLog } from '../names.js';
 import type { NodeAffinityRule, ResourceAffinityRule, Rule } from '../state/cluster-state.js';
-import { list } from '../text.js';
+import { list, plural } from '../text.js';
 import {
   checkOneNodeRuleEach,
   checkOneNodeRulePerSet,
@@ -192,7 +192,14 @@ export function problemsOfChange(before: RuleInput, after: RuleInput): RuleProbl
 
 function added(before: readonly RuleNote[], after: readonly RuleNote[]): string[] {
   const known = new Set(before.map(sentence));
-  return after.map(sentence).filter((text) => !known.has(text));
+  return ruleSentences(after.filter((note) => !known.has(sentence(note))));
+}
+
+/** Rules with the same reason share a sentence, such as two that contradict each other. */
+export function ruleSentences(notes: readonly RuleNote[]): string[] {
+  const idsByReason = new Map<string, string[]>();
+  for (const { ruleId, reason } of notes) idsByReason.set(reason, [...(idsByReason.get(reason) ?? []), ruleId]);
+  return [...idsByReason].map(([reason, ids]) => `${plural(ids.length, 'rule')} ${list(ids)}: ${reason}`);
 }
 
 export function sentence({ ruleId, reason }: RuleNote): string {
