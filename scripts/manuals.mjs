@@ -14,7 +14,14 @@ for (const file of readdirSync(path('src/man'))) {
   // The first line is the title of the page on a forge.
   const text = readFileSync(path(`src/man/${file}`), 'utf8').replace(/^# .*\n/, '');
   const page = new Marked(markedMan, { name, section, manVersion: version, breaks: false }).parse(text);
-  // Without `.ad l` the columns of tables would have wide gaps between words.
-  writeFileSync(path(`dist/man/${name}.${section}`), page.replace(/^\.TH .*\n/, '$&.ad l\n'));
+  // Without `.ad l` the columns of tables would have wide gaps between words, and without `.nh` commands would be hyphenated.
+  // marked-man leaves the HTML entities in code spans.
+  writeFileSync(
+    path(`dist/man/${name}.${section}`),
+    page
+      .replace(/^\.TH .*\n/, '$&.ad l\n.nh\n')
+      .replaceAll('&quot;', '"')
+      .replaceAll('&#39;', "'"),
+  );
 }
 writeFileSync(path('dist/man/ha-manager.8'), '.so man8/holdfast.8\n');

@@ -36,7 +36,10 @@ export function describe(command: Command, name: Name): string {
         return 'a node whose agent was stopped makes sure that this is known';
       return `options were changed: ${Object.entries<ClusterOption>(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
-        .map(([name, { pveName }]) => `${pveName} ${Reflect.get(command.changes, name)}`)
+        .map(
+          ([name, row]) =>
+            `${row.pveName} ${row.spellings?.[Reflect.get(command.changes, name)] ?? Reflect.get(command.changes, name)}`,
+        )
         .join(', ')}`;
     case 'disarm':
       return `disarming was requested (${command.mode}): operations under way are finished first`;

@@ -169,7 +169,8 @@ function addSimulate(program: Command, finish: Finish): void {
     )
     .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some have)')
     .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some have)')
-    .option('--supplies', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
+    .addOption(new Option('--supplies').hideHelp().implies({ health: true }))
+    .option('--health', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
     .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some have)')
     .addOption(
       new Option('--workload <kind>', 'with --fuzz: resources compete for order, workers or memory').choices([
@@ -201,14 +202,14 @@ interface SimulateFlags {
   readonly jobs: number;
   readonly disk?: boolean;
   readonly fenceDevices?: boolean;
-  readonly supplies?: boolean;
+  readonly health?: boolean;
   readonly witness?: boolean;
   readonly workload?: Workload;
 }
 
 /** The options that each kind of simulation uses. */
 const usedOptions = {
-  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'supplies', 'witness', 'workload'],
+  fuzz: ['fuzz', 'seeds', 'nodes', 'jobs', 'disk', 'fenceDevices', 'health', 'supplies', 'witness', 'workload'],
   ui: ['ui', 'port'],
   init: ['init'],
   directory: ['seed'],
@@ -229,14 +230,14 @@ function refuseIneffective(command: Command, { fuzz, ui, init }: SimulateFlags):
 }
 
 async function simulate(directory: string | undefined, options: SimulateFlags, json: boolean): Promise<ExitCode> {
-  const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, supplies = false } = options;
+  const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, health = false } = options;
   if (options.fuzz === true) {
     if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: leave it out');
     const { fuzz } = await import('./simulate/fuzz.js');
     const features = {
       hasPulseDisk: disk,
       hasFenceDevices: fenceDevices,
-      hasSupplies: supplies,
+      hasSupplies: health,
       ...(options.witness && { hasWitness: true }),
       ...(options.workload && { workload: options.workload }),
     };

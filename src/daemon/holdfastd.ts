@@ -90,7 +90,7 @@ Runs the Holdfast agent of this node. The default of FILE is ${defaultConfigFile
 async function main(argv: readonly string[]): Promise<void> {
   const { config: configFile, check, 'trust-store': trustsStore } = parseArguments(argv);
   if (check) {
-    const { pulseDisk, stateDir, corosync } = loadConfig(configFile);
+    const { heartbeatDisk, stateDir, corosync } = loadConfig(configFile);
     // Each of these refuses a newer format, as it would at the start of the agent.
     await Promise.all([
       new FileStore(stateDir).checkFormat(),
@@ -99,8 +99,8 @@ async function main(argv: readonly string[]): Promise<void> {
       new ResetFiles(stateDir).loadNotes(),
     ]);
     // An agent starts all the same, because it can do without the disk.
-    const hidden = pulseDisk && sandboxProblem(pulseDisk);
-    if (hidden) throw new HoldfastError('HF_CONFIG', `the pulseDisk ${pulseDisk} ${hidden}`);
+    const hidden = heartbeatDisk && sandboxProblem(heartbeatDisk);
+    if (hidden) throw new HoldfastError('HF_CONFIG', `the heartbeat disk ${heartbeatDisk} ${hidden}`);
     return;
   }
   const { config, problem: configProblem } = await usableConfig(configFile);
@@ -307,7 +307,7 @@ function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartG
 }
 
 function createPulseDisk(config: Config, clock: Clock, log: Logger): HostPulseDisk | null {
-  const { pulseDisk: path, pulseDiskSocket: socket, stateDir } = config;
+  const { heartbeatDisk: path, heartbeatDiskSocket: socket, stateDir } = config;
   return path === null ? null : new HostPulseDisk({ path, socket, stateDir, clock, log });
 }
 
@@ -396,7 +396,7 @@ function nodeOptions(
     refusal: problem?.text ?? null,
     migratesLive: [...drivers.values()].filter(({ migrate }) => migrate !== undefined).map(({ type }) => type),
     aside,
-    pulseDisk: config.pulseDisk === null ? null : { lastView },
+    pulseDisk: config.heartbeatDisk === null ? null : { lastView },
     selfResets: earlierResets.map(({ sid, atMs }) => ({ sid, atMs: startedMs - agoMs(atMs) })),
   };
 }

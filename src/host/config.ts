@@ -26,9 +26,9 @@ export interface Config {
   /** The UDP port on which the agents send each other pulses; 1 to 65 535. The same on all nodes. */
   readonly pulsePort: number;
   /** The disk over which the agents exchange pulses when the network fails: a device, a file, or a directory; null: none. */
-  readonly pulseDisk: string | null;
+  readonly heartbeatDisk: string | null;
   /** The socket of holdfast-disk. */
-  readonly pulseDiskSocket: string;
+  readonly heartbeatDiskSocket: string;
   /** The URI of libvirt on another node, for live migration. `{node}` stands for the node's name. */
   readonly migrateUri: string;
   /** The file that gets the metrics, for the textfile collector of node_exporter; null: none. */
@@ -156,8 +156,8 @@ const configTable = z.strictObject({
     .describe(`one of ${logLevels.map((level) => `"${level}"`).join(', ')}`),
   ocfRoot: filePath.default('/usr/lib/ocf').describe(filePathRule),
   pulsePort: z.int().min(1).max(65_535).default(5_419).describe('an integer from 1 to 65535'),
-  pulseDisk: filePath.nullable().default(null).describe(filePathRule),
-  pulseDiskSocket: socketPath.default('/run/holdfast-disk/socket').describe(socketPathRule),
+  heartbeatDisk: filePath.nullable().default(null).describe(filePathRule),
+  heartbeatDiskSocket: socketPath.default('/run/holdfast-disk/socket').describe(socketPathRule),
   migrateUri: z
     .string()
     .regex(/^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/)
@@ -263,7 +263,7 @@ function refuse(path: string, fault: Problem, cause?: unknown): HoldfastError {
  * @throws HF_CONFIG and nothing else, with one sentence that names the key, its value and the values allowed
  */
 export function parseConfig(text: string, file: string): Config {
-  const raw = parseToml(text, file);
+  const raw = withCurrentKeys(parseToml(text, file), file);
   const parsed = configTable.safeParse(raw);
   if (!parsed.success) throw new HoldfastError('HF_CONFIG', describeIssue(parsed.error.issues, raw, file));
   const { adminGroup, corosync, notify, watchdog, ...plain } = parsed.data;
@@ -274,6 +274,24 @@ export function parseConfig(text: string, file: string): Config {
     notify: Object.freeze(notify ?? notifyTable.parse({})),
     watchdog: Object.freeze(watchdogConfig(watchdog ?? watchdogTable.parse({}), file)),
   });
+}
+
+/** Keys of released versions, which keep working. */
+const formerKeys = { pulseDisk: 'heartbeatDisk', pulseDiskSocket: 'heartbeatDiskSocket' } as const;
+
+function withCurrentKeys(raw: Readonly<Record<string, unknown>>, file: string): Record<string, unknown> {
+  const table = { ...raw };
+  for (const [former, current] of Object.entries(formerKeys)) {
+    if (!Object.hasOwn(table, former)) continue;
+    if (Object.hasOwn(table, current))
+      throw new HoldfastError(
+        'HF_CONFIG',
+        problem(`${file}: ${former} is the former name of ${current}, and both are set`, `remove ${former}`),
+      );
+    table[current] = table[former];
+    delete table[former];
+  }
+  return table;
 }
 
 function watchdogConfig(table: z.infer<typeof watchdogTable>, file: string): WatchdogConfig {

@@ -9,7 +9,7 @@ import {
   type ClusterOptions,
   clusterOptions,
   parseValue,
-  showValue,
+  showOption,
 } from '../core/state/settings.js';
 import { linesOf, type Note, NoteBook, notSupported, quoted } from './sections.js';
 
@@ -201,12 +201,15 @@ export type ParsedOption =
  * @param place where the option stands: in a file of Proxmox VE, or in a command
  */
 export function parseOption(pveName: string, text: string, place: 'file' | 'command' = 'command'): ParsedOption | null {
-  const [name, row] = options.find(([, known]) => known.pveName === pveName) ?? [];
+  const [name, row] = options.find(([, known]) => known.pveName === pveName || known.formerName === pveName) ?? [];
   if (name === undefined || row === undefined) return null;
   if (name === 'autoRebalanceHoldS') return parseRounds(pveName, text);
   if (row.type === 'number' && row.max === 1) return parseFraction(name, pveName, text, place);
-  const value = parseValue(row, text);
-  if (value === null) return { problem: `${pveName} must be ${allowedValues(row)}, not ${quoted(text)}` };
+  const spellings = Object.entries(row.spellings ?? {});
+  const value = parseValue(row, spellings.find(([, typed]) => typed === text)?.[0] ?? text);
+  const allowed =
+    spellings.length === 0 ? allowedValues(row) : `one of ${spellings.map(([, typed]) => typed).join(', ')}`;
+  if (value === null) return { problem: `${pveName} must be ${allowed}, not ${quoted(text)}` };
   return { changes: { [name]: value }, note: null };
 }
 
@@ -243,5 +246,5 @@ export function shownOptions(values: ClusterOptions): Readonly<Record<string, st
   const shown: ClusterOptions = { ...values, autoRebalanceHoldS: values.autoRebalanceHoldS / roundS };
   // An older agent lacks the newer options, and their defaults do not describe it.
   const present = options.filter(([name]) => name in values);
-  return Object.fromEntries(present.map(([name, { pveName }]) => [pveName, showValue(Reflect.get(shown, name))]));
+  return Object.fromEntries(present.map(([name, row]) => [row.pveName, showOption(row, Reflect.get(shown, name))]));
 }

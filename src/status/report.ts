@@ -307,7 +307,7 @@ export interface DiskReport {
 export interface DiskCandidate {
   /** The same on all nodes, for instance the server and its export, or the serial number of a disk. */
   readonly id: string;
-  /** As `pulseDisk` would name it. */
+  /** As `heartbeatDisk` would name it. */
   readonly path: string;
   /** The nodes that do not have it. Those that are out of reach are not named. */
   readonly missingOn: readonly string[];

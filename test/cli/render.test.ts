@@ -467,7 +467,7 @@ t.test('groups, rules and options', async (t) => {
     'retry-errors=1',
     'isolated=stop',
     'fence-silence=4.5',
-    'useless-nodes=move',
+    'on-degraded=migrate',
     'overcommit=0',
     'max-booting=0',
   ]);

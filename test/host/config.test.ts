@@ -15,8 +15,8 @@ const defaults: Config = {
   logLevel: 'info',
   ocfRoot: '/usr/lib/ocf',
   pulsePort: 5_419,
-  pulseDisk: null,
-  pulseDiskSocket: '/run/holdfast-disk/socket',
+  heartbeatDisk: null,
+  heartbeatDiskSocket: '/run/holdfast-disk/socket',
   migrateUri: 'qemu+ssh://{node}/system',
   metricsFile: null,
   beacons: true,
@@ -40,8 +40,8 @@ t.test('every key is read', async (t) => {
     logLevel = "debug"
     ocfRoot = "/opt/ocf"
     pulsePort = 7_000
-    pulseDisk = "/mnt/shared"
-    pulseDiskSocket = "/run/disk.sock"
+    heartbeatDisk = "/mnt/shared"
+    heartbeatDiskSocket = "/run/disk.sock"
     migrateUri = "qemu+tls://{node}.lan/system"
     metricsFile = "/srv/holdfast.prom"
     beacons = false
@@ -62,8 +62,8 @@ t.test('every key is read', async (t) => {
     logLevel: 'debug',
     ocfRoot: '/opt/ocf',
     pulsePort: 7_000,
-    pulseDisk: '/mnt/shared',
-    pulseDiskSocket: '/run/disk.sock',
+    heartbeatDisk: '/mnt/shared',
+    heartbeatDiskSocket: '/run/disk.sock',
     migrateUri: 'qemu+tls://{node}.lan/system',
     metricsFile: '/srv/holdfast.prom',
     beacons: false,
@@ -103,7 +103,7 @@ t.test('each mistake has its own error message', async (t) => {
     ['kappa = 1', "unknown key 'kappa' in F: did you mean 'watchdog.kappa', which belongs below [watchdog]?"],
     [
       '"__proto__" = 1',
-      "unknown key '__proto__' in F: valid keys are fenceBoundMs, stateDir, socket, adminGroup, logLevel, ocfRoot, pulsePort, pulseDisk, pulseDiskSocket, migrateUri, metricsFile, beacons, corosync, notify, watchdog",
+      "unknown key '__proto__' in F: valid keys are fenceBoundMs, stateDir, socket, adminGroup, logLevel, ocfRoot, pulsePort, heartbeatDisk, heartbeatDiskSocket, migrateUri, metricsFile, beacons, corosync, notify, watchdog",
     ],
     [
       '[watchdog]\n"constructor" = 1',
@@ -296,4 +296,13 @@ t.test('a malformed line never gives a group id, least of all 0', async (t) => {
 t.test('an unreadable group file is reported', async (t) => {
   const file = join(t.testdir({}), 'group');
   t.throws(() => groupIdOf('ops', file), { code: 'HF_CONFIG', message: /cannot be read \(ENOENT\)/ });
+});
+
+t.test('the former keys of the heartbeat disk keep working, but not beside the current ones', async (t) => {
+  const former = 'pulseDisk = "/mnt/a"\npulseDiskSocket = "/run/a.sock"\n';
+  t.match(parseConfig(former, 'F'), { heartbeatDisk: '/mnt/a', heartbeatDiskSocket: '/run/a.sock' });
+  t.throws(() => parseConfig(`${former}heartbeatDisk = "/mnt/b"`, 'F'), {
+    code: 'HF_CONFIG',
+    problem: { remedy: 'remove pulseDisk' },
+  });
 });

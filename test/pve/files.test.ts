@@ -336,3 +336,13 @@ t.test('every option is shown in the form in which it can be set', async (t) => 
   }
   t.equal(parseOption('toString', '1'), null);
 });
+
+t.test('on-degraded also takes its former name and words, and stores those', async (t) => {
+  const words = { warn: 'tell', migrate: 'move', restart: 'all' };
+  for (const [typed, uselessNodes] of Object.entries(words)) {
+    for (const name of ['on-degraded', 'useless-nodes'])
+      for (const text of [typed, uselessNodes])
+        t.strictSame(parseOption(name, text), { changes: { uselessNodes }, note: null });
+  }
+  t.match(parseOption('on-degraded', 'kill'), { problem: /one of warn, migrate, restart, not/ });
+});

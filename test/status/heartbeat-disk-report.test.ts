@@ -119,9 +119,9 @@ t.test('each fault names its nodes, what follows, and the remedy', async (t) => 
     /^node2 sees another pulse disk than node1 and node3, so it is reset.*: check that \/mnt\/ha is .* mounted$/,
   ]);
   t.strictSame(warnings(one, withDisk({ ...good, id: 'b2', path: '/srv/b' }), one), [
-    'node2 names another pulse disk (/srv/b, and not /mnt/ha), so it is reset if all links fail: set pulseDisk = "/mnt/ha" in holdfast.conf there, and restart holdfastd',
+    'node2 names another pulse disk (/srv/b, and not /mnt/ha), so it is reset if all links fail: set heartbeatDisk = "/mnt/ha" in holdfast.conf there, and restart holdfastd',
   ]);
-  t.match(warnings(withDisk(null), one, one), [/^node1 has no pulse disk, .*: set pulseDisk = "\/mnt\/ha" in/]);
+  t.match(warnings(withDisk(null), one, one), [/^node1 has no pulse disk, .*: set heartbeatDisk = "\/mnt\/ha" in/]);
   t.match(warnings(one, one, undefined), [/^node3 has an agent that knows no pulse disks, .*: upgrade/]);
   t.match(warnings(one, withDisk(hanging), withDisk(hanging)), [
     /^node2 and node3 do not reach the pulse disk, and the disk saves no node, because no majority/,

@@ -6,7 +6,7 @@ import type { GuestLab } from './lab.js';
 
 export async function addHeartbeatDisk(lab: GuestLab): Promise<void> {
   await lab.run(1, 'holdfast', 'disk', 'prepare', '/storage');
-  await configure(lab, '1i pulseDisk = "/storage"');
+  await configure(lab, '1i heartbeatDisk = "/storage"');
   await untilHeartbeatDiskWorks(lab);
 }
 

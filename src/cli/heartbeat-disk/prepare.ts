@@ -48,7 +48,7 @@ export async function prepareDisk(
     const done = unchanged ? 'is prepared already' : 'is prepared';
     await print(`the pulse disk ${printable(path)} ${done} for the cluster ${printable(conf.clusterName)}`);
     const steps = [
-      `add this line to ${defaultConfigFile}: pulseDisk = ${printable(JSON.stringify(path))}`,
+      `add this line to ${defaultConfigFile}: heartbeatDisk = ${printable(JSON.stringify(path))}`,
       'run this: systemctl restart holdfast',
     ];
     await print(section('to use it, do this on all nodes', steps).join('\n'));

@@ -94,7 +94,7 @@ function replayCommand({
   nodes,
   mix: { hasPulseDisk, hasFenceDevices, hasSupplies, hasWitness, workload },
 }: FuzzFinding): string {
-  const equipment = `${hasPulseDisk ? ' --disk' : ''}${hasFenceDevices ? ' --fence-devices' : ''}${hasSupplies ? ' --supplies' : ''}${hasWitness ? ' --witness' : ''}`;
+  const equipment = `${hasPulseDisk ? ' --disk' : ''}${hasFenceDevices ? ' --fence-devices' : ''}${hasSupplies ? ' --health' : ''}${hasWitness ? ' --witness' : ''}`;
   return `holdfast simulate --fuzz --seeds ${seed} --nodes ${nodes}${equipment}${workload ? ` --workload ${workload}` : ''}`;
 }
 

@@ -5,7 +5,7 @@
 
 import { decide } from '../manager/manager.js';
 import { compareSids, inOrder, isWanted, type ManagerInput, newManagerMemory, newRound } from '../manager/round.js';
-import { compileRules } from '../placement/compiled-rules.js';
+import { compileRules, ruleSentences } from '../placement/compiled-rules.js';
 import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import { type ClusterState, type Command, copyState, type ServiceRecord } from '../state/cluster-state.js';
@@ -224,5 +224,5 @@ function warningsOf(before: ManagerInput, after: ManagerInput): string[] {
     ({ ruleId, reason }) => !known.has(`${ruleId} ${reason}`),
   );
   const unheard = before.unheard.size === 0 ? [] : ['some nodes have not reported yet, so what they run is not known'];
-  return [...fresh.map(({ ruleId, reason }) => `rule ${ruleId}: ${reason}`), ...unheard];
+  return [...ruleSentences(fresh), ...unheard];
 }

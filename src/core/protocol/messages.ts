@@ -295,7 +295,7 @@ export interface PulseDiskReport {
 export interface SharedStorage {
   /** The same on all nodes, for instance the server and its export, or the serial number of a disk. */
   readonly id: string;
-  /** The path here, as `pulseDisk` would name it. */
+  /** The path here, as `heartbeatDisk` would name it. */
   readonly path: string;
   /** Nothing here tells whether it is a local disk. If another node has it too, it is not. */
   readonly mayBeLocal: boolean;

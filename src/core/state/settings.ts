@@ -48,6 +48,10 @@ export type ResourceSetting = Setting & {
 export type ClusterOption = Setting & {
   /** Name on the command line and in Proxmox VE's datacenter.cfg. */
   readonly pveName: string;
+  /** A name that a release had for it, which is still accepted. */
+  readonly formerName?: string;
+  /** What operators type and read instead of each stored word. The stored words are accepted, too. */
+  readonly spellings?: Readonly<Record<string, string>>;
 };
 
 /** The settings that every resource has, whatever its type. */
@@ -340,14 +344,16 @@ export const clusterOptions = {
    */
   fenceSilenceS: { type: 'number', min: 4.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
   /**
-   * For virtual machines whose node lives, but has lost their storage or their network. `tell`: only warns. `move`: moves them live
-   * where that works. `all`: also cuts the power of those whose storage hangs, and starts them elsewhere.
+   * For VMs on a degraded node, which is up but has lost their storage or network. `warn`: only warns. `migrate`: live-migrates
+   * them where that works. `restart`: also kills those whose storage is hung, and restarts them elsewhere.
    */
   uselessNodes: {
     type: 'choice',
     words: ['tell', 'move', 'all'],
     default: 'move',
-    pveName: 'useless-nodes',
+    pveName: 'on-degraded',
+    formerName: 'useless-nodes',
+    spellings: { tell: 'warn', move: 'migrate', all: 'restart' },
     since: 2,
   },
   /** A resource for which no node has enough memory starts all the same. If false, it waits. */
@@ -458,6 +464,12 @@ export function allowedValues(row: Setting): string {
 export function showValue(value: Values[Setting['type']]): string {
   if (typeof value === 'boolean') return value ? '1' : '0';
   return value === null ? '' : String(value);
+}
+
+/** Writes the value of an option as operators type it. */
+export function showOption({ spellings }: ClusterOption, value: Values[Setting['type']]): string {
+  const text = showValue(value);
+  return spellings?.[text] ?? text;
 }
 
 const booleans: Readonly<Record<string, boolean>> = {

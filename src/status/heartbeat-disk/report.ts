@@ -94,7 +94,7 @@ export function pulseDiskWarnings(status: PulseDiskStatus | null): Problem[] {
   const path = (usual[0] ?? nodes.find((each) => each.path !== null))?.path;
   const misnamed = those('other').filter((each) => each.path !== path);
   const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))}, and not ${path}`;
-  const setPath = `set pulseDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
+  const setPath = `set heartbeatDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
   const faults = [
     [
       those('failed'),

@@ -34,7 +34,7 @@ t.test('a directory gets a file, once for each cluster', needsRoot, async (t) =>
     stdout: [
       `the pulse disk ${path} is prepared for the cluster office`,
       'to use it, do this on all nodes',
-      `\tadd this line to /etc/holdfast/holdfast.conf: pulseDisk = "${path}"`,
+      `\tadd this line to /etc/holdfast/holdfast.conf: heartbeatDisk = "${path}"`,
       '\trun this: systemctl restart holdfast',
       '',
     ].join('\n'),
@@ -67,7 +67,7 @@ t.test('a place that holdfast-disk does not see is refused', needsRoot, async (t
     writeFileSync(config, `pulseDisk = "${pulseDisk}"\n`);
     return spawnSync(process.execPath, [daemon, '--config', config, '--check'], { encoding: 'utf8' });
   };
-  t.match(check('/tmp/ha'), { status: 78, stderr: /the pulseDisk \/tmp\/ha is below \/tmp, where/ });
+  t.match(check('/tmp/ha'), { status: 78, stderr: /the heartbeat disk \/tmp\/ha is below \/tmp, where/ });
   t.match(check('/tmpfs/ha'), { status: 0, stderr: '' });
 });
 

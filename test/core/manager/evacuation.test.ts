@@ -267,7 +267,7 @@ t.test('people are told what a machine lacks, and what follows from that', async
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'all' } });
   t.match(told(), /vm:1 moves as soon as/);
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'tell' } });
-  t.match(told(), /because the option useless-nodes is 'tell'\./);
+  t.match(told(), /because the option on-degraded is 'warn'\./);
   cluster.storage(2, { silentS: 60 });
   t.match(told(), /no other node is known to have it\./);
 });

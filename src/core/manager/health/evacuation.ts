@@ -244,7 +244,7 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (own.every(({ lastsS }) => lastsS === null))
     return `${what}, or has a network of its own there, so ${service.sid} stays: 'holdfast migrate' moves it`;
   if (round.input.state.options.uselessNodes === 'tell')
-    return `${what}, and ${service.sid} stays there, because the option useless-nodes is 'tell'`;
+    return `${what}, and ${service.sid} stays there, because the option on-degraded is 'warn'`;
   for (const each of [service, ...matesBeside(service, round)]) {
     const way = wayOut(each, troublesOf(each), round);
     const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
