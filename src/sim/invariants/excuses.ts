@@ -29,6 +29,9 @@ export const excuses = {
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty, or all its workers hang',
 
+  // The order of stops.
+  disarmed: 'the operator has disarmed the cluster, so a dependant on another node must be left as it is',
+
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not know yet that it had lost quorum',
   'unheard-boot': 'the power-off hit a later boot that had not been heard yet',

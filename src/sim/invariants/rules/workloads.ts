@@ -141,6 +141,7 @@ export class WorkloadChecker {
     this.#verdict.alarm('order-broken', `${node.name} stops ${sid} while ${dependant.sid} runs on ${host.name}`, {
       ...this.#pleasOf(dependant.sid),
       unstoppable: host.hasFailedToStop(dependant.sid) || dependant.state === 'error',
+      disarmed: host !== node && dependant.state === 'freeze' && this.#world.state.disarm !== null,
     });
   }
 
