@@ -51,7 +51,8 @@ function holdOf(
   nowMs: number,
 ): Hold | null {
   const { stopsAll } = rightsOf[permission.standing];
-  const isHealthy = local.condition === 'running' && !isToBeKilled(service) && failedRequirement(lrm, service) === null;
+  const isHealthy =
+    local.condition === 'running' && !isDoomed(lrm, service) && failedRequirement(lrm, service) === null;
   // A stop that a failure has made necessary is part of the recovery.
   const isPlanned = operation === 'stop' && isHealthy;
   const dependants = dependantsOf(lrm, service.sid);
@@ -76,6 +77,8 @@ function holdOf(
     const [dependant, other] = each;
     // It was killed and only its last writes are outstanding, or its driver does not answer.
     if (!isPlanned && other.condition !== 'running' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
+    // It was ignored until now, and the manager is about to adopt it if it runs here.
+    if (dependant.state === 'request_start') return isPlanned && isPatient && other.condition !== 'stopped';
     const isAsked =
       dependant.state === 'request_stop' ||
       dependant.state === 'relocate' ||
@@ -87,6 +90,14 @@ function holdOf(
   if (awaited !== undefined) return { sid: awaited[0].sid, role: 'dependant' };
   const sid = operation === 'start' ? service.requires.find((each) => !isReady(lrm, each, local)) : undefined;
   return sid === undefined ? null : { sid, role: 'requirement' };
+}
+
+/** True if the service, or something that it requires, is about to be killed because its storage is hung. */
+function isDoomed({ state }: Lrm, service: ServiceRecord): boolean {
+  return (
+    isToBeKilled(service) ||
+    (service.requires.length > 0 && state !== null && allRequirementsOf(state, service).some(isToBeKilled))
+  );
 }
 
 type Dependant = readonly [ServiceRecord, LocalService];

@@ -42,6 +42,8 @@ t.test('no VM is evacuated to a node that has never heard a beacon while another
 const stackSeeds = {
   10641: 'a leader takes no acknowledgement from a node that has a forced log',
   2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',
+  120193: 'an evacuation by kill does not wait for a dependant that cannot be stopped',
+  123373: 'a stop waits for a dependant that was ignored until a moment ago',
   51454: 'a killed dependant is recognised after an agent restart',
 };
 
