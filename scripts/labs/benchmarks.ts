@@ -251,7 +251,7 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
     leaseMs: 40_000,
     inRing: [],
     witnessIds: [],
-    shotSilenceMs: 4_500,
+    fenceSilenceMs: 4_500,
     nowMs: 1_000_000,
     memory,
   };

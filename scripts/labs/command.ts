@@ -68,7 +68,7 @@ export function endOnSignals(end: () => void): void {
   }
 }
 
-const lookEveryMs = 50;
+const pollIntervalMs = 50;
 
 /** Calls `look` until it returns something true, and returns that. Rejects after `limitMs` with what was waited for. */
 export async function until<T>(
@@ -81,7 +81,7 @@ export async function until<T>(
     const found = await look();
     if (found) return found as Exclude<T, null | undefined | false>;
     if (performance.now() > deadline) throw new Error(`waited ${limitMs / 1_000} s for ${what}`);
-    await sleep(lookEveryMs);
+    await sleep(pollIntervalMs);
   }
 }
 

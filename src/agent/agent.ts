@@ -19,7 +19,7 @@ import type { Cluster, ClusterEvent } from '../ports/cluster.js';
 import type { CorosyncService } from '../ports/corosync-service.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import type { GuestNetworks } from '../ports/guest-networks.js';
-import type { PulseDisk } from '../ports/heartbeat-disk.js';
+import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { Pulses } from '../ports/pulses.js';
 import type { MoveWatch, ResourceDriver } from '../ports/resource-driver.js';
@@ -34,7 +34,7 @@ import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
 import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
-import { SupplyWatch } from './health/watch.js';
+import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { EventHistory } from './history.js';
 import { NodeReporter } from './node-report.js';
@@ -48,7 +48,7 @@ export interface AgentPorts {
   readonly cluster: Cluster;
   readonly pulses: Pulses;
   /** Null if none is configured. */
-  readonly pulseDisk: PulseDisk | null;
+  readonly pulseDisk: HeartbeatDisk | null;
   readonly corosync: CorosyncService;
   readonly store: Store;
   /** Null if this node has no watchdog. Then it runs no services. */
@@ -85,7 +85,7 @@ export interface AgentLog {
 const maxSubscribers = 64;
 
 /** If a command is older than this, its log line says how old it is. */
-const oldNewsS = 5;
+const staleAfterS = 5;
 
 /**
  * The agent of one node: the loop around the core. Every event, from corosync, a disk, a driver, the watchdog, a client
@@ -123,7 +123,7 @@ export class Agent {
   readonly checks: Checks;
   readonly #definitions: Definitions;
   readonly forecast = new LossForecast();
-  readonly supplies: SupplyWatch;
+  readonly supplies: HealthWatch;
   readonly counts = new EventCounts();
   readonly #logError = (error: Error): void => this.#ports.log.error({ err: error }, error.message);
 
@@ -146,7 +146,7 @@ export class Agent {
       check: (resource) => this.checks.of(resource),
       warn: (sid, text) => ports.log.warn({ sid }, text),
     });
-    this.supplies = new SupplyWatch(ports);
+    this.supplies = new HealthWatch(ports);
     this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies);
     replay(record, (entry, result, state) => {
       if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
@@ -317,9 +317,9 @@ export class Agent {
     const { cluster, log } = this.node;
     // A witness has neither the storage nor the networks of the resources.
     if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
-      this.checks.goOn(log.committed, cluster.selfId, this.#ports.clock.bootMs());
+      this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs());
       this.#definitions.tick();
-      this.supplies.goOn(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
+      this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
         nodeName: nodeName(cluster.electorate, cluster.selfId),
         rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
         peers: cluster.peers,
@@ -328,7 +328,7 @@ export class Agent {
       this.#publish(this.#reporter.afterHealthChange());
     }
     this.dispatch({ type: 'tick' });
-    this.forecast.goOn(this.node, this.#ports.clock.bootMs());
+    this.forecast.advance(this.node, this.#ports.clock.bootMs());
     this.#logWaiting();
   }
 
@@ -517,7 +517,7 @@ export class Agent {
       type: command.type.startsWith('node-') ? 'node' : 'service',
       bootMs: this.#ports.clock.bootMs(),
       wallMs,
-      level: isTrouble(command) ? 'warn' : 'info',
+      level: isFault(command) ? 'warn' : 'info',
       text: describe(command, (nodeId) => this.#nodeName(nodeId)),
       detail: { ...flat(command), ...originOf(entry) },
     };
@@ -573,7 +573,7 @@ export class Agent {
     const { clock, log } = this.#ports;
     const ageS = Math.round((clock.wallMs() - event.wallMs) / 1_000);
     // A node that catches up logs old commands.
-    const age = ageS < oldNewsS ? '' : ` (${ageS} s ago)`;
+    const age = ageS < staleAfterS ? '' : ` (${ageS} s ago)`;
     log[event.level]({ kind: event.type, ...event.detail }, event.text + age);
     const numbered = this.#history.add(event);
     for (const subscriber of this.#subscribers) {
@@ -592,7 +592,7 @@ function originOf({ index, epoch, command, origin }: Entry) {
   return { index, epoch, command: command.type, by: origin?.nodeId ?? null, ...(user === null ? {} : { user }) };
 }
 
-function isTrouble(command: Command): boolean {
+function isFault(command: Command): boolean {
   if (command.type === 'service-state') return command.state === 'error' || command.state === 'fence';
   return command.type === 'node-fenced' || command.type === 'node-state';
 }

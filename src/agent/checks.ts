@@ -44,7 +44,7 @@ export class Checks {
   }
 
   /** Begins the next check if it is due. */
-  goOn(state: ClusterState, selfId: number, nowMs: number): void {
+  advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
     this.#selfId = selfId;
     if (this.#isChecking || nowMs - this.#lastMs < gapMs) return;

@@ -5,17 +5,17 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { NodeReport, SharedStorage } from '../core/protocol/messages.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
-import type { PulseDisk } from '../ports/heartbeat-disk.js';
+import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
-import type { SupplyWatch } from './health/watch.js';
+import type { HealthWatch } from './health/watch.js';
 
 /** The part of `AgentPorts` that the report is built from. */
 export interface ReportPorts {
   readonly clock: Clock;
   readonly loads: LoadMeter | null;
-  readonly pulseDisk: PulseDisk | null;
+  readonly pulseDisk: HeartbeatDisk | null;
   readonly incidents?: Pick<IncidentBook, 'news'>;
   readonly sharedStorage?: () => readonly SharedStorage[];
   readonly log: { warn(detail: object, text: string): void };
@@ -44,14 +44,14 @@ export class NodeReporter {
   readonly #node: LocalNode;
   readonly #ports: ReportPorts;
   readonly #checks: Checks;
-  readonly #supplies: SupplyWatch;
+  readonly #supplies: HealthWatch;
   #attemptedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at the last measurement, where the next measured period begins. */
   #measuredIndex: number;
   #measurement: Measurement | null = null;
   #failures = 0;
 
-  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: SupplyWatch) {
+  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch) {
     this.#node = node;
     this.#ports = ports;
     this.#checks = checks;

@@ -3,7 +3,7 @@
  * a label for single resources, so ten thousand of them make no more time series than one.
  */
 
-import type { NodePulseDisk, StatusSummary } from '../status/report.js';
+import type { NodeHeartbeatDisk, StatusSummary } from '../status/report.js';
 
 export const metricsMediaType = 'text/plain; version=0.0.4; charset=utf-8';
 
@@ -146,7 +146,7 @@ export function metricsText(status: StatusSummary, nowMs: number = Date.now()): 
   return `${lines.join('\n')}\n`;
 }
 
-function ownDisk({ pulseDisk, local }: StatusSummary): NodePulseDisk | undefined {
+function ownDisk({ pulseDisk, local }: StatusSummary): NodeHeartbeatDisk | undefined {
   return pulseDisk?.nodes.find(({ node }) => node === local.name);
 }
 

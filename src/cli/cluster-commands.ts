@@ -148,9 +148,9 @@ export function addClusterCommands(program: Command, finish: Finish): void {
       new Argument('[kind]', 'what the machine will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
     )
     .action(async (kind: string, _options, command: Command) => {
-      const { telling, tellWhatStops } = await import('./nodes/shutdown-risks.js');
+      const { telling, reportWhatStops } = await import('./nodes/shutdown-risks.js');
       const options = common(command);
-      await tellWhatStops(options, kind);
+      await reportWhatStops(options, kind);
       finish(await telling(options, (await load()).shutdown(kind, options)));
     });
   addImport(program, finish);

@@ -17,9 +17,9 @@ import { localTime } from '../host/os/local-time.js';
 import { shownOptions } from '../pve/datacenter.js';
 import type {
   AgentEvent,
+  HeartbeatDiskStatus,
   LossReport,
   NodeStatus,
-  PulseDiskStatus,
   ServiceStatus,
   StatusReport,
   TimingReport,
@@ -72,7 +72,7 @@ export function renderStatus(report: StatusReport, paint: Paint, verbose: boolea
     leaseLine(report, paint),
     watchdogLine(report, paint),
     storeLine(report, paint),
-    ...pulseDiskLine(report, paint),
+    ...heartbeatDiskLine(report, paint),
     ...fenceLine(report, paint),
     ...(verbose ? renderOptions(report.options).map((option) => `option ${option}`) : []),
   ];
@@ -126,7 +126,7 @@ export function renderServices(report: StatusReport, paint: Paint, verbose: bool
 }
 
 /** Returns no line if no node has a pulse disk. */
-export function pulseDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>, paint: Paint): readonly string[] {
+export function heartbeatDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>, paint: Paint): readonly string[] {
   if (pulseDisk === null) return [];
   const { nodes } = pulseDisk;
   const good = nodes.filter(({ state }) => state === 'ok');
@@ -138,7 +138,7 @@ export function pulseDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>, pa
 
 const diskTones = { OK: 'good', UNKNOWN: 'notable', INCOMPLETE: 'notable', USELESS: 'bad' } as const;
 
-export function verdictOnDisk({ nodes, isReachedByMajority }: PulseDiskStatus): keyof typeof diskTones {
+export function verdictOnDisk({ nodes, isReachedByMajority }: HeartbeatDiskStatus): keyof typeof diskTones {
   const hasFault = nodes.some(({ state }) => state !== 'ok' && state !== 'unknown');
   if (hasFault) return isReachedByMajority ? 'INCOMPLETE' : 'USELESS';
   return nodes.every(({ state }) => state === 'ok') ? 'OK' : 'UNKNOWN';
@@ -263,8 +263,8 @@ function factsOf(service: ServiceStatus, report: StatusReport, paint: Paint, ver
   facts.push(paint(serviceTone(state), printable(state)));
   if (!report.cluster.quorate) facts.push(paint('bad', 'last known'));
   else if (isOutdated(service, report)) {
-    const isCutOff = report.nodes.some(({ name, heardOnDiskOnly }) => name === node && heardOnDiskOnly);
-    facts.push(paint('bad', `${facts[0]} is ${isCutOff ? 'cut off' : 'out of reach'}`));
+    const isIsolated = report.nodes.some(({ name, heardOnDiskOnly }) => name === node && heardOnDiskOnly);
+    facts.push(paint('bad', `${facts[0]} is ${isIsolated ? 'cut off' : 'out of reach'}`));
   }
   const isCalledBack = state === 'migrate' && order?.node === node;
   if (target !== null) facts.push(`to ${printable(target)}`);

@@ -1,6 +1,6 @@
 /** The interface between the status socket (src/api) and the agent: the changes and questions that clients may send. */
 
-import type { StayingService } from '../core/explain/blocked.js';
+import type { BlockedResource } from '../core/explain/blocked.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Spread } from '../core/explain/spreading.js';
 import type { Group, Rule } from '../core/state/cluster-state.js';
@@ -120,7 +120,7 @@ export interface AgentControl {
   /** Sends a test message through every channel of this node. A second call gets the answer to the first. */
   testNotifications(): Promise<readonly ChannelReport[]>;
   /** Returns the services that would stop with this machine, because no other node can take them. */
-  previewShutdown(kind: 'reboot' | 'poweroff'): readonly StayingService[];
+  previewShutdown(kind: 'reboot' | 'poweroff'): readonly BlockedResource[];
   /**
    * Prepares the shutdown of the machine as the shutdown policy wants it. Resolves when no service runs here any more.
    * A second call waits for the same preparation.

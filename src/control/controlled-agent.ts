@@ -10,7 +10,7 @@ import { stallOf } from '../core/node/progress.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
-import { supplyObstacles } from '../status/health.js';
+import { healthObstacles } from '../status/health.js';
 import type { AgentEvent } from '../status/report.js';
 
 export interface ControlledAgent {
@@ -64,7 +64,7 @@ export function obstaclesOf(agent: ControlledAgent, nodeId: number, sid: string)
 
 /** Returns the storage and networks that the resource needs and the node has lost. */
 export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
-  return supplyObstacles(agent.managerInput()?.loads ?? new Map(), nodeId, sid);
+  return healthObstacles(agent.managerInput()?.loads ?? new Map(), nodeId, sid);
 }
 
 export function clusterUnknown(): HoldfastError {

@@ -12,7 +12,7 @@ export interface Wish {
 }
 
 /** Mends what a check has found, as far as that is possible. Returns a sentence for each thing. */
-export async function mendFindings(findings: readonly Finding[], { fix, isReal }: Wish): Promise<string[]> {
+export async function fixFindings(findings: readonly Finding[], { fix, isReal }: Wish): Promise<string[]> {
   const mended: string[] = [];
   for (const finding of findings) {
     const { mend } = finding;
@@ -28,7 +28,7 @@ export async function mendFindings(findings: readonly Finding[], { fix, isReal }
  * what there is to say about it.
  * @param node where it runs, if that is another node: only there can it be mended
  */
-export async function mendFlaw(
+export async function fixFlaw(
   driver: ResourceDriver,
   resource: ResourceDefinition,
   { fix, isReal }: Wish,

@@ -1,7 +1,7 @@
 /** Answers the reads of the status socket from this node's agent. Changes are in changes/cluster-changes.ts. */
 
 import { HoldfastError } from '../core/errors.js';
-import type { StayingService } from '../core/explain/blocked.js';
+import type { BlockedResource } from '../core/explain/blocked.js';
 import { type Explanation, explain } from '../core/explain/explanation.js';
 import { planSpread, type Spread } from '../core/explain/spreading.js';
 import { compareText, typeOf } from '../core/names.js';
@@ -17,7 +17,7 @@ import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription, ResourceDriver } from '../ports/resource-driver.js';
 import { stoppingWith } from '../status/blocked.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
-import { cutOffOf, cutOffWarning } from '../status/isolation.js';
+import { isolationOf, isolationWarning } from '../status/isolation.js';
 import { lossReport } from '../status/losses.js';
 import type { AgentEvent, DiskReport, LossReport } from '../status/report.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
@@ -126,10 +126,10 @@ export class LocalControl implements AgentControl {
     const input = managerInputOf(this.#agent);
     const explanation = explain(input, this.#service(sid));
     const { node } = this.#agent;
-    const cutOff = node.cluster && cutOffOf(node, node.cluster, input.nowMs);
+    const cutOff = node.cluster && isolationOf(node, node.cluster, input.nowMs);
     if (cutOff === null) return explanation;
     // The log only tells what was decided before.
-    const sentence = cutOffWarning(cutOff).text;
+    const sentence = isolationWarning(cutOff).text;
     const first = `${capitalized(sentence)}.`;
     return { ...explanation, sentences: [first, ...explanation.sentences] };
   }
@@ -194,7 +194,7 @@ export class LocalControl implements AgentControl {
     return this.#agent.subscribe(listener);
   }
 
-  previewShutdown(kind: 'reboot' | 'poweroff'): readonly StayingService[] {
+  previewShutdown(kind: 'reboot' | 'poweroff'): readonly BlockedResource[] {
     return stoppingWith(managerInputOf(this.#agent), this.#agent.node.cluster?.selfId ?? 0, kind);
   }
 

@@ -8,7 +8,7 @@ import { mayRun } from '../core/state/service-states.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import { agentNamed, driverOf } from './changes/resources.js';
 import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
-import { mendFindings, mendFlaw } from './fixes.js';
+import { fixFindings, fixFlaw } from './fixes.js';
 import { newSid, serviceNamed } from './known-names.js';
 
 /** The resource to check. Those that are already managed need only their sid. */
@@ -88,8 +88,8 @@ async function mend(
   // The cluster could not store a new definition.
   if (fix && service !== null) refuseIfClosed(agent);
   const wish = { fix, isReal: true };
-  const mended = fix ? await mendFindings(await agent.checks.of(resource), wish) : [];
-  const { definition, warnings } = await mendFlaw(driver, resource, wish, otherNodeOf(agent, service));
+  const mended = fix ? await fixFindings(await agent.checks.of(resource), wish) : [];
+  const { definition, warnings } = await fixFlaw(driver, resource, wish, otherNodeOf(agent, service));
   if (service !== null && definition !== service.definition) {
     const command = { type: 'resource-set', sid: service.sid, changes: { definition }, unset: [] } as const;
     await agent.request(command, user);

@@ -36,7 +36,7 @@ import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
 import { HostFenceDevices } from '../host/fence-devices/host-fence-devices.js';
 import { HostGuestNetworks } from '../host/health/guest-networks.js';
 import { HostStorageWatch } from '../host/health/storage-watch.js';
-import { HostPulseDisk } from '../host/heartbeat-disk/heartbeat-disk.js';
+import { HostHeartbeatDisk } from '../host/heartbeat-disk/heartbeat-disk.js';
 import { sandboxProblem } from '../host/heartbeat-disk/problems.js';
 import { followSharedStorage } from '../host/heartbeat-disk/shared-storage.js';
 import { HostLoadMeter } from '../host/load-meter.js';
@@ -142,8 +142,8 @@ async function main(argv: readonly string[]): Promise<void> {
     {
       clock,
       cluster: createCorosyncCluster({ native }),
-      pulses: new PulseSocket({ port: config.pulsePort, onProblem: (problem) => tellPulseProblem(problem, log) }),
-      pulseDisk: createPulseDisk(config, clock, log),
+      pulses: new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) }),
+      pulseDisk: createHeartbeatDisk(config, clock, log),
       corosync,
       store,
       watchdog: watchdog.keeper,
@@ -306,9 +306,9 @@ function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartG
   });
 }
 
-function createPulseDisk(config: Config, clock: Clock, log: Logger): HostPulseDisk | null {
+function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHeartbeatDisk | null {
   const { heartbeatDisk: path, heartbeatDiskSocket: socket, stateDir } = config;
-  return path === null ? null : new HostPulseDisk({ path, socket, stateDir, clock, log });
+  return path === null ? null : new HostHeartbeatDisk({ path, socket, stateDir, clock, log });
 }
 
 function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog, hypervisor: string | null): string[] {
@@ -442,7 +442,7 @@ async function writeMetrics(file: string, control: AgentControl, log: Logger): P
   }
 }
 
-function tellPulseProblem(problem: string | null, log: Logger): void {
+function logPulseProblem(problem: string | null, log: Logger): void {
   if (problem === null) log.info({}, 'this node can send pulses on all links');
   else log.error({}, `this node cannot send pulses on all links, so a broken network can reset it: ${problem}`);
 }

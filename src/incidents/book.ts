@@ -5,12 +5,12 @@
 
 import { createHash } from 'node:crypto';
 import { HoldfastError } from '../core/errors.js';
-import type { IncidentNews } from '../core/protocol/messages.js';
+import type { IncidentGossip } from '../core/protocol/messages.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import { type Committed, follow, type Records } from './follow.js';
 import { type IncidentRecord, isFailure, merge, parseRecord, recordLimits, textOf } from './record.js';
-import { type Incident, incidentFrom, isWorthTelling } from './story.js';
+import { type Incident, incidentFrom, isWorthNotifying } from './story.js';
 
 const keptMs = 365 * 86_400_000;
 /** The most records of each sort. A script may change thousands of resources, and must not displace the failures. */
@@ -121,7 +121,7 @@ export class IncidentBook implements Records {
     follow(this, committed);
   }
 
-  noteTrouble({ id, status, node, title }: Trouble, beganMs: number): void {
+  noteFault({ id, status, node, title }: Trouble, beganMs: number): void {
     const known = this.#kept.get(id)?.record;
     if (status === 'problem') {
       this.put({ id, kind: 'trouble', atMs: beganMs, endedMs: null, events: 1, throughIndex: 0, node, text: title });
@@ -145,7 +145,7 @@ export class IncidentBook implements Records {
   }
 
   /** An agent that has restarted does not know its troubles any more. Those that last are noted again. */
-  endTroublesOf(node: string): void {
+  endFaultsOf(node: string): void {
     const own = this.open().filter(({ id, kind }) => kind === 'trouble' && id.startsWith(`${node}-`));
     const endedMs = this.#options.clock.wallMs();
     for (const record of own) this.put({ ...record, endedMs, events: record.events + 1 });
@@ -154,7 +154,7 @@ export class IncidentBook implements Records {
   /** Returns the newest failures that nobody has acknowledged yet, oldest first. */
   unseen(most: number): readonly Incident[] {
     const nowMs = this.#options.clock.wallMs();
-    const records = this.all().filter((record) => isUnseen(record) && isWorthTelling(record, nowMs));
+    const records = this.all().filter((record) => isUnseen(record) && isWorthNotifying(record, nowMs));
     return records.slice(-most).map(incidentFrom);
   }
 
@@ -170,7 +170,7 @@ export class IncidentBook implements Records {
     const nowMs = this.#options.clock.wallMs();
     return this.all()
       .filter((record) => (record.endedMs ?? nowMs) >= sinceMs || isUnseen(record))
-      .filter((record) => isWorthTelling(record, nowMs))
+      .filter((record) => isWorthNotifying(record, nowMs))
       .map(incidentFrom);
   }
 
@@ -186,7 +186,7 @@ export class IncidentBook implements Records {
     }
     const atMs = this.#options.clock.wallMs();
     const fresh = this.all().filter(
-      (record) => isUnseen(record) && isWorthTelling(record, atMs) && (ids?.includes(record.id) ?? true),
+      (record) => isUnseen(record) && isWorthNotifying(record, atMs) && (ids?.includes(record.id) ?? true),
     );
     for (const record of fresh) this.put({ ...record, acknowledged: { ...by, atMs } });
     return fresh.length;
@@ -195,7 +195,7 @@ export class IncidentBook implements Records {
   // ---- the exchange with other nodes ----
 
   /** Returns what this node tells the others now. */
-  news(): IncidentNews {
+  news(): IncidentGossip {
     this.#explainOwnResets();
     if (!this.#isPruned) this.#prune();
     this.#isPruned = true;
@@ -205,7 +205,7 @@ export class IncidentBook implements Records {
     return { digest, records: this.#nextPart() };
   }
 
-  hear({ digest, records }: IncidentNews): void {
+  hear({ digest, records }: IncidentGossip): void {
     for (const line of records) {
       const record = parseRecord(line);
       if (record === null) continue;

@@ -32,7 +32,7 @@ export interface Incident {
 const briefMs = 15_000;
 
 /** Leaves out what was over before anybody could have noticed it. */
-export function isWorthTelling({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowMs: number): boolean {
+export function isWorthNotifying({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowMs: number): boolean {
   if (kind !== 'node' || proved !== undefined || services !== undefined) return true;
   return (endedMs ?? nowMs) - atMs >= briefMs;
 }

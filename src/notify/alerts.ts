@@ -13,7 +13,7 @@ import { largePacketProblems } from '../core/links/large-packets.js';
 import { isInquorate } from '../core/log/membership.js';
 import { leads } from '../core/log/replica.js';
 import { unseen } from '../core/lrm/report.js';
-import { lastingS, supplyTroubles } from '../core/manager/health/faults.js';
+import { healthFaults, lastingS } from '../core/manager/health/faults.js';
 import { isWanted } from '../core/manager/round.js';
 import { sortedUnique } from '../core/names.js';
 import { protectionOf } from '../core/node/heartbeats.js';
@@ -27,10 +27,10 @@ import { list, plural } from '../core/text.js';
 import type { NotificationEvent } from '../ports/notifier.js';
 import { oneLine } from '../resets/report.js';
 import { fenceDeviceStatus, fenceWarnings } from '../status/fence-devices.js';
-import { lostSupplies, supplyWarnings } from '../status/health.js';
-import { pulseDiskStatus } from '../status/heartbeat-disk/verdict.js';
-import { cutOffWarning } from '../status/isolation.js';
-import type { AgentEvent, FenceDeviceStatus, NodePulseDisk, NodeStatus, StatusReport } from '../status/report.js';
+import { healthWarnings, lostSupplies } from '../status/health.js';
+import { heartbeatDiskStatus } from '../status/heartbeat-disk/verdict.js';
+import { isolationWarning } from '../status/isolation.js';
+import type { AgentEvent, FenceDeviceStatus, NodeHeartbeatDisk, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
 import type { Decisions } from './stall-detector.js';
 
@@ -65,7 +65,7 @@ export interface Account {
 export interface Knowledge {
   readonly node: LocalNode;
   readonly status: () => StatusReport;
-  readonly decisions: Pick<Decisions, 'areMissing' | 'isTeller'>;
+  readonly decisions: Pick<Decisions, 'areMissing' | 'isNotifier'>;
 }
 
 /** A restart of the agent or of corosync is over by then. */
@@ -79,7 +79,7 @@ const undecidedMs = 60_000;
 /** Resources that fail together are told about together. */
 const gatherMs = 10_000;
 const maxLines = 10;
-const maxSupplies = 3;
+const maxMonitored = 3;
 
 /** Returns the alert that begins with a committed command, as the event stream describes it; null if none does. */
 export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof }: AgentEvent['detail']) {
@@ -89,8 +89,8 @@ export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof 
     return nodeFenced(known, record, proof);
   // A node that goes down in order is still in the view when it says that it runs nothing.
   const { cluster } = known.node;
-  const isCutOff = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
-  if (isCutOff && record !== undefined) return nodeFenced(known, record, 'withdrawal');
+  const isIsolated = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
+  if (isIsolated && record !== undefined) return nodeFenced(known, record, 'withdrawal');
   // The loss of a node in maintenance is no news, because an administrator has planned it.
   const isNews = command === 'node-state' && state === 'unknown' && record?.maintenance === false;
   return isNews ? nodeLost(known, record) : null;
@@ -242,11 +242,11 @@ function noDecisions({ decisions, node, status }: Knowledge): Alert {
     node: null,
     isLocal: true,
     begin: (ageMs) => {
-      if (ageMs < undecidedMs || !decisions.isTeller) return null;
+      if (ageMs < undecidedMs || !decisions.isNotifier) return null;
       const { cutOff } = status();
       if (cutOff?.kind === 'no-network') {
         const title = 'No node reaches another over the network';
-        return { title, more: `${cutOffWarning(cutOff).text}.`, ageMs: cutOff.ms };
+        return { title, more: `${isolationWarning(cutOff).text}.`, ageMs: cutOff.ms };
       }
       const causes = ['links', 'corosync', 'quorum'].flatMap((about) =>
         status().warnings.filter((warning) => warning.about === about && warning.level !== 'note'),
@@ -275,7 +275,7 @@ function largePacketsLost({ node, decisions }: Knowledge): Alert {
     node: null,
     isLocal: true,
     begin: (ageMs) => {
-      if (ageMs < assemblyMs || !decisions.isTeller) return null;
+      if (ageMs < assemblyMs || !decisions.isNotifier) return null;
       return { title: 'Large packets are lost between the nodes', more: problems().join('\n') };
     },
     isOver: () => problems().length === 0,
@@ -286,15 +286,15 @@ function largePacketsLost({ node, decisions }: Knowledge): Alert {
 /** The disk is only needed when the network fails, and a short restart of the storage is no news. */
 const diskPatienceMs = 60_000;
 
-function pulseDiskFailed({ node, decisions }: Knowledge): Alert {
-  const all = (): readonly NodePulseDisk[] => (node.cluster && pulseDiskStatus(node.cluster))?.nodes ?? [];
+function heartbeatDiskFailed({ node, decisions }: Knowledge): Alert {
+  const all = (): readonly NodeHeartbeatDisk[] => (node.cluster && heartbeatDiskStatus(node.cluster))?.nodes ?? [];
   const failing = () => all().filter(({ state }) => state === 'failed' || state === 'other');
   return {
     event: 'pulse-disk-failed',
     node: null,
     isLocal: true,
     begin: (ageMs) => {
-      if (ageMs < diskPatienceMs || !decisions.isTeller) return null;
+      if (ageMs < diskPatienceMs || !decisions.isNotifier) return null;
       const nodes = failing();
       const reasons = nodes.map(({ node: name, path, problem }) =>
         oneLine(`${name}: ${path} ${problem ?? 'is another disk than on the other nodes'}`),
@@ -328,7 +328,7 @@ function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
     node: null,
     isLocal: true,
     begin: (ageMs) => {
-      if (ageMs < devicePatienceMs || !decisions.isTeller) return null;
+      if (ageMs < devicePatienceMs || !decisions.isNotifier) return null;
       const devices = failing();
       const names = sortedUnique(devices.map((device) => device.node));
       const nodes = list(names);
@@ -347,7 +347,7 @@ function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
 
 // ---- this node ----
 
-function supplyLost({ node }: Knowledge, name: string): Alert {
+function healthFaultAlert({ node }: Knowledge, name: string): Alert {
   const self = () => node.cluster?.peers.get(node.cluster.selfId);
   return {
     event: 'supply-lost',
@@ -357,10 +357,10 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
       const all = node.cluster === null ? [] : lostSupplies(node.log.committed, node.cluster, self()?.heardMs ?? 0);
       const lost = all.filter((each) => each.node === name);
       if (lost.length === 0) return null;
-      const names = lost.slice(0, maxSupplies).map((each) => `the ${each.kind} ${each.name}`);
+      const names = lost.slice(0, maxMonitored).map((each) => `the ${each.kind} ${each.name}`);
       return {
-        title: oneLine(`${name} cannot use ${list(lost.length > maxSupplies ? [...names, 'more'] : names)}`),
-        more: textsOf(supplyWarnings(lost)).slice(0, maxLines).map(oneLine).join('\n'),
+        title: oneLine(`${name} cannot use ${list(lost.length > maxMonitored ? [...names, 'more'] : names)}`),
+        more: textsOf(healthWarnings(lost)).slice(0, maxLines).map(oneLine).join('\n'),
         resources: sortedUnique(lost.flatMap(({ sids }) => sids)),
         ageMs: lastingS * 1_000,
       };
@@ -368,7 +368,7 @@ function supplyLost({ node }: Knowledge, name: string): Alert {
     // Only its own report counts: the trouble does not end when other nodes leave, or when corosync delivers nothing.
     isOver: () => {
       const own = self();
-      return own?.load != null && supplyTroubles(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
+      return own?.load != null && healthFaults(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
     },
     end: () => ({ title: `${name} has the storage and the networks of its virtual machines again`, more: '' }),
   };
@@ -407,9 +407,9 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
   return [
     noDecisions(known),
     largePacketsLost(known),
-    pulseDiskFailed(known),
+    heartbeatDiskFailed(known),
     fenceDevicesFailed(known),
-    supplyLost(known, name),
+    healthFaultAlert(known, name),
     resourcesUnknown(known, name),
     {
       event: 'node-unprotected',
@@ -449,7 +449,7 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
         // All nodes have this trouble, and one of them tells that nothing can be decided.
         if (cutOff?.kind === 'no-network') return null;
         if (cutOff !== null)
-          return { title: `${name} has no quorum`, more: `The reason: ${cutOffWarning(cutOff).text}.` };
+          return { title: `${name} has no quorum`, more: `The reason: ${isolationWarning(cutOff).text}.` };
         const inS = Math.round(lease.remainingMs / 1_000);
         const next = isDoomed
           ? `Unless it hears enough of them again, it is reset in ${inS} s, so that they can run its resources.`

@@ -1,6 +1,6 @@
 /** The alert about a resource that runs on a node to which it is not assigned. */
 
-import type { DuplicateNews } from '../core/lrm/duplicates.js';
+import type { DuplicateUpdate } from '../core/lrm/duplicates.js';
 import { list } from '../core/text.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Account, Alert } from './alerts.js';
@@ -13,7 +13,7 @@ const maxLines = 10;
 
 interface Copy {
   readonly owner: string;
-  news: DuplicateNews;
+  news: DuplicateUpdate;
   isProved: boolean;
 }
 
@@ -31,7 +31,7 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
     if (isNew) copies.set(String(sid), { owner: String(owner), news: 'found', isProved: false });
     const copy = copies.get(String(sid));
     if (copy === undefined || hasEnded(copy)) return false;
-    copy.news = duplicate as DuplicateNews;
+    copy.news = duplicate as DuplicateUpdate;
     copy.isProved ||= duplicate === 'proved';
     return true;
   };
@@ -84,7 +84,7 @@ function lines(name: string, copies: ReadonlyMap<string, Copy>): string {
 }
 
 function sentence(sid: string, name: string, { owner, news, isProved }: Copy): string {
-  const fates: Readonly<Record<DuplicateNews, string>> = {
+  const fates: Readonly<Record<DuplicateUpdate, string>> = {
     found: '',
     proved: `; the copy on ${name} is being stopped`,
     stopped: `; the copy on ${name} was stopped`,

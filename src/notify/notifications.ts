@@ -18,11 +18,11 @@ import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from 
 import { duplicateAlert } from './duplicates.js';
 import { Decisions } from './stall-detector.js';
 
-export interface NewsOptions extends Pick<Knowledge, 'status'> {
+export interface NotificationOptions extends Pick<Knowledge, 'status'> {
   readonly agent: Pick<Agent, 'node' | 'subscribe'>;
   readonly notifier: Notifier;
   /** Keeps what is not in the log. */
-  readonly incidents?: Pick<IncidentBook, 'noteTrouble' | 'endTroublesOf'>;
+  readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf'>;
   readonly clock: Clock;
   readonly log: Pick<AgentLog, 'error'>;
 }
@@ -45,7 +45,7 @@ interface Told {
   isSent: boolean;
 }
 
-const lookIntervalMs = 1_000;
+const pollIntervalMs = 1_000;
 const repeatedMs = 60_000;
 /** An entry is committed in the view in which it was ordered, or in one soon after. */
 const viewsKept = 8;
@@ -64,7 +64,7 @@ const unlogged: readonly NotificationEvent[] = [
 ];
 
 export class News {
-  readonly #options: NewsOptions;
+  readonly #options: NotificationOptions;
   readonly #decisions = new Decisions();
   readonly #known: Knowledge;
   #followed: Followed[] = [];
@@ -74,7 +74,7 @@ export class News {
   /** The incarnation of the leader of each view that this agent was in, by epoch. */
   readonly #leaders = new Map<number, string>();
 
-  constructor(options: NewsOptions) {
+  constructor(options: NotificationOptions) {
     this.#options = options;
     this.#known = { node: options.agent.node, status: options.status, decisions: this.#decisions };
   }
@@ -95,15 +95,15 @@ export class News {
 
   /** Tells what has become due, once a second. */
   #look(): void {
-    this.#options.clock.after(lookIntervalMs, () => this.#look());
+    this.#options.clock.after(pollIntervalMs, () => this.#look());
     try {
       this.#followView();
       this.#decisions.look(this.#known.node);
-      this.#endEarlierTroubles();
-      this.#lookAtThisNode();
+      this.#endEarlierFaults();
+      this.#checkThisNode();
       // Nobody is called because of work that has been announced with `disarm`.
       if (this.#known.node.log.committed.disarm === null) {
-        this.#followed = this.#followed.filter((followed) => this.#goesOn(followed));
+        this.#followed = this.#followed.filter((followed) => this.#keepsRunning(followed));
       }
       this.#send();
     } catch (error) {
@@ -131,13 +131,13 @@ export class News {
   }
 
   /** Corosync has to tell the name of this node first. */
-  #endEarlierTroubles(): void {
+  #endEarlierFaults(): void {
     if (this.#knowsItself || this.#known.node.cluster === null) return;
     this.#knowsItself = true;
-    this.#options.incidents?.endTroublesOf(this.#name);
+    this.#options.incidents?.endFaultsOf(this.#name);
   }
 
-  #lookAtThisNode(): void {
+  #checkThisNode(): void {
     const name = this.#name;
     for (const alert of localAlerts(this.#known, name)) {
       const isKnown = this.#followed.some((other) => other.alert.event === alert.event);
@@ -165,7 +165,7 @@ export class News {
   }
 
   /** Tells how an alert has begun or ended. Returns false when nothing more is to be told about it. */
-  #goesOn(followed: Followed): boolean {
+  #keepsRunning(followed: Followed): boolean {
     const { alert, sinceMs } = followed;
     // Without a view, this node does not know how it goes on.
     if (!alert.isLocal && this.#known.node.cluster?.replica.view == null) return true;
@@ -212,7 +212,7 @@ export class News {
       if (told.isSent || told.teller !== this.#self) continue;
       told.isSent = true;
       notifier.send(told.notification);
-      if (unlogged.includes(told.notification.event)) incidents?.noteTrouble(told.notification, told.beganMs);
+      if (unlogged.includes(told.notification.event)) incidents?.noteFault(told.notification, told.beganMs);
     }
     this.#told = this.#told.filter(({ atMs }) => clock.bootMs() - atMs < repeatedMs);
   }

@@ -4,14 +4,14 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
 import { isQuorum } from '../core/state/electorate.js';
-import { cutOffOf } from '../status/isolation.js';
+import { isolationOf } from '../status/isolation.js';
 
 /** Watches whether the cluster can decide anything, as far as this node can tell. */
 export class Decisions {
   /** Nothing can be decided now, whatever the reason. */
   areMissing = false;
   /** All nodes see the same trouble, and one of them tells people about it. */
-  isTeller = true;
+  isNotifier = true;
   /** No node hears another over the network. */
   #lacksNetwork = false;
 
@@ -24,16 +24,16 @@ export class Decisions {
     const nowMs = links.sentMs;
     const isAlone = replica.view === null && isolation.others === null;
     // A failure of the disk as well does not bring the network back.
-    this.#lacksNetwork = isAlone && (this.#lacksNetwork || cutOffOf(node, cluster, nowMs)?.kind === 'no-network');
+    this.#lacksNetwork = isAlone && (this.#lacksNetwork || isolationOf(node, cluster, nowMs)?.kind === 'no-network');
     if (this.#lacksNetwork) {
       const isHeard = (atMs: number | null): boolean => atMs !== null && nowMs - atMs < slotLifeMs;
-      this.isTeller = [...disk.slots].every(([nodeId, { atMs }]) => nodeId > selfId || !isHeard(atMs));
+      this.isNotifier = [...disk.slots].every(([nodeId, { atMs }]) => nodeId > selfId || !isHeard(atMs));
       this.areMissing = true;
       return;
     }
     const reports = linkReports(cluster, nowMs);
     // Agents of earlier versions do not tell about this, and do not report large packets either.
-    this.isTeller = reports.every(({ nodeId, large }) => nodeId >= selfId || large === undefined);
+    this.isNotifier = reports.every(({ nodeId, large }) => nodeId >= selfId || large === undefined);
     if (!connected) {
       const others = reports.filter(({ nodeId, inRing }) => inRing && nodeId !== selfId);
       this.areMissing = !isQuorum(

@@ -5,13 +5,13 @@ import type { Explanation } from '../core/explain/explanation.js';
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof } from '../core/fencing/proofs.js';
 import type { Group } from '../core/state/cluster-state.js';
-import type { AgentEvent, CutOff, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
+import type { AgentEvent, IsolationStatus, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
 import { markOf, shot } from './text/fence-devices.js';
 import { label } from './text/labels.js';
-import { cutOffStates, withdrawn } from './text/outage.js';
+import { isolationStates, withdrawn } from './text/outage.js';
 import { groupText, ruleText } from './text/policies.js';
-import { fenced, tellStory } from './text/story.js';
+import { fenced, storyOf } from './text/story.js';
 import {
   type LogEntry,
   lateMs,
@@ -20,11 +20,11 @@ import {
   type NodeView,
   type OpenSpan,
   type Phase,
+  type PowerPhase,
   type ServiceView,
   type Silence,
   type Span,
   type Start,
-  type Switching,
   type View,
 } from './view.js';
 
@@ -65,7 +65,7 @@ export function liveView(
     groups: groups.map((group) => ({ name: group.name, text: groupText(group) })),
     shutdownPolicy: status.options.shutdownPolicy,
     types: status.resourceTypes,
-    story: tellStory(told),
+    story: storyOf(told),
     explanation,
     configuration,
   };
@@ -85,7 +85,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     nodeId,
     name,
     state: stateOf(node, status),
-    isUnreachable: (node.state === 'unknown' || node.state === 'fence') && cutOffOf(node, status) === null,
+    isUnreachable: (node.state === 'unknown' || node.state === 'fence') && isolationOf(node, status) === null,
     phase,
     // Only its own agent knows the lease of a node.
     lease: isOwn && held && phase !== 'idle' && phase !== 'proved' ? { leftMs: remainingMs, lengthMs: leaseMs } : null,
@@ -93,8 +93,8 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     works: null,
     pulseDisk: null,
     bmc: null,
-    switching: switchingOf(node, status),
-    cutOff: cutOffOf(node, status),
+    switching: powerPhaseOf(node, status),
+    cutOff: isolationOf(node, status),
     maintenance,
     staying: node.staying,
     isExposed: isHere(node) && isExposed(node),
@@ -105,7 +105,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
 }
 
 /** A node that is cut off knows more about itself than its log does. */
-const cutOffPhases: Readonly<Record<CutOff['kind'], Phase>> = {
+const isolationPhases: Readonly<Record<IsolationStatus['kind'], Phase>> = {
   'no-network': 'apart',
   empty: 'idle',
   kept: 'apart',
@@ -115,7 +115,7 @@ const cutOffPhases: Readonly<Record<CutOff['kind'], Phase>> = {
 };
 
 /** This node only knows of another one that it lives, and what the options let it do. */
-function cutOffOf(node: NodeStatus, status: StatusReport): CutOff | null {
+function isolationOf(node: NodeStatus, status: StatusReport): IsolationStatus | null {
   if (node.nodeId === status.local.nodeId) return status.cutOff;
   const isLost = node.state === 'unknown' || node.state === 'fence';
   if (!isLost || !node.heardOnDiskOnly || node.services === 0) return null;
@@ -124,8 +124,8 @@ function cutOffOf(node: NodeStatus, status: StatusReport): CutOff | null {
 
 function phaseOf(node: NodeStatus, status: StatusReport): Phase {
   const { lease, local, watchdog } = status;
-  const cutOff = cutOffOf(node, status);
-  if (cutOff !== null) return cutOffPhases[cutOff.kind];
+  const cutOff = isolationOf(node, status);
+  if (cutOff !== null) return isolationPhases[cutOff.kind];
   if (node.nodeId === local.nodeId) {
     if (watchdog.state !== 'armed') return 'idle';
     return lease.leaseMs - lease.remainingMs > lateMs ? 'ending' : 'held';
@@ -137,7 +137,7 @@ function phaseOf(node: NodeStatus, status: StatusReport): Phase {
   return node.lrm === 'active' || (node.lrm === 'unknown' && node.services > 0) ? 'held' : 'idle';
 }
 
-function switchingOf(node: NodeStatus, { fenceDevices }: StatusReport): Switching | null {
+function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPhase | null {
   if (node.power === 'on') return 'on';
   const own = fenceDevices.filter((device) => device.node === node.name);
   const used = own.filter(({ state }) => state === 'validated');
@@ -167,8 +167,8 @@ function isExposed({ unprotected, protection }: NodeStatus): boolean {
 
 function stateOf(node: NodeStatus, status: StatusReport): string {
   const { name, state, maintenance, staying, empty, quorumLeft, lastHeardAgoMs } = node;
-  const cutOff = cutOffOf(node, status);
-  if (cutOff !== null) return cutOffStates[cutOff.kind];
+  const cutOff = isolationOf(node, status);
+  if (cutOff !== null) return isolationStates[cutOff.kind];
   if (isHere(node) && !status.cluster.quorate && name !== status.local.name) {
     return lastHeardAgoMs === null ? 'Not heard' : `Not heard for ${Math.round(lastHeardAgoMs / 1_000)} s`;
   }
@@ -228,8 +228,8 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
       if (text !== null) marks.push({ nodeId, atMs: wallMs, text });
       const change = changeOf(detail);
       // A node that is lost before it says that it runs nothing was cut off.
-      const isCutOff = command === 'node-released' && present.get(nodeId)?.phase === 'lost';
-      if (change !== undefined) begin(nodeId, change[0], wallMs, isCutOff ? withdrawn : change[1]);
+      const isIsolated = command === 'node-released' && present.get(nodeId)?.phase === 'lost';
+      if (change !== undefined) begin(nodeId, change[0], wallMs, isIsolated ? withdrawn : change[1]);
     }
     if (typeof sid !== 'string') continue;
     const place = places.get(sid);

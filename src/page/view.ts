@@ -3,7 +3,7 @@
 import type { ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { ServiceState } from '../core/state/service-states.js';
-import type { CutOff, StatusReport, Warning } from '../status/report.js';
+import type { IsolationStatus, StatusReport, Warning } from '../status/report.js';
 
 /** Entries of the log that the page keeps. */
 export const mostEntries = 500;
@@ -63,7 +63,7 @@ export type Phase = 'idle' | 'held' | 'apart' | 'ending' | 'lost' | 'proved';
  * The work of a node's fence devices on its machine. `soon`: they switch it off if nobody hears it for some seconds. `off`: they
  * switch it off now. `fails`: they should, and do not answer. `on`: they switch it on again.
  */
-export type Switching = 'soon' | 'off' | 'fails' | 'on';
+export type PowerPhase = 'soon' | 'off' | 'fails' | 'on';
 
 /** The parts of a node that can be broken. */
 export type Part = 'power' | 'network' | 'corosync' | 'agent' | 'watchdog' | 'disk';
@@ -85,9 +85,9 @@ export interface NodeView {
   readonly pulseDisk: 'works' | 'fails' | 'hangs' | null;
   /** Its fence device. Null if there is none, and in a live cluster. */
   readonly bmc: 'works' | 'silent' | null;
-  readonly switching: Switching | null;
+  readonly switching: PowerPhase | null;
   /** In a live cluster, only its own agent knows this of a node. */
-  readonly cutOff: CutOff | null;
+  readonly cutOff: IsolationStatus | null;
   readonly maintenance: boolean;
   /** The services that cannot leave the node, although it is to become empty. The reason is a clause. */
   readonly staying: readonly { readonly sid: string; readonly reason: string }[];

@@ -7,7 +7,7 @@ import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import type { LastView } from '../core/log/replica.js';
 import type { ClusterConfiguration } from './cluster.js';
 
-export interface PulseDisk {
+export interface HeartbeatDisk {
   /** The handler gets what is new in the slots of the other nodes. At the start, it gets everything that is in them. */
   start(handler: (fromId: number, pulse: DiskPulse) => void): void;
   /** Takes over corosync's configuration. Must be called whenever it changes; before that, nothing is written. */

@@ -139,10 +139,10 @@ export interface MoveWatch {
 export type ResourceOperation = 'start' | 'stop' | 'monitor';
 
 /** The result of an operation. `Outcome` says what each one proves. */
-export type OperationResult = Judgement & { readonly durationMs: number };
+export type OperationResult = DriverOutcome & { readonly durationMs: number };
 
 /** A result before its time is known. */
-export type Judgement = Outcome & {
+export type DriverOutcome = Outcome & {
   /** One sentence for people, in the words of the resource agent if it gave a reason. */
   readonly detail: string;
   /**
@@ -238,7 +238,7 @@ export interface ResourceDriver {
    */
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
   /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
-  suppliesOf?(definition: ResourceDefinition): Promise<Supplies>;
+  healthNeedsOf?(definition: ResourceDefinition): Promise<Supplies>;
   /** Counts the virtual machines or containers of this type on this node, managed or not. Absent if it has neither. */
   countGuests?(): Promise<number>;
 }

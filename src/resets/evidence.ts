@@ -184,7 +184,7 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
 }
 
 /** Returns why the other nodes have switched this machine off in that boot; null if they did not, or if the log does not know. */
-export function shotIn({ log }: LocalNode, bootId: string): Pick<ResetReport, 'cause' | 'summary'> | null {
+export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetReport, 'cause' | 'summary'> | null {
   for (const { command } of log.record.entries) {
     if (command.type !== 'node-power' || command.bootId !== bootId || command.phase !== 'off') continue;
     return command.testedLevel === null

@@ -9,7 +9,7 @@ import { makeDirectory, storeError, writeDurably } from '../host/os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../host/store/stored-format.js';
 import { type Validation, ValidationFiles } from '../host/watchdog/validation-record.js';
 import { causeOf, sentencesOf } from './cause.js';
-import { findPanic, type Machine, peersEvidence, readLog, shotIn, type WatchdogWord } from './evidence.js';
+import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog, type WatchdogWord } from './evidence.js';
 import { type BootNotes, notesSchema } from './notes.js';
 import { isIntended, type ResetReport, type ResetsReport, resetLimits, resetSchema } from './report.js';
 
@@ -189,7 +189,7 @@ export class ResetHistory {
     const said = peersEvidence(node, newest.endedBootId);
     if (said === null) return false;
     // A machine that loses its power leaves no trace of its own.
-    const shot = newest.cause === 'unknown' ? shotIn(node, newest.endedBootId) : null;
+    const shot = newest.cause === 'unknown' ? powerFencingIn(node, newest.endedBootId) : null;
     this.#resets = [{ ...newest, ...shot, evidence: [...newest.evidence, ...said] }, ...earlier];
     this.#save();
     return true;

@@ -12,7 +12,7 @@ import { limits } from '../core/state/cluster-state.js';
 import type { KeeperState } from '../ports/watchdog.js';
 import { instantSchema, oneLine } from './report.js';
 
-const troubleSchema = z
+const faultSchema = z
   .object({
     /** The cause to report if the machine is reset. */
     cause: z.enum(['self-fenced', 'watchdog-fired']),
@@ -25,7 +25,7 @@ const troubleSchema = z
   .readonly();
 
 /** Something that ends in a reset of this machine unless it passes. */
-export type Trouble = z.infer<typeof troubleSchema>;
+export type Trouble = z.infer<typeof faultSchema>;
 
 const selfResetSchema = z.object({ sid: z.string().regex(sidPattern), atMs: instantSchema }).readonly();
 
@@ -40,7 +40,7 @@ export const notesSchema = z
     parked: z.boolean(),
     /** The machine is reset within this time, in milliseconds, once its agent stops working. */
     fenceBoundMs: z.int().min(0),
-    trouble: troubleSchema.nullable(),
+    trouble: faultSchema.nullable(),
     /** Earlier resets for services that could not be stopped. Notes of commit 380e5c8 lack them. */
     selfResets: z.array(selfResetSchema).max(limits.selfResetsKept).catch([]),
     /** The next such reset. It has not happened if the machine goes on with the same boot. */
@@ -55,9 +55,9 @@ export type BootNotes = z.infer<typeof notesSchema>;
 /** The time between two notes while all is well, in milliseconds. It is long enough not to wear out a disk. */
 export const notesIntervalMs = 30_000;
 /** The same while a reset is due. That never lasts long. */
-const troubledIntervalMs = 2_000;
+const faultyIntervalMs = 2_000;
 /** How often the agent is looked at. Changes are written at once. */
-const lookIntervalMs = 1_000;
+const pollIntervalMs = 1_000;
 /** Corosync has stopped delivering if this node has not received its own heartbeats for this long. */
 const silentMs = 2_500;
 
@@ -106,7 +106,7 @@ export class NotesWriter {
 
   start(): void {
     this.look();
-    this.#timer = setInterval(() => this.look(), lookIntervalMs);
+    this.#timer = setInterval(() => this.look(), pollIntervalMs);
     this.#timer.unref();
   }
 
@@ -245,7 +245,7 @@ function isUnattended({ watchdog }: ClusterPart): boolean {
 }
 
 function isWorthWriting(notes: BootNotes, latest: BootNotes): boolean {
-  const intervalMs = notes.trouble === null ? notesIntervalMs : troubledIntervalMs;
+  const intervalMs = notes.trouble === null ? notesIntervalMs : faultyIntervalMs;
   return (
     // The clock may have been set back.
     Math.abs(notes.aliveMs - latest.aliveMs) >= intervalMs ||

@@ -15,7 +15,7 @@ import type { SimNode } from './world/node.js';
 import type { NetworkOptions } from './world/options.js';
 import type { OperationCall, ResourceFault } from './world/resource-faults.js';
 import { Random } from './world/time.js';
-import type { WatchdogTrouble } from './world/watchdog.js';
+import type { WatchdogFault } from './world/watchdog.js';
 import type { World } from './world/world.js';
 
 export type Fault =
@@ -56,7 +56,7 @@ export type Fault =
   /** The keeper thread stands still between its next check of the lease and the pet. */
   | { readonly kind: 'stall-keeper'; readonly node: number; readonly whileMs: number }
   /** `how` null: the watchdog works again. */
-  | { readonly kind: 'watchdog-fails'; readonly node: number; readonly how: WatchdogTrouble | null }
+  | { readonly kind: 'watchdog-fails'; readonly node: number; readonly how: WatchdogFault | null }
   /** The agent restarts with another fence bound. */
   | { readonly kind: 'bound'; readonly node: number; readonly fenceBoundMs: number; readonly restartMs: number }
   /** The corosync service of the node is stopped or started. */
@@ -100,7 +100,7 @@ export type Fault =
   | {
       readonly kind: 'resource-behaves';
       readonly sid: string;
-      readonly how: ResourceTrouble;
+      readonly how: ResourceIncident;
       /** Chance that an operation is affected. */
       readonly rate: number;
       readonly seed: number;
@@ -137,7 +137,7 @@ export type Fault =
  * - `cannot-stop`: a node that has failed to stop it will never stop it before a reset.
  * - `killed`: a stop kills it while its disks do not answer, so that its last writes come late.
  */
-export type ResourceTrouble =
+export type ResourceIncident =
   | 'well'
   | 'cannot-start'
   | 'fails'
@@ -239,7 +239,7 @@ export class FaultInjection {
         else for (const { nodeId } of world.nodes) world.networkOff(nodeId);
         break;
       case 'share-disk':
-        world.sharePulseDisk(fault.shared);
+        world.shareHeartbeatDisk(fault.shared);
         break;
       case 'give-bmcs':
         world.giveBmcs(fault.given);
@@ -359,7 +359,7 @@ export class FaultInjection {
         node.corosync.stop();
         break;
       case 'continue-corosync':
-        node.corosync.goOn();
+        node.corosync.advance();
         break;
       case 'restart-corosync':
         this.#restartCorosync(node, fault.downMs);
@@ -386,7 +386,7 @@ export class FaultInjection {
         world.supplies.setUplink(node.nodeId, fault.how);
         break;
       case 'pulse-disk':
-        world.setPulseDisk([node.name], diskBehaviours[fault.how]);
+        world.setHeartbeatDisk([node.name], diskBehaviours[fault.how]);
         break;
       case 'disk-lost':
         if (!this.#mayLoseStore(node)) break;
@@ -499,7 +499,7 @@ export class FaultInjection {
 
   // ---- resources ----
 
-  #behave(sid: string, how: ResourceTrouble, rate: number, random: Random): void {
+  #behave(sid: string, how: ResourceIncident, rate: number, random: Random): void {
     if (how === 'cannot-ask') this.hidden.add(sid);
     else this.hidden.delete(sid);
     if (how === 'well') {
@@ -523,7 +523,7 @@ export class FaultInjection {
     return isStuck ? { kind: 'fail', detail: 'simulated: it hangs in the kernel' } : null;
   }
 
-  #trouble(call: OperationCall, how: ResourceTrouble, random: Random, able: number): ResourceFault | null {
+  #trouble(call: OperationCall, how: ResourceIncident, random: Random, able: number): ResourceFault | null {
     const { operation, nodeId, sid, runs } = call;
     switch (how) {
       case 'well':
@@ -588,7 +588,7 @@ export class FaultInjection {
   }
 
   #putRight(node: SimNode): void {
-    this.#world.setPulseDisk([node.name], null);
+    this.#world.setHeartbeatDisk([node.name], null);
     this.#world.bmcs.behave(node.name, null);
     for (const name of storages) this.#world.supplies.setStorage(node.nodeId, name, 'works');
     this.#world.supplies.setUplink(node.nodeId, 'works');
@@ -598,7 +598,7 @@ export class FaultInjection {
     if (this.#hasToGoDown(node)) node.powerOff();
     node.resetWorks = true;
     node.continueAgent();
-    node.corosync.goOn();
+    node.corosync.advance();
     upgrade(node);
     if (!node.up) {
       if (!node.isHeldOff) node.powerOn();

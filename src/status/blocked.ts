@@ -1,6 +1,6 @@
 /** Services that cannot leave a node which is to become empty, as the status tells them. */
 
-import { nodesToEmpty, type StayingService, sentenceOn, stayingServices } from '../core/explain/blocked.js';
+import { type BlockedResource, blockedResources, nodesToEmpty, sentenceOn } from '../core/explain/blocked.js';
 import { type ManagerInput, newRound, type Round } from '../core/manager/round.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -13,35 +13,35 @@ import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 
 /** The services by node id. */
-export type Staying = ReadonlyMap<number, readonly StayingService[]>;
+export type Staying = ReadonlyMap<number, readonly BlockedResource[]>;
 
 /** Looks at the services only if a node is to become empty. @param round if there is one already */
-export function stayingIn(
+export function blockedIn(
   { node, nowMs }: { readonly node: LocalNode; readonly nowMs: number },
   round?: Round,
 ): Staying {
   const { cluster } = node;
   if (cluster === null) return new Map();
   const input = round?.input ?? managerInput(node, cluster, nowMs);
-  return nodesToEmpty(input).length === 0 ? new Map() : stayingServices(round ?? newRound(input));
+  return nodesToEmpty(input).length === 0 ? new Map() : blockedResources(round ?? newRound(input));
 }
 
 /** Returns a warning for each service that could not leave the node after the command. The manager need not have decided yet. */
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
-  const staying = stayingServices(newRound({ ...input, state: after })).get(command.nodeId) ?? [];
-  return textsOf(stayingSentences(after.nodes[command.nodeId]?.name ?? '', staying));
+  const staying = blockedResources(newRound({ ...input, state: after })).get(command.nodeId) ?? [];
+  return textsOf(blockedProblems(after.nodes[command.nodeId]?.name ?? '', staying));
 }
 
 /** Returns the services that would stop with a node if its machine went down now, because no other node can take them. */
-export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot' | 'poweroff'): StayingService[] {
+export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot' | 'poweroff'): BlockedResource[] {
   const { state, members } = input;
   const heartbeat = members.get(nodeId);
   if (heartbeat === undefined) return [];
   const isMaintained = state.nodes[nodeId]?.maintenance === true;
   const mode = isMaintained ? 'maintenance' : modeByPolicy(state.options, kind);
   const leaving: Heartbeat = { ...heartbeat, lrm: { ...heartbeat.lrm, leaving: true, mode } };
-  const staying = stayingServices(newRound({ ...input, members: new Map([...members, [nodeId, leaving]]) }));
+  const staying = blockedResources(newRound({ ...input, members: new Map([...members, [nodeId, leaving]]) }));
   const runs = new Set<string | undefined>(['started', 'freeze']);
   return (staying.get(nodeId) ?? []).filter(({ sid }) => runs.has(state.services[sid]?.state));
 }
@@ -50,14 +50,14 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
 const maxNamed = 5;
 
 /** Returns a sentence for each service, up to a limit. */
-export function stayingWarnings({ cluster }: LocalNode, staying: Staying): Problem[] {
+export function blockedWarnings({ cluster }: LocalNode, staying: Staying): Problem[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
-    return stayingSentences(name, services);
+    return blockedProblems(name, services);
   });
 }
 
-function stayingSentences(node: string, services: readonly StayingService[]): Problem[] {
+function blockedProblems(node: string, services: readonly BlockedResource[]): Problem[] {
   const rest = services.length - maxNamed;
   const named = services.slice(0, maxNamed).map((service) => sentenceOn(service, node));
   return rest > 0 ? [...named, problem(`${rest} more services cannot leave ${node}`, "see 'holdfast status'")] : named;

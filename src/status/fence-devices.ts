@@ -96,25 +96,25 @@ export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] 
   const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
   // With a quorum device, silence counts only from its vote on.
   const isFromVote = hasDevice(cluster.electorate);
-  const shotMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
+  const powerOffMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
   const source = isFromVote
     ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`
     : `the larger of fence-silence (${silenceMs}) and token + consensus (${ringMs})`;
   const { leaseMs, takeoverMs } = cluster.times.budget;
   const [end, endMs] = waitMs > 0 ? ['takeover wait', takeoverMs] : ['lease', leaseMs];
   const only =
-    shotMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs
+    powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs
       ? `; only for nodes without an armed watchdog, since the ${end} (${endMs}) ends too soon`
       : '';
   return [
     {
       name: 'fence device: switched off',
-      valueMs: shotMs,
+      valueMs: powerOffMs,
       source: `${source}, after the last sign of a lost node${only}`,
     },
     {
       name: 'fence device: takeover',
-      valueMs: shotMs + proofMs,
+      valueMs: powerOffMs + proofMs,
       source: `+ ${proofMs}, and the time that the device needs; the takeover wait counts if it fails${only}`,
     },
   ];

@@ -2,26 +2,30 @@
 
 import { loadsOf } from '../core/log/membership.js';
 import {
+  faultsToReport,
+  type HealthFault,
+  healthFaults,
   readOnlyError,
-  type SupplyTrouble,
-  supplyTroubles,
-  troublesToTell,
   wordsForLack,
 } from '../core/manager/health/faults.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import { type Problem, problem, withoutRemedy } from '../core/problem.js';
-import type { NodeReport, Obstacle, SupplyReport } from '../core/protocol/messages.js';
+import type { HealthReport, NodeReport, Obstacle } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import { durationText, list } from '../core/text.js';
 import { parseNetworkName } from '../ports/guest-networks.js';
-import type { LostSupply } from './report.js';
+import type { HealthFaultStatus } from './report.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
 /** Returns what nodes have lost for more than half a minute, by name. */
-export function lostSupplies({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): LostSupply[] {
-  return troublesToTell(loadsOf(peers, nowMs)).map((trouble) => {
+export function lostSupplies(
+  { services }: ClusterState,
+  { electorate, peers }: Known,
+  nowMs: number,
+): HealthFaultStatus[] {
+  return faultsToReport(loadsOf(peers, nowMs)).map((trouble) => {
     const { kind, name, nodeId, better, sids } = trouble;
     return {
       kind: kind === 'storage' ? 'storage' : 'bridge',
@@ -34,7 +38,7 @@ export function lostSupplies({ services }: ClusterState, { electorate, peers }: 
   });
 }
 
-function problemOf(trouble: SupplyTrouble, nameOf: (nodeId: number) => string): Problem {
+function problemOf(trouble: HealthFault, nameOf: (nodeId: number) => string): Problem {
   const { kind, name, lastsS, error, isShared } = trouble;
   const node = nameOf(trouble.nodeId);
   const better = list(trouble.better.map(nameOf));
@@ -66,7 +70,7 @@ function problemOf(trouble: SupplyTrouble, nameOf: (nodeId: number) => string): 
 }
 
 /** Returns them as warnings, with the resources that suffer from them. */
-export function supplyWarnings(lost: readonly LostSupply[]): Problem[] {
+export function healthWarnings(lost: readonly HealthFaultStatus[]): Problem[] {
   return lost.map((each) => {
     const { sids, remedy } = each;
     if (sids.length === 0) return problem(withoutRemedy(each), remedy);
@@ -100,7 +104,7 @@ export function haltWarnings({ services }: ClusterState, { electorate, peers }: 
 }
 
 /** Says that the resource is paused, by the report of its node; null if it is not. */
-export function pauseOf(supplies: SupplyReport | undefined, sid: string): string | null {
+export function pauseOf(supplies: HealthReport | undefined, sid: string): string | null {
   if (supplies?.halted?.includes(sid)) return 'paused by an error of its storage';
   return supplies?.paused?.includes(sid) ? 'paused' : null;
 }
@@ -109,12 +113,12 @@ export function pauseOf(supplies: SupplyReport | undefined, sid: string): string
  * Returns the storage and the networks that a node lacks for the resource. A driver's check only sees that they exist. A machine
  * can run without its network, so the operator may still send it there.
  */
-export function supplyObstacles(
+export function healthObstacles(
   loads: ReadonlyMap<number, Pick<NodeReport, 'supplies'>>,
   nodeId: number,
   sid: string,
 ): Obstacle[] {
-  return supplyTroubles(loads, 0).flatMap((trouble) => {
+  return healthFaults(loads, 0).flatMap((trouble) => {
     const isCertain = trouble.kind !== 'silence' || trouble.better.length > 0;
     if (!isCertain || trouble.nodeId !== nodeId || !trouble.sids.includes(sid)) return [];
     return { sid, text: `its ${wordsForLack(trouble)}`, prevents: trouble.kind === 'storage' };

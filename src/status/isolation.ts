@@ -11,10 +11,10 @@ import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText } from '../core/text.js';
-import type { CutOff } from './report.js';
+import type { IsolationStatus } from './report.js';
 
 /** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */
-export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): CutOff | null {
+export function isolationOf(node: LocalNode, cluster: ClusterPart, nowMs: number): IsolationStatus | null {
   const { isolation, aside, watchdog, lease, times } = cluster;
   if (hasCurrentView(cluster)) return null;
   // A restarted agent has stopped only what it knows, until the leader confirms that this is all.
@@ -33,7 +33,7 @@ export function cutOffOf(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   return withoutMs === null || withoutMs < times.budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
 }
 
-export function cutOffWarning({ kind, ms }: CutOff): Problem {
+export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
   const duration = durationText(ms ?? 0);
   if (kind === 'no-network') {
     return problem(
@@ -62,7 +62,7 @@ export function isHeardOnDiskOnly({ disk, links, heartbeats }: ClusterPart, node
 }
 
 /** Tells those that go on without a node that it lives, and what becomes of its services. */
-export function othersCutOff(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
+export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
   const { nodes, services } = node.log.committed;
   if (cluster.replica.view === null) return [];
   const lost = Object.values(nodes).filter(({ state }) => state === 'unknown' || state === 'fence');

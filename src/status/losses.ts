@@ -38,7 +38,7 @@ export class LossForecast {
   }
 
   /** Takes the next step if one is due. */
-  goOn(node: LocalNode, nowMs: number): void {
+  advance(node: LocalNode, nowMs: number): void {
     if (this.#foresight !== null) this.#step(this.#foresight);
     else if (nowMs >= this.#dueMs) this.#begin(node, nowMs);
   }

@@ -1,6 +1,6 @@
 /** The reports that `holdfast status`, `holdfast timing` and `holdfast watch` get from an agent. Programs of users read them, too. */
 
-import type { StayingService } from '../core/explain/blocked.js';
+import type { BlockedResource } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
@@ -49,7 +49,7 @@ export interface NodeStatus {
   /** Number of services that run there or may run there. */
   readonly services: number;
   /** Services that cannot leave the node now, although it is to become empty, each with the reason as a clause. */
-  readonly staying: readonly StayingService[];
+  readonly staying: readonly BlockedResource[];
   /** The node itself says that none of the cluster's services runs there; null if it was not heard. */
   readonly empty: boolean | null;
   /** Virtual machines and containers that run there without Holdfast; null if they are not counted. */
@@ -115,7 +115,7 @@ export interface WatchdogStatus {
 }
 
 /** Storage or a network of guests that a node has lost for more than half a minute. */
-export interface LostSupply extends Problem {
+export interface HealthFaultStatus extends Problem {
   readonly kind: 'storage' | 'bridge';
   /** A device, the point where a file system is mounted, or a bridge. */
   readonly name: string;
@@ -213,15 +213,15 @@ export interface StatusReport {
   readonly watchdog: WatchdogStatus;
   readonly lease: LeaseStatus;
   /** Null unless this node hears no other over the network, and lives on with the pulse disk. */
-  readonly cutOff: CutOff | null;
+  readonly cutOff: IsolationStatus | null;
   readonly store: { readonly ok: boolean; readonly detail: string | null };
   /** Null if no node has one. */
-  readonly pulseDisk: PulseDiskStatus | null;
+  readonly pulseDisk: HeartbeatDiskStatus | null;
   /** Empty if there are none. */
   readonly fenceDevices: readonly FenceDeviceStatus[];
   /** The nodes that were looked at, by name. It takes up to ten seconds for each to be up to date again. */
   readonly losses: readonly NodeLoss[];
-  readonly lostSupplies: readonly LostSupply[];
+  readonly lostSupplies: readonly HealthFaultStatus[];
   /** Failures that nobody has acknowledged yet, oldest first. */
   readonly incidents: readonly Pick<Incident, 'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome'>[];
   /** Must be shown with every status. */
@@ -248,7 +248,7 @@ export interface StatusReport {
 /** The part of the status that is quickly made, however many resources there are. */
 export type StatusSummary = Omit<StatusReport, 'nodes' | 'badLinks' | 'services' | 'rulesDropped'>;
 
-export interface CutOff {
+export interface IsolationStatus {
   /**
    * `no-network`: no node hears another, and all services go on. Otherwise, the others go on without this node. `empty`: it runs
    * nothing. `kept`: its services go on, because the option `isolated` says so. `waiting`: it stops them soon. `stopping`: it
@@ -274,13 +274,13 @@ export interface FenceDeviceStatus {
   readonly failures: readonly { readonly node: string; readonly problem: string }[];
 }
 
-export interface PulseDiskStatus {
+export interface HeartbeatDiskStatus {
   /** The nodes in the state `ok` have a quorum. Without that, the disk saves no node. */
   readonly isReachedByMajority: boolean;
-  readonly nodes: readonly NodePulseDisk[];
+  readonly nodes: readonly NodeHeartbeatDisk[];
 }
 
-export interface NodePulseDisk {
+export interface NodeHeartbeatDisk {
   readonly node: string;
   /**
    * `ok`: the node and the others hear each other through the disk. `failed`: see `problem`. `other`: it sees another disk
@@ -299,7 +299,7 @@ export interface NodePulseDisk {
 
 /** The answer to `holdfast disk`. */
 export interface DiskReport {
-  readonly pulseDisk: PulseDiskStatus | null;
+  readonly pulseDisk: HeartbeatDiskStatus | null;
   /** Storage that several nodes may reach, the most suitable first. */
   readonly candidates: readonly DiskCandidate[];
 }

@@ -22,13 +22,13 @@ import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
-import { type Staying, stayingIn } from './blocked.js';
+import { blockedIn, type Staying } from './blocked.js';
 import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lostSupplies, pauseOf } from './health.js';
-import { pulseDiskTimes } from './heartbeat-disk/report.js';
-import { pulseDiskStatus } from './heartbeat-disk/verdict.js';
-import { cutOffOf, isHeardOnDiskOnly } from './isolation.js';
+import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
+import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
+import { isHeardOnDiskOnly, isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
 import { withDeviceTimes } from './quorum-device.js';
 import type {
@@ -47,7 +47,7 @@ export function statusReport(input: ReportInput): StatusReport {
   const { node, nowMs } = input;
   const { cluster } = node;
   const round = cluster === null ? undefined : newRound(managerInput(node, cluster, nowMs));
-  const staying = stayingIn(input, round);
+  const staying = blockedIn(input, round);
   const details = { whyWaits: waitsOf(round), staying: reasonsToStay(staying) };
   const nodes = cluster?.electorate.nodes ?? [];
   return {
@@ -61,7 +61,7 @@ export function statusReport(input: ReportInput): StatusReport {
   };
 }
 
-export function statusSummary(input: ReportInput, staying = stayingIn(input)): StatusSummary {
+export function statusSummary(input: ReportInput, staying = blockedIn(input)): StatusSummary {
   const { node } = input;
   const { cluster } = node;
   const electorate = cluster?.electorate ?? { nodes: [], expectedVotes: 0 };
@@ -89,9 +89,9 @@ export function statusSummary(input: ReportInput, staying = stayingIn(input)): S
     protection: presentProtection(input),
     watchdog: watchdogStatus(input),
     lease: leaseStatus(cluster, input.nowMs),
-    cutOff: cluster && cutOffOf(node, cluster, input.nowMs),
+    cutOff: cluster && isolationOf(node, cluster, input.nowMs),
     store: { ok: cluster?.replica.storing ?? true, detail: input.storeProblem },
-    pulseDisk: cluster && pulseDiskStatus(cluster),
+    pulseDisk: cluster && heartbeatDiskStatus(cluster),
     fenceDevices: fenceDeviceStatus(node, cluster),
     losses: lossStatus(node, input.losses ?? new Map()),
     lostSupplies: cluster === null ? [] : lostSupplies(node.log.committed, cluster, input.nowMs),
@@ -351,7 +351,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
     lines: [
       ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
-      ...pulseDiskTimes(node, cluster),
+      ...heartbeatDiskTimes(node, cluster),
     ],
     fits: problems.length === 0,
     problems,

@@ -19,14 +19,14 @@ import { nodeName } from '../core/state/electorate.js';
 import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
-import { type Staying, stayingWarnings } from './blocked.js';
+import { blockedWarnings, type Staying } from './blocked.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
-import { haltWarnings, lostSupplies, supplyWarnings } from './health.js';
-import { pulseDiskWarnings } from './heartbeat-disk/report.js';
-import { pulseDiskStatus } from './heartbeat-disk/verdict.js';
-import { cutOffOf, cutOffWarning, othersCutOff } from './isolation.js';
+import { haltWarnings, healthWarnings, lostSupplies } from './health.js';
+import { heartbeatDiskWarnings } from './heartbeat-disk/report.js';
+import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
+import { isolationOf, isolationWarning, othersIsolated } from './isolation.js';
 import { type Losses, lossWarnings } from './losses.js';
 import type { StatusReport, Warning } from './report.js';
 import { versionWarnings } from './upgrade.js';
@@ -81,7 +81,7 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
     ],
     ['corosync', 'problem', !input.connected && notConnected(cluster)],
     ...(cluster === null ? [] : clusterWarnings(input, cluster)),
-    ...stayingWarnings(node, staying).map((found): Line => ['services', 'warning', found]),
+    ...blockedWarnings(node, staying).map((found): Line => ['services', 'warning', found]),
     [
       'store',
       'problem',
@@ -100,7 +100,7 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
 function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
   const { node, nowMs } = input;
   const { refusal, electorate } = cluster;
-  const cutOff = cutOffOf(node, cluster, nowMs);
+  const cutOff = isolationOf(node, cluster, nowMs);
   const each = (about: Warning['about'], level: Warning['level'], problems: readonly Problem[]): Line[] =>
     problems.map((found) => [about, level, found]);
   return [
@@ -117,16 +117,16 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),
     ...each('nodes', 'warning', outOfRing(cluster, nowMs)),
-    ...each('nodes', 'warning', othersCutOff(node, cluster, nowMs)),
+    ...each('nodes', 'warning', othersIsolated(node, cluster, nowMs)),
     ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
     ...each('times', 'warning', cluster.times.budget.problems),
     ...each('quorum', 'warning', risksOf(node, cluster)),
     ['quorum', 'problem', cluster.leaseWatch.isRunningOut && cutOff === null && runsOut(cluster, nowMs)],
-    ...each('disk', 'warning', pulseDiskWarnings(pulseDiskStatus(cluster))),
+    ...each('disk', 'warning', heartbeatDiskWarnings(heartbeatDiskStatus(cluster))),
     ...each('fence-devices', 'warning', fenceWarnings(fenceDeviceStatus(node, cluster))),
     ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
     ...each('services', 'problem', findingsOfChecks(cluster)),
-    ...each('services', 'problem', supplyWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
+    ...each('services', 'problem', healthWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
     ...each('services', 'problem', haltWarnings(node.log.committed, cluster, nowMs)),
     ['services', 'warning', input.unwatched],
     ...each('services', 'warning', overdueWarnings(cluster)),
@@ -144,7 +144,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
       'problem',
       cluster.watchdog.declaredFenced && problem('this node was declared fenced, and is about to be reset'),
     ],
-    ['quorum', 'problem', cutOff !== null && cutOffWarning(cutOff)],
+    ['quorum', 'problem', cutOff !== null && isolationWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
   ];
 }

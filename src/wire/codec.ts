@@ -78,7 +78,7 @@ const lrmReport = z.object({
   probedThrough: z.int(),
   lookedThrough: z.exactOptional(z.int()),
   looking: z.exactOptional(
-    z.object({ sids: z.array(sid).max(limits.looksListed), addedIndex: count, startIndex: count }),
+    z.object({ sids: z.array(sid).max(limits.probesListed), addedIndex: count, startIndex: count }),
   ),
   canRun: z.boolean(),
   active: z.boolean(),
@@ -120,7 +120,7 @@ const storageReport = z.object({
 
 const flag = z.exactOptional(z.literal(true));
 const users = { sids: z.array(sid).max(limits.services), isSuspect: flag, isUnused: flag };
-const supplyReport = z.object({
+const healthReport = z.object({
   storage: z
     .array(z.object({ place: path, silentS: count, error: shortText.nullable(), isRead: flag, ...users }))
     .max(limits.supplies),
@@ -163,7 +163,7 @@ const nodeReport = z.object({
   ),
   fenceProblems: z.exactOptional(z.array(z.object({ id: shortText, problem: longText })).max(limits.fenceProblems)),
   storage: z.exactOptional(storageReport),
-  supplies: z.exactOptional(supplyReport),
+  supplies: z.exactOptional(healthReport),
 });
 
 /** The most members that a group can have (CPG_MEMBERS_MAX of corosync). */

@@ -159,7 +159,7 @@ t.test('a check that is never answered does not hold up the others', async (t) =
   const driver = { type: 'vm', validate: async () => undefined, check, run: unused, monitorIntervalMs: unused };
   const checks = new Checks(new Map([['vm', driver]]));
   for (let nowMs = 0; nowMs < 3_000; nowMs += 1_000) {
-    checks.goOn(cluster.state, 1, nowMs);
+    checks.advance(cluster.state, 1, nowMs);
     await new Promise(setImmediate);
   }
   t.same(asked.sort(), ['vm:1', 'vm:2', 'vm:3']);

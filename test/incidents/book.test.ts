@@ -152,9 +152,9 @@ t.test('a node that is lost again while a service is still in trouble is another
 t.test('a restarted agent ends the troubles that it no longer knows', async (t) => {
   const { book } = newBook();
   const trouble = { status: 'problem', node: 'node1', title: 'node1 cannot write to its disk' } as const;
-  book.noteTrouble({ ...trouble, id: 'node1-5' }, nowMs - 60_000);
-  book.noteTrouble({ ...trouble, id: 'node12-5' }, nowMs - 60_000);
-  book.endTroublesOf('node1');
+  book.noteFault({ ...trouble, id: 'node1-5' }, nowMs - 60_000);
+  book.noteFault({ ...trouble, id: 'node12-5' }, nowMs - 60_000);
+  book.endFaultsOf('node1');
   t.same(
     book.open().map(({ id }) => id),
     ['node12-5'],

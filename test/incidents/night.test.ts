@@ -8,7 +8,7 @@ import { add } from '../fixtures/core/add-resource.js';
 
 async function cluster(resources: number, kept = [1, 2, 3].map(() => new KeptIncidents()), hasPulseDisk = false) {
   const nodes = kept.map(({ open }, i): SimNodeOptions => ({ nodeId: i + 1, name: `node${i + 1}`, incidents: open }));
-  const world = new World({ seed: 7, nodes, offAfterResetMs: [20_000, 30_000], hasPulseDisk, watchesSupplies: true });
+  const world = new World({ seed: 7, nodes, offAfterResetMs: [20_000, 30_000], hasPulseDisk, monitorsHealth: true });
   await world.run(5_000);
   for (let i = 1; i <= resources; i++) world.request('node1', add(`vm:${i}`)).catch(() => undefined);
   await world.runFor(60_000);

@@ -60,12 +60,13 @@ async function guestOf(t: Test, answer: (line: string) => string | null = done) 
   const { lines } = ports.qmp;
   /** The number of times that the lab told QEMU to stop the machine at its next reset. */
   const catches = () => lines.filter((line) => line.includes('"shutdown"')).length;
-  const goesOn = () => until('the machine to go on', () => lines.some((line) => line.includes('"cont"')), limitMs);
-  return { guest, ...ports, catches, goesOn };
+  const keepsRunning = () =>
+    until('the machine to go on', () => lines.some((line) => line.includes('"cont"')), limitMs);
+  return { guest, ...ports, catches, keepsRunning };
 }
 
 t.test('resets are caught only once the present boot has answered', async (t) => {
-  const { guest, observer, catches, goesOn } = await guestOf(t);
+  const { guest, observer, catches, keepsRunning } = await guestOf(t);
   const question = async () => {
     const from = observer.lines.length;
     await until('a question', () => observer.lines.length > from, limitMs);
@@ -75,7 +76,7 @@ t.test('resets are caught only once the present boot has answered', async (t) =>
   await until('resets to be caught', () => catches() === 1, limitMs);
   const former = await question();
   guest.reset();
-  await goesOn();
+  await keepsRunning();
   observer.say(`clock ${former} 2000000000`);
   await sleep(300);
   t.equal(catches(), 1, 'the resets by the firmware, which runs now, are not caught');
@@ -85,7 +86,7 @@ t.test('resets are caught only once the present boot has answered', async (t) =>
 
 t.test('the boot that a reset ends may answer until QEMU has stopped it', async (t) => {
   const held: string[] = [];
-  const { guest, observer, qmp, catches, goesOn } = await guestOf(t, (line) => {
+  const { guest, observer, qmp, catches, keepsRunning } = await guestOf(t, (line) => {
     if (!line.includes('"stop"')) return done(line);
     held.push(done(line));
     return null;
@@ -97,7 +98,7 @@ t.test('the boot that a reset ends may answer until QEMU has stopped it', async 
   for (const question of observer.lines.slice(asked)) observer.say(`clock ${question} 1000000000`);
   await sleep(300);
   qmp.say(held.join('\n'));
-  await goesOn();
+  await keepsRunning();
   await sleep(300);
   t.equal(catches(), 0, 'the resets by the firmware, which runs now, are not caught');
 });

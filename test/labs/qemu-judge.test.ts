@@ -3,7 +3,7 @@
 import t from 'tap';
 import { doubleRuns } from '../../scripts/labs/qemu/cluster-part.js';
 import { cases, drivers, predict, timesFor } from '../../scripts/labs/qemu/drivers.js';
-import { judgeFiring, judgeReset, untilMeasured } from '../../scripts/labs/qemu/judge.js';
+import { checkFiring, checkReset, untilMeasured } from '../../scripts/labs/qemu/judge.js';
 
 const softdog = drivers.find(({ name }) => name === 'softdog');
 if (softdog === undefined) throw new Error('there is no softdog');
@@ -17,7 +17,7 @@ function failuresOf(name: string, lastPetMs: number, firedMs: number, errorMs = 
   if (predicted === null) throw new Error(`${name} predicts no reset`);
   const pets = [{ atMs: actMs + lastPetMs, errorMs }];
   const seen = { firedMs: actMs + firedMs, announced: false, pets, closes: predicted.closes ? pets : [] };
-  return judgeReset({ ...seen, actFromMs: actMs, actToMs: actMs }, predicted, times.effectiveMs).failures;
+  return checkReset({ ...seen, actFromMs: actMs, actToMs: actMs }, predicted, times.effectiveMs).failures;
 }
 
 t.test('a reset has to come when the hardware says, counted from the last pet', async (t) => {
@@ -43,7 +43,7 @@ t.test('an inexact time measures nothing, but what is certainly wrong still fail
 t.test('QEMU has to report a watchdog that has fired, and no other', async (t) => {
   const seen = { firedMs: 106_000, pets: [{ atMs: 100_000, errorMs: 1 }] };
   const judge = (announced: boolean, expected: boolean) =>
-    judgeFiring({ ...seen, announced }, { ...softdog, announced: expected }, 6).failures;
+    checkFiring({ ...seen, announced }, { ...softdog, announced: expected }, 6).failures;
   t.same(judge(true, true), []);
   t.match(judge(false, true), [/does not report/]);
   t.match(judge(true, false), [/reports that the watchdog has fired/]);

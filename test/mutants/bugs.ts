@@ -67,7 +67,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'never-shoots': {
     flaw: 'Fence devices are never used against a lost node.',
     file: 'src/core/manager/nodes.ts',
-    code: 'node.power === undefined && shotLimitMs(node, input) !== null',
+    code: 'node.power === undefined && powerFencingLimitMs(node, input) !== null',
     replacement: 'false',
   },
   'never-hands-over': {
@@ -369,8 +369,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'shot-at-the-living': {
     flaw: 'A node is switched off although its pulses arrive, because it has stepped aside.',
     file: 'src/core/manager/fence-devices.ts',
-    code: 'ageMs < freshMs && silenceMs >= shotSilenceMs && unheardMs >= shotSilenceMs,',
-    replacement: 'ageMs < freshMs && silenceMs >= shotSilenceMs && unheardMs >= 0,',
+    code: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= fenceSilenceMs,',
+    replacement: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= 0,',
     needs: 'fence-devices',
   },
   'shot-hits-next-boot': {
@@ -476,7 +476,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-after-boot': {
     flaw: 'A machine returns to a node that has just booted, and has not tried its storage yet.',
     file: 'src/core/manager/health/bars.ts',
-    code: '(isLooking(nodeId) ? stillLooking : null)',
+    code: '(isLooking(nodeId) ? stillProbing : null)',
     replacement: 'null',
     needs: 'supplies',
   },

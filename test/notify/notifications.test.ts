@@ -43,8 +43,8 @@ function newsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): 
       test: async () => [],
     },
     incidents: {
-      noteTrouble: ({ id, status }, beganMs) => void (status === 'problem' && beginnings.set(id, beganMs)),
-      endTroublesOf: () => undefined,
+      noteFault: ({ id, status }, beganMs) => void (status === 'problem' && beginnings.set(id, beganMs)),
+      endFaultsOf: () => undefined,
     },
     clock: {
       bootMs: () => world.nowMs,
@@ -64,7 +64,7 @@ function newsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): 
 
 /** Nodes with a fence bound of 60 s, and resources on all of them. */
 async function cluster(resources: number, nodes = 3, hasPulseDisk = false) {
-  const options = { fenceBoundMs: 60_000, offAfterResetMs: null, hasPulseDisk, watchesSupplies: true };
+  const options = { fenceBoundMs: 60_000, offAfterResetMs: null, hasPulseDisk, monitorsHealth: true };
   const world = newWorld({ seed: 5, nodes, options });
   const sent = messagesOf(world);
   await world.run(5_000);
@@ -314,13 +314,13 @@ t.test('without any network, one node tells people that the services go on', asy
   const beganMs = beginnings.get(sent[0]?.id ?? '') ?? 0;
   t.ok(Math.abs(beganMs - failedMs) < 3_000, `the incident begins ${beganMs - failedMs} ms after the failure`);
   t.match(sent[0]?.text, /^NO NETWORK between the nodes for \d\d s\. The pulse disk keeps the services running/m);
-  world.setPulseDisk([1, 2, 3], { hangs: true });
+  world.setHeartbeatDisk([1, 2, 3], { hangs: true });
   await world.runFor(20_000);
   t.notOk(
     sent.some(({ status }) => status === 'solved'),
     'a failure of the disk does not end it',
   );
-  world.setPulseDisk([1, 2, 3], null);
+  world.setHeartbeatDisk([1, 2, 3], null);
   world.heal();
   await world.runFor(30_000);
   t.ok(sent.some(({ status, title }) => status === 'solved' && title === 'The cluster decides again'));

@@ -74,7 +74,7 @@ const warnings = (['problem', 'warning', 'note'] as const).map(
 
 t.test('every text has enough contrast', async (t) => {
   const report = { ...clusterOf(nodes, services), warnings };
-  const { page, endAgent } = await openLivePage(t, report, { isCutOff: true });
+  const { page, endAgent } = await openLivePage(t, report, { isIsolated: true });
   await headline(page, /./);
   const check = async (what: string, least: number): Promise<void> => {
     for (const colorScheme of ['light', 'dark'] as const) {

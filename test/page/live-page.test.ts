@@ -179,7 +179,7 @@ t.test('a service in error looks like one, and is tried again', async (t) => {
 });
 
 t.test('an old state is never shown as the present one', async (t) => {
-  const { page, endAgent, endServer } = await openLivePage(t, clusterOf(nodes, services), { isCutOff: true });
+  const { page, endAgent, endServer } = await openLivePage(t, clusterOf(nodes, services), { isIsolated: true });
   await headline(page, /^All is well/);
   await endAgent();
   await headline(page, /^No answer for \d+ s: the state of the cluster is unknown$/);

@@ -5,7 +5,13 @@ import { liveView } from '../../src/page/live.js';
 import { lifeOf } from '../../src/page/text/node-events.js';
 import { timeText } from '../../src/page/text/times.js';
 import type { Silence } from '../../src/page/view.js';
-import type { AgentEvent, CutOff, FenceDeviceStatus, NodeStatus, StatusReport } from '../../src/status/report.js';
+import type {
+  AgentEvent,
+  FenceDeviceStatus,
+  IsolationStatus,
+  NodeStatus,
+  StatusReport,
+} from '../../src/status/report.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { someNode as node, someService } from '../fixtures/page/live-page.js';
 
@@ -95,7 +101,7 @@ t.test('this node is told apart: it is the one whose lease runs out', async (t) 
 });
 
 t.test('this node tells how it lives on without the network', async (t) => {
-  const said = (kind: CutOff['kind'], ms: number | null = null) => {
+  const said = (kind: IsolationStatus['kind'], ms: number | null = null) => {
     const { nodes, story } = view({ leader: null, cutOff: { kind, ms } });
     return [nodes[0]?.phase, nodes[0]?.state, story.headline, story.offer];
   };

@@ -112,7 +112,7 @@ t.test('a lease that begins to run out is noted at once, long before the reset',
 });
 
 t.test('the reason for a reset that is due', async (t) => {
-  const troubleAfter = async (happen: (all: Noted) => void, earlier: Trouble | null = null) => {
+  const faultAfter = async (happen: (all: Noted) => void, earlier: Trouble | null = null) => {
     const all = await running(earlier);
     await pass(all, 1_000);
     happen(all);
@@ -128,7 +128,7 @@ t.test('the reason for a reset that is due', async (t) => {
     return all.saved.at(-1)?.trouble;
   };
   const disconnect = ({ node }: Noted) => node.corosync.kill('killed');
-  t.match(await troubleAfter(disconnect), { cause: 'self-fenced', reason: 'corosync was not running' });
+  t.match(await faultAfter(disconnect), { cause: 'self-fenced', reason: 'corosync was not running' });
   t.match(await runOut(2_500)(), { reason: 'corosync had stopped delivering messages' });
   t.match(await runOut(2_499)(), { reason: 'too few other nodes answered its heartbeats' });
 
@@ -140,19 +140,19 @@ t.test('the reason for a reset that is due', async (t) => {
     agent.dispatch({ type: 'tick' });
     node.clock.wallMs = wallMs;
   };
-  const failed = await troubleAfter(fail);
+  const failed = await faultAfter(fail);
   t.match(failed, { cause: 'self-fenced', reason: /^the agent had failed: a defect that/ });
   t.ok((failed?.reason.length ?? 0) <= resetLimits.textCharacters);
 
   const doom = (all: Noted) => {
     clusterOf(all).watchdog.declaredFenced = true;
   };
-  t.match(await troubleAfter(doom), { cause: 'self-fenced', reason: 'the other nodes had declared it fenced' });
+  t.match(await faultAfter(doom), { cause: 'self-fenced', reason: 'the other nodes had declared it fenced' });
 
   const refusePets = (all: Noted) => {
     all.keeper = { state: 'failed', petError: 'EIO' };
   };
-  t.match(await troubleAfter(refusePets), { cause: 'watchdog-fired', reason: /refused the agent's pets \(EIO\)/ });
+  t.match(await faultAfter(refusePets), { cause: 'watchdog-fired', reason: /refused the agent's pets \(EIO\)/ });
 
   const restart = (all: Noted) => {
     clusterOf(all).watchdog.state = 'unattended';
@@ -176,7 +176,7 @@ t.test('the reason for a reset that is due', async (t) => {
     all.keeper = { state: 'idle', petError: null };
     loseQuorum(all);
   };
-  t.equal(await troubleAfter(idle), null, 'no armed watchdog, no reset');
+  t.equal(await faultAfter(idle), null, 'no armed watchdog, no reset');
 });
 
 t.test('a reset for a service that cannot be stopped is noted before it, and remembered for a day', async (t) => {

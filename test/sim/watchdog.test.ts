@@ -10,7 +10,7 @@ t.test('the keeper carries out a release and a later arming in order, even after
     const clock = new VirtualClock(timeline, 1_000, 0);
     const device = new SimWatchdogDevice(
       timeline,
-      { kappa: 1, kappaTold: 1, minTimeoutS: 1, maxTimeoutS: 0, nowayout: false },
+      { kappa: 1, isKappaLogged: 1, minTimeoutS: 1, maxTimeoutS: 0, nowayout: false },
       () => undefined,
     );
     const carriedOut: string[] = [];

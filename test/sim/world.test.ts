@@ -181,7 +181,7 @@ t.test('violations are found', async (t) => {
 
   // The watchdog needs twice the time that the agent is told. The keeper stalls just before the lease ends, and the pet
   // of the dying agent comes as late as possible.
-  const kappa = await running(['vm:1'], {}, { kappa: 2, kappaTold: 1 });
+  const kappa = await running(['vm:1'], {}, { kappa: 2, isKappaLogged: 1 });
   const [host] = kappa.where('vm:1');
   if (host === undefined) throw new Error('it does not run');
   host.resetWorks = false;
@@ -442,7 +442,7 @@ t.test('a stopped corosync loses nothing, and sends its messages in the next rin
   first?.send('held for a moment');
   run(500);
   t.equal(heard.length, 0);
-  first?.corosync.goOn();
+  first?.corosync.advance();
   run(100);
   t.equal(heard.length, 3);
   t.equal(new Set(heard.map(({ ring }) => ring)).size, 1);
@@ -450,7 +450,7 @@ t.test('a stopped corosync loses nothing, and sends its messages in the next rin
   first?.corosync.stop();
   first?.send('held for long');
   run(10_000);
-  first?.corosync.goOn();
+  first?.corosync.advance();
   run(5_000);
   const late = heard.filter(({ text }) => text === 'held for long');
   t.equal(late.length, 3);

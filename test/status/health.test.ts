@@ -1,7 +1,7 @@
 import t from 'tap';
 import { textsOf } from '../../src/core/problem.js';
-import type { BridgeSupply, StorageSupply, SupplyReport } from '../../src/core/protocol/messages.js';
-import { lostSupplies, supplyObstacles, supplyWarnings } from '../../src/status/health.js';
+import type { BridgeHealth, HealthReport, StorageHealth } from '../../src/core/protocol/messages.js';
+import { healthObstacles, healthWarnings, lostSupplies } from '../../src/status/health.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { ManagerWorld } from '../fixtures/core/manager-world.js';
 
@@ -14,7 +14,7 @@ const load = {
 };
 
 /** The sentences that follow from the reports of node1, node2 and so on. */
-function told(...reports: readonly (Partial<SupplyReport> | null)[]): string[] {
+function told(...reports: readonly (Partial<HealthReport> | null)[]): string[] {
   const nodes = reports.map((_, i) => ({ nodeId: i + 1, name: `node${i + 1}`, votes: 1 }));
   const peers = new Map(
     reports.map((supplies, i) => {
@@ -26,13 +26,13 @@ function told(...reports: readonly (Partial<SupplyReport> | null)[]): string[] {
   for (const sid of ['vm:1', 'vm:2', 'vm:3']) world.run({ ...add(sid), nodeId: sid === 'vm:3' ? 1 : 2 });
   world.settle();
   const cluster = { electorate: { nodes, expectedVotes: reports.length }, peers };
-  return textsOf(supplyWarnings(lostSupplies(world.state, cluster, 0)));
+  return textsOf(healthWarnings(lostSupplies(world.state, cluster, 0)));
 }
 
-const storage = (change: Partial<StorageSupply> = {}) => ({
+const storage = (change: Partial<StorageHealth> = {}) => ({
   storage: [{ place: '/srv/nas', silentS: 0, error: null, sids: [], ...change }],
 });
-const bridge = (change: Partial<BridgeSupply> = {}) => ({
+const bridge = (change: Partial<BridgeHealth> = {}) => ({
   bridges: [{ bridge: 'br0', downS: 0, deafS: 0, sids: [], ...change }],
 });
 
@@ -71,13 +71,13 @@ t.test('a bridge without an uplink is found, and one whose switch forwards nothi
 t.test('lost storage prevents a move to a node, and a lost network only speaks against it', async (t) => {
   const supplies = { ...storage({ silentS: 40, sids: ['vm:1'] }), ...bridge({ downS: 40, sids: ['vm:2'] }) };
   const loads = new Map([[1, { supplies }]]);
-  t.same(supplyObstacles(loads, 1, 'vm:1'), [
+  t.same(healthObstacles(loads, 1, 'vm:1'), [
     { sid: 'vm:1', text: "its storage /srv/nas does not answer: check the node's connection to it", prevents: true },
   ]);
-  t.same(supplyObstacles(loads, 1, 'vm:2'), [
+  t.same(healthObstacles(loads, 1, 'vm:2'), [
     { sid: 'vm:2', text: 'its network br0 is cut off: check the cable and the switch', prevents: false },
   ]);
-  t.same(supplyObstacles(loads, 2, 'vm:1'), []);
+  t.same(healthObstacles(loads, 2, 'vm:1'), []);
 });
 
 t.test('the switch is not blamed if no other node could be heard', async (t) => {

@@ -2,10 +2,10 @@ import t from 'tap';
 import { textsOf } from '../../src/core/problem.js';
 import type { NodeReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
 import { News } from '../../src/notify/notifications.js';
-import type { DiskCondition, PulseDisk } from '../../src/ports/heartbeat-disk.js';
+import type { DiskCondition, HeartbeatDisk } from '../../src/ports/heartbeat-disk.js';
 import type { Notification } from '../../src/ports/notifier.js';
-import { diskReport, pulseDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
-import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
+import { diskReport, heartbeatDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
+import { heartbeatDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { timingReport } from '../../src/status/status.js';
 import { Decoder, encode } from '../../src/wire/codec.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
@@ -50,8 +50,8 @@ function clusterOf(...reports: Reports) {
 
 const withDisk = (condition: DiskCondition | null, ...shared: readonly SharedStorage[]) =>
   storageReport(condition, hearsAll, shared);
-const states = (...reports: Reports) => pulseDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
-const warnings = (...reports: Reports) => textsOf(pulseDiskWarnings(pulseDiskStatus(clusterOf(...reports))));
+const states = (...reports: Reports) => heartbeatDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
+const warnings = (...reports: Reports) => textsOf(heartbeatDiskWarnings(heartbeatDiskStatus(clusterOf(...reports))));
 
 t.test('the times of the pulse disk are true', async (t) => {
   const untilMs = 60_000;
@@ -76,13 +76,13 @@ t.test('the times of the pulse disk are true', async (t) => {
 
   world.heal();
   await world.runFor(30_000);
-  world.setPulseDisk([1, 2, 3], { writeMs });
+  world.setHeartbeatDisk([1, 2, 3], { writeMs });
   world.partition([]);
   await world.runFor(300_000);
   t.strictSame(world.resets, [], 'a disk as slow as this saves all nodes');
 
   world.heal();
-  world.setPulseDisk([1, 2, 3], null);
+  world.setHeartbeatDisk([1, 2, 3], null);
   await world.runFor(15_000);
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
@@ -102,12 +102,12 @@ t.test('the times of the pulse disk are true', async (t) => {
 });
 
 t.test('nothing is said where no node has a pulse disk, nor where all is well', async (t) => {
-  t.equal(pulseDiskStatus(clusterOf(withDisk(null), undefined, null)), null);
+  t.equal(heartbeatDiskStatus(clusterOf(withDisk(null), undefined, null)), null);
   t.strictSame(warnings(withDisk(good), withDisk(good), withDisk(good)), []);
   const outage = [withDisk(good), null, null] as const;
   t.strictSame(states(...outage), ['unknown', 'unknown', 'unknown'], 'nobody confirms that node1 is heard');
   t.strictSame(warnings(...outage), [], 'nodes out of reach may well reach the disk');
-  t.equal(pulseDiskStatus(clusterOf(...outage))?.isReachedByMajority, false);
+  t.equal(heartbeatDiskStatus(clusterOf(...outage))?.isReachedByMajority, false);
 });
 
 t.test('each fault names its nodes, what follows, and the remedy', async (t) => {
@@ -175,7 +175,7 @@ t.test('candidates are compared over all nodes', async (t) => {
 
 t.test('an agent tells how its disk is, and people hear of a disk that fails for a minute', async (t) => {
   let condition = good;
-  const pulseDisk: PulseDisk = {
+  const pulseDisk: HeartbeatDisk = {
     start: () => undefined,
     configure: () => undefined,
     write: () => undefined,

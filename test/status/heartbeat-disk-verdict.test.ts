@@ -1,8 +1,8 @@
 import t from 'tap';
 import { textsOf } from '../../src/core/problem.js';
 import type { World } from '../../src/sim/world/world.js';
-import { pulseDiskWarnings } from '../../src/status/heartbeat-disk/report.js';
-import { pulseDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
+import { heartbeatDiskWarnings } from '../../src/status/heartbeat-disk/report.js';
+import { heartbeatDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 
 // The simulated disk never reports a fault to its agent. So all that is found here is found by listening.
@@ -15,7 +15,7 @@ async function cluster(nodes = 3): Promise<World> {
 
 function statusOn(world: World, nodeId: number) {
   const part = world.node(nodeId).agent?.node.cluster;
-  return part ? pulseDiskStatus(part) : null;
+  return part ? heartbeatDiskStatus(part) : null;
 }
 
 const statesOn = (world: World, nodeId: number) =>
@@ -50,7 +50,7 @@ for (const olderIds of [[], [3], [2, 3]]) {
     }
     t.strictSame([...seen], ['ok ok ok']);
     t.equal(statusOn(world, 1)?.isReachedByMajority, true);
-    world.setPulseDisk([3], { fails: true });
+    world.setHeartbeatDisk([3], { fails: true });
     await world.runFor(15_000);
     t.equal(statesOn(world, 1), 'ok ok unknown', 'a node that is heard on neither path');
   });
@@ -59,20 +59,20 @@ for (const olderIds of [[], [3], [2, 3]]) {
 t.test('a node whose writes reach nobody has failed, on every node', async (t) => {
   const world = await cluster();
   t.strictSame(statesOnAll(world), ['ok ok ok']);
-  world.setPulseDisk([3], { fails: true });
+  world.setHeartbeatDisk([3], { fails: true });
   await world.runFor(25_000);
   t.strictSame(statesOnAll(world), ['ok ok failed']);
-  t.match(textsOf(pulseDiskWarnings(statusOn(world, 3))), [
+  t.match(textsOf(heartbeatDiskWarnings(statusOn(world, 3))), [
     /^node3 does not reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
   ]);
-  world.setPulseDisk([3], null);
+  world.setHeartbeatDisk([3], null);
   await world.runFor(5_000);
   t.strictSame(statesOnAll(world), ['ok ok ok']);
 });
 
 t.test('a node that hears everybody has failed if nobody hears it', async (t) => {
   const world = await cluster();
-  world.setPulseDisk([1], { tornRate: 1 });
+  world.setHeartbeatDisk([1], { tornRate: 1 });
   await world.runFor(25_000);
   t.strictSame(statesOnAll(world), ['failed ok ok']);
 });
@@ -84,7 +84,7 @@ t.test('a node that is off is unknown, and neither its loss nor its boot raises 
     for (let i = 0; i < 4 * seconds; i++) {
       await world.runFor(250);
       for (const { nodeId } of world.nodes)
-        for (const { text } of pulseDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
+        for (const { text } of heartbeatDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
     }
   };
   world.node(3).powerOff();

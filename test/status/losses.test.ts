@@ -25,7 +25,7 @@ async function forecastWith(nodes: readonly string[]) {
 t.test('each node knows which loss would leave a service without a node', async (t) => {
   const { world, host, node, cluster, forecast } = await forecastWith(['node1']);
   t.equal(host.name, 'node1');
-  forecast.goOn(node, world.nowMs);
+  forecast.advance(node, world.nowMs);
   t.same(textsOf(lossWarnings(node, forecast.losses)), [
     "if node1 fails, vm:1 can run nowhere else: see 'holdfast explain --without node1'",
   ]);
@@ -41,17 +41,17 @@ t.test('each node knows which loss would leave a service without a node', async 
 
   host.powerOff();
   await world.runFor(15_000);
-  forecast.goOn(node, world.nowMs);
+  forecast.advance(node, world.nowMs);
   t.notOk(forecast.losses.has(1), 'it has failed already');
 });
 
 t.test('nothing is told while all is well, and before the next look is due', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1', 'node2']);
-  forecast.goOn(node, world.nowMs);
+  forecast.advance(node, world.nowMs);
   t.same(textsOf(lossWarnings(node, forecast.losses)), []);
   await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(5_000)]);
   const before = [...forecast.losses.values()];
-  forecast.goOn(node, world.nowMs);
+  forecast.advance(node, world.nowMs);
   t.same([...forecast.losses.values()], before);
   t.ok(
     [...forecast.losses.values()].every((loss, i) => loss === before[i]),
@@ -74,7 +74,7 @@ t.test('a large cluster is looked at in steps, while its resources come and go',
   await Promise.all([...sids.map((sid) => world.request('node1', { ...add(sid), nodeId: 1 })), world.runFor(90_000)]);
   const known: number[] = [];
   for (let tick = 0; tick < 8; tick++) {
-    forecast.goOn(node, world.nowMs);
+    forecast.advance(node, world.nowMs);
     known.push(forecast.losses.size);
     const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - tick}`, purge: true });
     await Promise.all([removal, world.runFor(5_000)]);

@@ -34,7 +34,7 @@ t.test('an outage of all links is told on all nodes, and that their services go 
       'NO NETWORK between the nodes for 60 s. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over: check the switches',
     ]);
   }
-  world.setPulseDisk([2, 3], { fails: true });
+  world.setHeartbeatDisk([2, 3], { fails: true });
   await world.runFor(20_000);
   t.match(
     warningsOn(world, 3)[0],
@@ -64,7 +64,7 @@ t.test('a disk that too few nodes reach saves nobody, and nobody says that it do
   const world = newWorld({ seed: 1, nodes: 5, options: { fenceBoundMs: 60_000, hasPulseDisk: true } });
   await world.run(10_000);
   await Promise.all([world.request('node1', { ...add('vm:1'), nodeId: 1 }), world.runFor(20_000)]);
-  world.setPulseDisk([3, 4, 5], { fails: true });
+  world.setHeartbeatDisk([3, 4, 5], { fails: true });
   world.partition([]);
   await world.runFor(20_000);
   t.match(warningsOn(world, 1)[0], /^this node is reset in 1\d s unless/);

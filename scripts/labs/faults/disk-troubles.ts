@@ -16,7 +16,7 @@ const all = (size: number): number => size;
 
 const common = { hasPulseDisk: true, strikes: all, mayLose: () => [], end: workAgain } as const;
 
-export const diskTroubles = [
+export const diskFaults = [
   {
     ...common,
     name: 'outage',

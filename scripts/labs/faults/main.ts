@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab } from '../cluster/lab.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
-import { diskTroubles } from './disk-troubles.js';
+import { diskFaults } from './disk-troubles.js';
 import { type Endured, endure, enduredLine, enduredTable, sizeOf } from './endurance.js';
 import { faults } from './faults.js';
 import { addBmcs, type PowerFault, powerFaults, strikePower } from './power-faults.js';
@@ -20,7 +20,7 @@ import { type Setup, setups } from './two-node-run.js';
 import { clusterOf, strikeTwoNodes, type TwoNodeResult, twoNodeLine, twoNodeTable } from './two-nodes.js';
 import { defaultTimes } from './watch.js';
 
-const lastingFaults: readonly Trouble[] = [...troubles, ...diskTroubles];
+const lastingFaults: readonly Trouble[] = [...troubles, ...diskFaults];
 const names = [...faults, ...powerFaults, ...lastingFaults].map(({ name }) => name);
 const twoNodeNames = twoNodeFaults.map(({ name }) => name);
 const usage = `usage: npm run faults -- [--only NAME[,NAME...]] [--times N] [--bound MS] [--size N] [--labs N] [--bmc] [--json FILE]

@@ -49,7 +49,7 @@ const pause = (seconds: number): Verb => ['client', 'sleep', seconds];
  * The MTU changes somewhere, and then the first node loses its power. Corosync has found out what passed before, which it does
  * every 30 s, and the agents have had time to see what passes now.
  */
-function mtuTrouble(
+function mtuFault(
   name: string,
   note: string,
   before: (nodes: readonly number[]) => readonly Verb[],
@@ -65,26 +65,26 @@ function mtuTrouble(
   } as const satisfies Trouble;
 }
 
-const mtuTroubles = [
-  mtuTrouble(
+const mtuFaults = [
+  mtuFault(
     'switch-shrinks',
     'all cards have an MTU of 9000, and the switch forwards only 1500 bytes from now on',
     (nodes) => [forward(nodes, 9_000), ...cards(nodes, 9_000)],
     (nodes) => [forward(nodes, 1_500)],
   ),
-  mtuTrouble(
+  mtuFault(
     'switch-grows',
     'all cards have an MTU of 9000, and the switch forwards that, too, from now on',
     (nodes) => cards(nodes, 9_000),
     (nodes) => [forward(nodes, 9_000)],
   ),
-  mtuTrouble(
+  mtuFault(
     'card-shrinks',
     'one card has an MTU of 1500 from now on, and all others have 9000',
     (nodes) => [forward(nodes, 9_000), ...cards(nodes, 9_000)],
     (nodes) => cards(nodes.slice(1, 2), 1_500),
   ),
-  mtuTrouble(
+  mtuFault(
     'card-grows',
     'one card has an MTU of 9000 from now on, and the switch forwards only 1500 bytes',
     () => [],
@@ -156,14 +156,14 @@ export const troubles = [
     begin: (nodes) => nodes.flatMap((node): Verb[] => [['stop', node], ['start', node], ['wait']]),
     end: () => [],
   },
-  ...mtuTroubles,
+  ...mtuFaults,
 ] as const satisfies readonly Trouble[];
 
 /** Strikes all nodes, so that there is no room for another fault. */
 const concernsAll = (trouble: Trouble): boolean => trouble.strikes(5) === 5;
 
 /** Further faults for a storm. They have longer tests of their own in `faults.ts`. */
-export const stormTroubles = [
+export const stormFaults = [
   ...troubles.filter((trouble) => !concernsAll(trouble)),
   {
     name: 'power-off',

@@ -34,7 +34,7 @@ export class Guests {
     this.lab = lab;
     this.#watches = new Map(sids.map((sid) => [sid, new GuestWatch(lab, files[sid])]));
     this.#watchdogs = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
-    this.#timer = setInterval(() => this.#lookAtLeases(), 1_000);
+    this.#timer = setInterval(() => this.#checkLeases(), 1_000);
   }
 
   /** Puts the guests on all nodes, adds them to the cluster for the time of `work`, and removes them. */
@@ -132,7 +132,7 @@ export class Guests {
     }
   }
 
-  async #lookAtLeases(): Promise<void> {
+  async #checkLeases(): Promise<void> {
     const ask = async (node: number) => this.lab.status(node);
     for (const status of await Promise.all(this.lab.machines.map((node) => ask(node).catch(() => null)))) {
       if (status?.lease.held) this.#lease = Math.min(this.#lease, status.lease.remainingMs / status.lease.leaseMs);

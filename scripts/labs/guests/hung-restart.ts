@@ -6,7 +6,7 @@ import { until } from '../command.js';
 import type { Step } from '../steps.js';
 import { patienceMs } from './guests.js';
 import type { GuestLab } from './lab.js';
-import { disk, GuestSupplies } from './supplies.js';
+import { disk, GuestNeeds } from './supplies.js';
 
 const host = 1;
 const vm = 'vm:stuck';
@@ -17,7 +17,7 @@ const domain = `<domain type='qemu'><name>stuck</name><memory unit='MiB'>32</mem
 <source file='${disk}'/><target dev='vda' bus='virtio'/></disk></devices></domain>`;
 
 export async function hungRestart(lab: GuestLab, step: Step): Promise<void> {
-  const supplies = new GuestSupplies(lab);
+  const supplies = new GuestNeeds(lab);
   const sh = (command: string) => lab.run(host, 'sh', '-ec', command);
   const request = (sid: string, verb: string, body = {}) =>
     lab.change(2, `/v1/resources/${sid}/${verb}`, body, patienceMs);

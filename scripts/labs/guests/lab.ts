@@ -106,7 +106,7 @@ export class GuestLab extends Agents {
 
   /** Switches nodes on and waits until systemd has started everything. A node boots again after a reset by itself. */
   async boot(...nodes: readonly number[]): Promise<void> {
-    for (const node of nodes) if (!this.#hasPower(node)) this.#switchOn(node);
+    for (const node of nodes) if (!this.#hasPower(node)) this.#powerOn(node);
     for (const node of nodes) await until(`node${node} to boot`, () => this.#isUp(node), bootMs);
   }
 
@@ -212,7 +212,7 @@ export class GuestLab extends Agents {
     return /^(running|degraded)$/m.test(state);
   }
 
-  #switchOn(node: number): void {
+  #powerOn(node: number): void {
     const options = [
       // The agent locks its keeper thread in memory. Without BPF, systemd ignores DevicePolicy= and IPAddressDeny=.
       '--capability=CAP_IPC_LOCK,CAP_BPF,CAP_PERFMON',

@@ -29,7 +29,7 @@ interface Write {
 
 export type Uplink = 'works' | 'unplugged' | 'mute';
 
-export class GuestSupplies {
+export class GuestNeeds {
   readonly writes: Write[] = [];
   readonly #lab: GuestLab;
   readonly #storages = new Map<number, FuseStorage>();

@@ -14,7 +14,7 @@ import type { StorageMode } from '../fuse-storage.js';
 import { print, type Step } from '../steps.js';
 import { patienceMs } from './guests.js';
 import { type GuestLab, serialFile } from './lab.js';
-import { bridge, disk, GuestSupplies, guestAddress, type Uplink } from './supplies.js';
+import { bridge, disk, GuestNeeds, guestAddress, type Uplink } from './supplies.js';
 
 interface Trouble {
   readonly sentence: string;
@@ -79,7 +79,7 @@ const unflushedWrite = 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backe
 const leaveMs = 600_000;
 
 export async function uselessNodes(lab: GuestLab, step: Step): Promise<void> {
-  const supplies = new GuestSupplies(lab);
+  const supplies = new GuestNeeds(lab);
   const guest = new Guest(lab, supplies);
   try {
     await step('a virtual machine starts, with its disk on a shared storage and its card on a bridge', () =>
@@ -100,7 +100,7 @@ export async function uselessNodes(lab: GuestLab, step: Step): Promise<void> {
  * because of that, so nothing may move.
  */
 export async function falseAlarms(lab: GuestLab, step: Step, minutes: number): Promise<void> {
-  const supplies = new GuestSupplies(lab);
+  const supplies = new GuestNeeds(lab);
   const guest = new Guest(lab, supplies);
   const load = Array.from({ length: 3 * availableParallelism() }, () =>
     spawn('setpriv', ['--pdeathsig', 'KILL', 'sh', '-c', 'while :; do :; done'], { stdio: 'ignore' }),
@@ -126,7 +126,7 @@ export async function falseAlarms(lab: GuestLab, step: Step, minutes: number): P
   }
 }
 
-async function start(lab: GuestLab, supplies: GuestSupplies, guest: Guest): Promise<void> {
+async function start(lab: GuestLab, supplies: GuestNeeds, guest: Guest): Promise<void> {
   await supplies.begin(lab.shared(visits));
   await lab.addVm('nas', { ip: guestAddress, bridge, disk });
   await lab.change(1, '/v1/resources', { sid }, patienceMs);
@@ -138,7 +138,7 @@ async function remove(lab: GuestLab): Promise<void> {
   await until('it to be gone', async () => (await lab.status(1))?.services.length === 0, patienceMs);
 }
 
-async function suffer(lab: GuestLab, supplies: GuestSupplies, guest: Guest, trouble: Trouble): Promise<string> {
+async function suffer(lab: GuestLab, supplies: GuestNeeds, guest: Guest, trouble: Trouble): Promise<string> {
   const { storage, uplink, isEverywhere, end, resets } = trouble;
   await lab.change(1, '/v1/options', { uselessNodes: trouble.uselessNodes });
   // Otherwise, its host would still seem to be of no use.
@@ -179,13 +179,13 @@ async function suffer(lab: GuestLab, supplies: GuestSupplies, guest: Guest, trou
 /** The virtual machine, as the disk and the visitor see it. */
 class Guest {
   readonly #lab: GuestLab;
-  readonly #supplies: GuestSupplies;
+  readonly #supplies: GuestNeeds;
   readonly #visits: LogTail<Visit>;
   #writesBefore = 0;
   #visitsBefore = 0;
   #errorsBefore = 0;
 
-  constructor(lab: GuestLab, supplies: GuestSupplies) {
+  constructor(lab: GuestLab, supplies: GuestNeeds) {
     this.#lab = lab;
     this.#supplies = supplies;
     this.#visits = new LogTail(lab.shared(visits));

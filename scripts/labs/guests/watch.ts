@@ -14,7 +14,7 @@ interface Run {
   toMs: number;
 }
 
-const lookEveryMs = 250;
+const pollIntervalMs = 250;
 /** A busy computer delays the lines of an emulated machine by this time. */
 const lateMs = 4_000;
 const line = /^beat ([0-9a-f-]{36})\r?$/gm;
@@ -30,7 +30,7 @@ export class GuestWatch {
   constructor(lab: GuestLab, file: string) {
     this.#lab = lab;
     this.#file = file;
-    this.#timer = setInterval(() => this.#look(), lookEveryMs);
+    this.#timer = setInterval(() => this.#look(), pollIntervalMs);
   }
 
   end(): void {

@@ -5,7 +5,7 @@ import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { type Case, cases, type Driver, drivers, type Prediction, predict, type Times, timesFor } from './drivers.js';
 import { agentIsThere, type Guest, isBoot, isClose, isPet, isReady, isReset, isRun, type Seen } from './guest.js';
-import { judgeReset, type SeenCase, seconds, untilMeasured, type Verdict } from './judge.js';
+import { checkReset, type SeenCase, seconds, untilMeasured, type Verdict } from './judge.js';
 import type { Workshop } from './workshop.js';
 
 /** The shortest bound that leaves iTCO, which expires twice, a timeout that it can have. */
@@ -167,7 +167,7 @@ export class Bench {
     const limitMs = this.times.leaseMs + this.driver.resetMs(this.times.timeoutS) + patienceMs;
     try {
       const seen = { ...(await this.awaitReset(actFromMs, limitMs)), actFromMs, actToMs };
-      return { predicted, ...judgeReset(seen, predicted, this.times.effectiveMs) };
+      return { predicted, ...checkReset(seen, predicted, this.times.effectiveMs) };
     } catch (error) {
       this.cutPower();
       return { predicted, failures: [messageOf(error)] };

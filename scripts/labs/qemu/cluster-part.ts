@@ -7,7 +7,7 @@ import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { cases, type Driver, drivers, predict, timesFor } from './drivers.js';
 import { agentIsThere, type Guest, isPet, isReady, isReset, isRun, type Reset, type Witnessed } from './guest.js';
-import { judgeFiring, judgeReport, judgeReset, seconds, untilMeasured, type Verdict } from './judge.js';
+import { checkFiring, checkReport, checkReset, seconds, untilMeasured, type Verdict } from './judge.js';
 import { Hub, type Workshop } from './workshop.js';
 
 const boundMs = 60_000;
@@ -34,7 +34,7 @@ interface Member {
 class Cluster {
   members: readonly Member[] = [];
   /** Everything before this time was judged already. */
-  judgedMs = 0;
+  checkedMs = 0;
   readonly #hub: Hub;
   readonly #workshop: Workshop;
   readonly #started: Guest[] = [];
@@ -251,7 +251,7 @@ export async function runCluster(
 async function runRound(cluster: Cluster, victim: Member, { inject, resetBy }: Fault) {
   const { guest, driver } = victim;
   // A round is judged from the end of the round before, so that every reset is judged.
-  const sinceMs = cluster.judgedMs;
+  const sinceMs = cluster.checkedMs;
   await cluster.bring(victim);
   const startMs = monotonicMs();
   inject(cluster, victim);
@@ -263,22 +263,22 @@ async function runRound(cluster: Cluster, victim: Member, { inject, resetBy }: F
   cluster.heal(victim);
   const healedMs = monotonicMs();
   await cluster.untilWhole();
-  cluster.judgedMs = monotonicMs();
+  cluster.checkedMs = monotonicMs();
   const round: Round = {
     node: guest.name,
     driver: driver.name,
     taker: taken.guest.name,
     faultToResetMs: reset.atMs - startMs,
     faultToRunsMs: taken.atMs - startMs,
-    backMs: cluster.judgedMs - healedMs,
+    backMs: cluster.checkedMs - healedMs,
   };
-  const verdict = judgeVictim(victim, reset, resetBy, startMs);
-  const failures = [...verdict.failures, ...judgeCluster(cluster, victim, round, sinceMs)];
-  return { round, ...verdict, failures: isCut ? [...failures, ...(await judgeWhy(victim))] : failures };
+  const verdict = checkVictim(victim, reset, resetBy, startMs);
+  const failures = [...verdict.failures, ...checkCluster(cluster, victim, round, sinceMs)];
+  return { round, ...verdict, failures: isCut ? [...failures, ...(await checkWhy(victim))] : failures };
 }
 
 /** Judges whether a node that was cut off says why it was reset. */
-async function judgeWhy({ guest }: Member): Promise<string[]> {
+async function checkWhy({ guest }: Member): Promise<string[]> {
   const { resets }: ResetsReport = JSON.parse(await guest.sh('holdfast why --json 2>/dev/null'));
   const summary = resets[0]?.summary ?? 'nothing';
   return summary.includes('because it had no quorum')
@@ -286,7 +286,7 @@ async function judgeWhy({ guest }: Member): Promise<string[]> {
     : [`'why' does not name the lost quorum, but says: ${summary}`];
 }
 
-function judgeCluster(cluster: Cluster, victim: Member, { faultToResetMs }: Round, sinceMs: number): string[] {
+function checkCluster(cluster: Cluster, victim: Member, { faultToResetMs }: Round, sinceMs: number): string[] {
   const heard = cluster.members.map(({ guest }) => [guest.name, guest.find(sinceMs, isRun)] as const);
   const failures = doubleRuns(Object.fromEntries(heard));
   if (faultToResetMs > boundMs)
@@ -300,7 +300,7 @@ function judgeCluster(cluster: Cluster, victim: Member, { faultToResetMs }: Roun
 }
 
 /** Judges whether the right thing reset the victim, and when. */
-function judgeVictim(
+function checkVictim(
   { guest, driver, ownReset }: Member,
   { atMs, reportedMs }: Reset,
   resetBy: Fault['resetBy'],
@@ -308,12 +308,12 @@ function judgeVictim(
 ): Verdict {
   const times = timesFor(boundMs, driver);
   const announced = reportedMs !== null;
-  if (resetBy === 'kernel') return { failures: judgeReport(announced, false) };
+  if (resetBy === 'kernel') return { failures: checkReport(announced, false) };
   const seen = { firedMs: reportedMs ?? atMs, announced, pets: guest.find(0, isPet) };
-  if (resetBy === 'watchdog') return judgeFiring(seen, driver, times.timeoutS);
+  if (resetBy === 'watchdog') return checkFiring(seen, driver, times.timeoutS);
   // To the keeper, a node that is cut off is like one whose JavaScript is blocked: nothing extends the lease.
   const kase = cases.find(({ name }) => name === (ownReset ? 'own-reset' : 'javascript-blocked'));
   const predicted = kase === undefined ? null : predict(driver, kase, times);
   if (predicted === null) throw new Error('the end of a lease must predict a reset');
-  return judgeReset({ ...seen, closes: [], actFromMs: startMs, actToMs: startMs }, predicted, times.effectiveMs);
+  return checkReset({ ...seen, closes: [], actFromMs: startMs, actToMs: startMs }, predicted, times.effectiveMs);
 }

@@ -228,10 +228,10 @@ export class Guest extends EventEmitter<{ readonly seen: [Seen]; readonly over: 
     this.#catchesResets = false;
     this.#isBeingReset = true;
     this.#control.abandon(`${this.name} was reset`);
-    this.#goOn().catch((error) => this.#note('qemu', messageOf(error)));
+    this.#advance().catch((error) => this.#note('qemu', messageOf(error)));
   }
 
-  async #goOn(): Promise<void> {
+  async #advance(): Promise<void> {
     await this.#qmp.send('stop');
     // From here on only the next boot can answer.
     this.#clock.restart();

@@ -49,11 +49,11 @@ export interface Verdict {
  * Judges a reset that a case had to lead to. `effectiveMs`: the longest time from a pet to the reset in the agent's
  * budget.
  */
-export function judgeReset(seen: SeenCase, predicted: Prediction, effectiveMs: number): Verdict {
+export function checkReset(seen: SeenCase, predicted: Prediction, effectiveMs: number): Verdict {
   const { firedMs, actFromMs, actToMs } = seen;
   const failures = [
-    ...judgeReport(seen.announced, predicted.announced),
-    ...judgeCloses(seen.closes, actFromMs, predicted.closes),
+    ...checkReport(seen.announced, predicted.announced),
+    ...checkCloses(seen.closes, actFromMs, predicted.closes),
   ];
   const last = lastPet(seen);
   if (last === undefined) return { failures: ['no pet was seen before the reset', ...failures] };
@@ -86,8 +86,8 @@ export function judgeReset(seen: SeenCase, predicted: Prediction, effectiveMs: n
 }
 
 /** Judges a reset that nothing but the watchdog can have caused. */
-export function judgeFiring(seen: SeenReset, driver: Driver, timeoutS: number): Verdict {
-  const failures = judgeReport(seen.announced, driver.announced);
+export function checkFiring(seen: SeenReset, driver: Driver, timeoutS: number): Verdict {
+  const failures = checkReport(seen.announced, driver.announced);
   const last = lastPet(seen);
   if (last === undefined) return { failures: ['no pet was seen before the reset', ...failures] };
   const measuredMs = seen.firedMs - last.atMs;
@@ -99,12 +99,12 @@ export function judgeFiring(seen: SeenReset, driver: Driver, timeoutS: number): 
 }
 
 /** Whether QEMU reported a fired watchdog where it had to, and only there. */
-export function judgeReport(announced: boolean, expected: boolean): string[] {
+export function checkReport(announced: boolean, expected: boolean): string[] {
   if (announced === expected) return [];
   return [expected ? 'QEMU does not report that the watchdog has fired' : 'QEMU reports that the watchdog has fired'];
 }
 
-function judgeCloses(closes: readonly Call[], actFromMs: number, expected: boolean | undefined): string[] {
+function checkCloses(closes: readonly Call[], actFromMs: number, expected: boolean | undefined): string[] {
   const isClosed = closes.some(({ atMs, errorMs }) => atMs + errorMs >= actFromMs);
   if (expected === undefined || isClosed === expected) return [];
   return [expected ? 'the device was not closed after the act' : 'the device was closed after the act'];

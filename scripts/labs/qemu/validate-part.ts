@@ -11,7 +11,7 @@ import { monotonicMs } from '../host.js';
 import { Bench, boundMs, type Choice, type EndOfBoot, isChosen, patienceMs } from './bench.js';
 import { type Driver, drivers, neverResets, timesFor } from './drivers.js';
 import { type Guest, isBoot, isPet, isRun } from './guest.js';
-import { judgeFiring, judgeReport, seconds, type Verdict } from './judge.js';
+import { checkFiring, checkReport, seconds, type Verdict } from './judge.js';
 import { rateError } from './ports.js';
 import type { Workshop } from './workshop.js';
 
@@ -162,13 +162,13 @@ async function validate(bench: Bench): Promise<Outcome> {
   const seen = await bench.awaitReset(startMs, validationMs);
   const record = await lastRecord(bench);
   if (record === null) throw new Error('the machine was reset, but there is no record of the validation');
-  return judgeRecord(record, seen, bench.driver);
+  return checkRecord(record, seen, bench.driver);
 }
 
 /** Compares the record with the reset that was seen from outside. */
-export function judgeRecord(record: Validation, seen: EndOfBoot, driver: Driver): Outcome {
+export function checkRecord(record: Validation, seen: EndOfBoot, driver: Driver): Outcome {
   const { verdict, kappa, sentence } = record;
-  const fired = judgeFiring(seen, driver, record.timeoutS ?? record.timeoutAskedS);
+  const fired = checkFiring(seen, driver, record.timeoutS ?? record.timeoutAskedS);
   if (verdict === 'unfinished') {
     // The computer was too busy for the validation's own measurement. If it was for ours too, one sentence is enough.
     const others = fired.failures.slice(fired.again ? 1 : 0);
@@ -288,7 +288,7 @@ async function why(bench: Bench, { act, byWatchdog, told, untold }: MachineEnd):
   if (last === undefined) return { told: 'nothing', failures: ['it knows of no reset'] };
   const { cause, summary } = last;
   const expected = driver.tells ? told : untold;
-  const failures = judgeReport(announced, byWatchdog && driver.announced);
+  const failures = checkReport(announced, byWatchdog && driver.announced);
   if (cause !== expected) failures.push(`it says ${cause}, not ${expected}: ${summary}`);
   return { told: cause, failures };
 }
@@ -377,7 +377,7 @@ async function interrupt(bench: Bench, point: Point, { act, machine }: Interrupt
   const { run, pid } = await begunRun(bench);
   await point.reached(bench, sinceMs);
   await act(bench, pid);
-  const failures = await judgeMachine(bench, machine, sinceMs);
+  const failures = await checkMachine(bench, machine, sinceMs);
   const record = await lastRecord(bench);
   const own = record?.run === run ? record : null;
   const verdict = own?.verdict ?? 'none';
@@ -387,12 +387,12 @@ async function interrupt(bench: Bench, point: Point, { act, machine }: Interrupt
 }
 
 /** Returns what did not become of the machine as expected. Afterwards the machine boots. */
-async function judgeMachine(bench: Bench, machine: Interruption['machine'], sinceMs: number): Promise<string[]> {
+async function checkMachine(bench: Bench, machine: Interruption['machine'], sinceMs: number): Promise<string[]> {
   if (machine === 'is off') return [];
   const resetMs = bench.driver.resetMs(timeoutS);
   if (machine === 'is reset') {
     const { announced } = await bench.awaitReset(sinceMs, resetMs + patienceMs);
-    return judgeReport(announced, bench.driver.announced);
+    return checkReport(announced, bench.driver.announced);
   }
   const watchMs = 1.3 * resetMs;
   const failures = await bench.guest.sh(`sleep ${watchMs / 1_000}`, commandMs + 2 * watchMs).then(
@@ -414,15 +414,15 @@ async function losePowerAfterReset(bench: Bench): Promise<Outcome> {
   await bench.guest.until('loader', seen.resetMs, isBoot, commandMs);
   bench.cutPower();
   const record = await lastRecord(bench);
-  const fired = judgeFiring(seen, driver, timeoutS);
+  const fired = checkFiring(seen, driver, timeoutS);
   const lastedMs = seen.resetMs - seen.firedMs + (fired.measuredMs ?? Number.NaN) - (fired.errorMs ?? 0);
   const own = record?.run === run ? record : null;
-  const failures = [...fired.failures, ...judgeLateVerdict(own, driver, lastedMs)];
+  const failures = [...fired.failures, ...checkLateVerdict(own, driver, lastedMs)];
   return { told: own?.sentence ?? 'no verdict', again: fired.again ?? false, failures };
 }
 
 /** The verdict may say less than what happened, but must not claim a faster reset or fewer expiries. */
-function judgeLateVerdict(record: Validation | null, driver: Driver, lastedMs: number): string[] {
+function checkLateVerdict(record: Validation | null, driver: Driver, lastedMs: number): string[] {
   if (record === null) return ['there is no verdict'];
   const { verdict, kappa, sentence } = record;
   if (verdict === 'unfinished') return [];

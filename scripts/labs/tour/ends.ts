@@ -262,8 +262,8 @@ export async function wholeCluster(tour: Tour): Promise<void> {
   await setPolicy(tour, 'migrate');
   await tour.expectWhole();
   const { node, pid } = await stopProcess(tour, 'mirror');
-  const goesOn = sleep(slowStopMs).then(() => tour.run('in', node, 'kill', '-CONT', pid));
-  await Promise.all([tour.run('shutdown', ...machines), goesOn]);
+  const keepsRunning = sleep(slowStopMs).then(() => tour.run('in', node, 'kill', '-CONT', pid));
+  await Promise.all([tour.run('shutdown', ...machines), keepsRunning]);
   for (const each of machines) checkReleased(tour, each);
   tour.checkEqual(
     resources.filter((name) => tour.place(name) !== null),

@@ -1,7 +1,7 @@
 /** Turns the carriers and the beacons of the guests' networks into the times that a load report gives. */
 
 import { lastingS } from '../../core/manager/health/faults.js';
-import type { BridgeSupply } from '../../core/protocol/messages.js';
+import type { BridgeHealth } from '../../core/protocol/messages.js';
 import { wholeSeconds } from '../../core/text.js';
 import type { BridgeCondition } from '../../ports/guest-networks.js';
 
@@ -24,7 +24,7 @@ interface History {
   settlesMs: number;
 }
 
-export type NetworkState = Omit<BridgeSupply, 'bridge' | 'sids' | 'isSuspect' | 'isUnused'>;
+export type NetworkState = Omit<BridgeHealth, 'bridge' | 'sids' | 'isSuspect' | 'isUnused'>;
 
 export class NetworkWatch {
   #histories: ReadonlyMap<string, History> = new Map();

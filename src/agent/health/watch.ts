@@ -8,7 +8,7 @@ import { lastingS } from '../../core/manager/health/faults.js';
 import { compareText, typeOf } from '../../core/names.js';
 import type { CompiledRules } from '../../core/placement/rules.js';
 import { type Problem, problem } from '../../core/problem.js';
-import type { BridgeSupply, StorageSupply, SupplyReport } from '../../core/protocol/messages.js';
+import type { BridgeHealth, HealthReport, StorageHealth } from '../../core/protocol/messages.js';
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { wholeSeconds } from '../../core/text.js';
 import type { BeaconIdentity, GuestNetworks } from '../../ports/guest-networks.js';
@@ -28,7 +28,7 @@ const readAgainMs = 600_000;
 /** Storage is asked every ten seconds, and may be slow. */
 const silentAfterMs = 20_000;
 /** Machines wait at most this long for a new agent's first look. That is enough to read a thousand definitions. */
-const firstLookMs = 120_000;
+const firstProbeMs = 120_000;
 const lastingMs = lastingS * 1_000;
 /** Storage and bridges that were lost may be lost again. For this long, nothing moves back to them. */
 const suspectMs = 600_000;
@@ -43,7 +43,7 @@ interface Known {
   readonly supplies: Supplies;
 }
 
-export interface SupplyPorts {
+export interface HealthPorts {
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
   readonly storageWatch?: StorageWatch;
   readonly guestNetworks?: GuestNetworks;
@@ -64,8 +64,8 @@ interface Tried {
   readonly sids: readonly string[];
 }
 
-export class SupplyWatch {
-  readonly #ports: SupplyPorts;
+export class HealthWatch {
+  readonly #ports: HealthPorts;
   readonly #known = new Map<string, Known>();
   readonly #networks = new NetworkWatch();
   /** The time at which each storage and each bridge was last seen to be lost. */
@@ -88,13 +88,13 @@ export class SupplyWatch {
   /** True once the storage and the bridges of all definitions have been handed to the ports. */
   #watchesAll = false;
   /** The first look ends at this time, or has ended then. Null before the first report. */
-  #firstLookEndMs: number | null = null;
+  #firstProbeEndMs: number | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   /** The `#outline` of the last report; null before the first one. */
   #reported: string | null = null;
   #comparedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(ports: SupplyPorts) {
+  constructor(ports: HealthPorts) {
     this.#ports = ports;
   }
 
@@ -102,7 +102,12 @@ export class SupplyWatch {
    * Looks at the next definitions, and watches what they need.
    * @param surroundings called only every few seconds
    */
-  goOn({ services }: ClusterState, identity: BeaconIdentity, nowMs: number, surroundings?: () => Surroundings): void {
+  advance(
+    { services }: ClusterState,
+    identity: BeaconIdentity,
+    nowMs: number,
+    surroundings?: () => Surroundings,
+  ): void {
     const { storageWatch, guestNetworks } = this.#ports;
     this.#services = services;
     if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
@@ -115,7 +120,7 @@ export class SupplyWatch {
     if (!this.#isReading) this.#read(services, nowMs);
     const wasBehind = this.#isBehind;
     this.#isBehind = around?.isBehind === true;
-    if (wasBehind) this.#firstLookEndMs = null;
+    if (wasBehind) this.#firstProbeEndMs = null;
     this.#watchesAll = this.#hasReadAll && !wasBehind && !this.#isBehind;
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
@@ -166,7 +171,7 @@ export class SupplyWatch {
     });
     for (const service of news.slice(0, readAtOnce)) {
       const driver = this.#ports.drivers.get(typeOf(service.sid));
-      const supplies = (await driver?.suppliesOf?.(service).catch(() => nothing)) ?? nothing;
+      const supplies = (await driver?.healthNeedsOf?.(service).catch(() => nothing)) ?? nothing;
       this.#known.set(service.sid, { definition: service.definition, readMs: nowMs, supplies });
     }
     this.#isReading = false;
@@ -195,7 +200,7 @@ export class SupplyWatch {
   }
 
   /** Returns what the others have to know, for the load report. */
-  report(nowMs: number): { readonly supplies?: SupplyReport } {
+  report(nowMs: number): { readonly supplies?: HealthReport } {
     const { storageWatch, guestNetworks } = this.#ports;
     if ((storageWatch ?? guestNetworks) === undefined) return {};
     this.#reported = this.#outline(nowMs);
@@ -232,8 +237,8 @@ export class SupplyWatch {
 
   /** True until this agent knows for the first time whether each storage and each bridge works. */
   #isLooking(nowMs: number): boolean {
-    this.#firstLookEndMs ??= nowMs + firstLookMs;
-    if (nowMs >= this.#firstLookEndMs) return false;
+    this.#firstProbeEndMs ??= nowMs + firstProbeMs;
+    if (nowMs >= this.#firstProbeEndMs) return false;
     const { storageWatch, guestNetworks } = this.#ports;
     const [disks, bridges] = [storageWatch?.conditions(), guestNetworks?.conditions()];
     const leftOut = new Set(storageWatch?.leftOut);
@@ -243,7 +248,7 @@ export class SupplyWatch {
       bridges?.some((each) => each.bridge === name && !this.#networks.hasJustBegun(each, nowMs)) ?? true;
     const isDone =
       this.#watchesAll && this.#needed('disks').every(isDiskKnown) && this.#needed('bridges').every(isBridgeKnown);
-    if (isDone) this.#firstLookEndMs = nowMs;
+    if (isDone) this.#firstProbeEndMs = nowMs;
     return !isDone;
   }
 
@@ -251,7 +256,7 @@ export class SupplyWatch {
     return [...this.#paused].flatMap(([sid, pause]) => (pause === reason ? sid : [])).slice(0, limits.services);
   }
 
-  #storage(nowMs: number): StorageSupply[] {
+  #storage(nowMs: number): StorageHealth[] {
     const users = this.#usersBy('disks');
     // The volumes of a group may lie on different disks, so one place can have several conditions.
     const places = new Map<string, Tried[]>();
@@ -264,7 +269,7 @@ export class SupplyWatch {
   }
 
   /** Returns null if the storage is not known to work here, and is not at fault either. */
-  #storageAt(place: string, disks: readonly Tried[], nowMs: number): StorageSupply | null {
+  #storageAt(place: string, disks: readonly Tried[], nowMs: number): StorageHealth | null {
     const faults = disks.flatMap(({ condition, sids }) =>
       sids.flatMap((sid) => {
         const silentMs = this.#faultMs(condition, sid, nowMs);
@@ -304,9 +309,9 @@ export class SupplyWatch {
     return awaitedMs === undefined ? silentMs : Math.min(silentMs, nowMs - awaitedMs);
   }
 
-  #bridges(nowMs: number): BridgeSupply[] {
+  #bridges(nowMs: number): BridgeHealth[] {
     const users = this.#usersBy('bridges');
-    return (this.#ports.guestNetworks?.conditions() ?? []).flatMap((condition): BridgeSupply[] => {
+    return (this.#ports.guestNetworks?.conditions() ?? []).flatMap((condition): BridgeHealth[] => {
       const state = this.#networks.stateOf(condition, nowMs);
       if (state === null) return [];
       const { bridge } = condition;
@@ -328,7 +333,7 @@ export class SupplyWatch {
     isLost: boolean,
     nowMs: number,
     users: readonly string[],
-  ): Pick<StorageSupply, 'sids' | 'isSuspect' | 'isUnused'> {
+  ): Pick<StorageHealth, 'sids' | 'isSuspect' | 'isUnused'> {
     if (isBad) this.#badMs.set(name, nowMs);
     const badMs = this.#badMs.get(name);
     const isSuspect = badMs !== undefined && nowMs - badMs < suspectMs;
@@ -405,7 +410,7 @@ function works(condition: StorageCondition, nowMs: number): boolean {
 }
 
 /** Cuts a list down to what a report has room for. */
-function faultsFirst<Supply extends StorageSupply | BridgeSupply>(supplies: readonly Supply[]): readonly Supply[] {
+function faultsFirst<Supply extends StorageHealth | BridgeHealth>(supplies: readonly Supply[]): readonly Supply[] {
   if (supplies.length <= limits.supplies) return supplies;
   return [...supplies].sort((a, b) => b.sids.length - a.sids.length).slice(0, limits.supplies);
 }

@@ -114,7 +114,7 @@ export async function addNode(typed: string, isWitness: boolean, options: SetupO
   }
   refuseDisagreement(conf, ring);
   const next = { ...members, conf: withNode(conf, node) };
-  await refuseTrouble(node.name, conf, ring, options);
+  await refuseFault(node.name, conf, ring, options);
   await change(conf, next, self, options);
   await report(next, self, options, `added ${node.name} to the cluster ${conf.clusterName}`);
   return exitCodes.done;
@@ -314,7 +314,7 @@ export function noCluster(): HoldfastError {
 }
 
 /** @throws HF_NO_QUORUM, HF_CONFLICT if one more node would disturb the others */
-async function refuseTrouble(name: string, { nodes }: CorosyncConf, ring: Ring, options: CommonOptions): Promise<void> {
+async function refuseFault(name: string, { nodes }: CorosyncConf, ring: Ring, options: CommonOptions): Promise<void> {
   // A node that comes back with the old list does not answer the new node. No ring could form then (issue 760 of corosync).
   const off = nodes.filter(({ nodeId }) => !ring.versions.has(nodeId)).map((node) => node.name);
   if (off.length > 0) {

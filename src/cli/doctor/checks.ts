@@ -89,7 +89,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: ({ status }) => `holdfastd ${status?.version} runs`,
       look: ({ agentProblems }) => agentProblems.map((found) => ['problem', found]),
     },
-    { name: 'corosync', good: () => 'corosync runs', look: lookAtCorosync },
+    { name: 'corosync', good: () => 'corosync runs', look: checkCorosync },
     {
       name: 'boot',
       good: () => 'systemd starts the agent at boot',
@@ -106,14 +106,14 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'watchdog',
       isNeeded: runsResources,
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this machine, and no other program takes it`,
-      look: lookAtWatchdog,
+      look: checkWatchdog,
     },
     {
       name: 'sleep',
       isNeeded: runsResources,
       good: () => 'systemd neither suspends nor hibernates this node',
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
-      look: lookAtSleep,
+      look: checkSleep,
     },
     { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
     { name: 'resets', good: () => 'all unexpected resets of this node are acknowledged', unknown: withoutAgent },
@@ -128,7 +128,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'links',
       good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them work`,
       unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
-      look: lookAtLinks,
+      look: checkLinks,
     },
     {
       name: 'disk',
@@ -145,32 +145,32 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'fence-devices',
       isNeeded: ({ status }) => status !== null && status.fenceDevices.length > 0,
       good: () => 'every node that runs resources has a fence device that works',
-      look: lookAtFenceDevices,
+      look: checkFenceDevices,
     },
     {
       name: 'encryption',
       good: () => 'corosync accepts messages only from those who have its key',
       unknown: withoutConf,
-      look: lookAtEncryption,
+      look: checkEncryption,
     },
     {
       name: 'nodes',
       good: () => 'all other nodes are present and protected',
       unknown: withoutCorosync,
-      look: lookAtNodes,
+      look: checkNodes,
     },
     {
       name: 'versions',
       good: ({ status }) =>
         `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
       unknown: withoutCorosync,
-      look: lookAtVersions,
+      look: checkVersions,
     },
     {
       name: 'services',
       good: () => 'all run that should, and none starts by itself or runs twice',
       unknown: withoutCorosync,
-      look: lookAtServices,
+      look: checkServices,
     },
     {
       name: 'start-guard',
@@ -201,7 +201,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'permissions',
       good: () => 'only root can change the configuration and the store, or read the key of corosync',
-      look: ({ files }) => files.flatMap(lookAtFile),
+      look: ({ files }) => files.flatMap(checkFile),
     },
     {
       name: 'clock',
@@ -244,7 +244,7 @@ function verdict({ name, good, unknown }: Check, facts: Facts): Finding {
 
 // ---- corosync ----
 
-function lookAtCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
+function checkCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
   if (confProblem !== null) return [['problem', confProblem]];
   if (corosyncConf !== null && isDebianDefault(corosyncConf)) {
     return [
@@ -273,7 +273,7 @@ function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null 
   return missing > 0 ? `corosync does not reach ${missing} of the other nodes` : null;
 }
 
-function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
+function checkLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
   const lines: Line[] = [];
   const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
   if (isolated.length > 0) {
@@ -291,7 +291,7 @@ function lookAtLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
   return lines;
 }
 
-function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
+function checkFenceDevices({ status, corosyncConf }: Facts): Line[] {
   const { fenceDevices = [], nodes = [] } = status ?? {};
   const without = nodes
     .filter(({ name, isWitness }) => !isWitness && !fenceDevices.some(({ node }) => node === name))
@@ -314,7 +314,7 @@ function lookAtFenceDevices({ status, corosyncConf }: Facts): Line[] {
   return lines;
 }
 
-function lookAtEncryption({ status, corosyncConf }: Facts): Line[] {
+function checkEncryption({ status, corosyncConf }: Facts): Line[] {
   if (corosyncConf === null || corosyncConf.isAuthenticated || isDebianDefault(corosyncConf)) return [];
   const remedy =
     'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key of corosync-keygen to all nodes';
@@ -329,7 +329,7 @@ const rivalTexts = {
   systemd: problem('systemd takes it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
 } as const;
 
-function lookAtWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
+function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
   const lines: Line[] = notes.map((note) => ['warning', problem(note)]);
   if (status?.disarm) {
     lines.push([
@@ -353,7 +353,7 @@ function lookAtWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rival
 }
 
 /** A watchdog does not count while its node sleeps, so the node outlives its lease. */
-function lookAtSleep({ sleepModes }: Facts): Line[] {
+function checkSleep({ sleepModes }: Facts): Line[] {
   if (sleepModes === null || sleepModes.length === 0) return [];
   const text = `systemd allows ${list(sleepModes)} here, and on resume this node's resources would briefly run twice`;
   const settings = 'AllowSuspend, AllowHibernation, AllowHybridSleep and AllowSuspendThenHibernate';
@@ -362,7 +362,7 @@ function lookAtSleep({ sleepModes }: Facts): Line[] {
 
 // ---- nodes and files ----
 
-function lookAtNodes({ status }: Facts): Line[] {
+function checkNodes({ status }: Facts): Line[] {
   if (!status?.cluster.connected) return [];
   const others = status.nodes.filter(({ nodeId, state }) => nodeId !== status.local.nodeId && state !== 'gone');
   const faults = others.flatMap(({ name, mode, protection, storeOk }) => {
@@ -376,7 +376,7 @@ function lookAtNodes({ status }: Facts): Line[] {
 /** More lines than this would hide the others. */
 const maxServices = 5;
 
-function lookAtServices({ status }: Facts): Line[] {
+function checkServices({ status }: Facts): Line[] {
   // Without quorum, this node does not know what runs elsewhere. It has a problem of its own then.
   if (!status?.cluster.connected || !status.cluster.quorate) return [];
   const { missing } = runningOf(status);
@@ -393,7 +393,7 @@ function lookAtServices({ status }: Facts): Line[] {
     : lines;
 }
 
-function lookAtVersions({ status }: Facts): Line[] {
+function checkVersions({ status }: Facts): Line[] {
   const heard = (status?.nodes ?? []).filter(({ mode }) => mode !== null);
   // Two releases call themselves 0.1.0, and only their protocol tells them apart.
   const labelOf = ({ version, protocol }: (typeof heard)[number]): string =>
@@ -410,7 +410,7 @@ function lookAtVersions({ status }: Facts): Line[] {
 const writableByOthers = 0o022;
 const openToOthers = 0o077;
 
-function lookAtFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
+function checkFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
   const excess = mode & (isSecret ? openToOthers : writableByOthers);
   if (userId !== 0)
     return [['problem', problem(`${path} belongs to another user than root`, `run 'chown root ${path}'`)]];

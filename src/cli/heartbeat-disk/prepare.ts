@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { textsOf } from '../../core/problem.js';
 import { defaultConfigFile } from '../../host/config.js';
 import { readClusterFiles } from '../../host/corosync/setup.js';
-import { pulseDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
+import { heartbeatDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
 import { deviceRefusal, storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { runProcess } from '../../host/os/process.js';
 import { packageFile } from '../../host/package-files.js';
@@ -94,5 +94,5 @@ function refusal(path: string, problem: string): HoldfastError {
   }
   // A write that failed may have been made in part.
   const code = problem.startsWith('write') ? 'HF_OUTCOME_UNKNOWN' : 'HF_CONFLICT';
-  return new HoldfastError(code, `the pulse disk ${path} ${pulseDiskProblem(path, problem)}`);
+  return new HoldfastError(code, `the pulse disk ${path} ${heartbeatDiskProblem(path, problem)}`);
 }

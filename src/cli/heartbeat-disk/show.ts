@@ -4,7 +4,7 @@ import { textsOf } from '../../core/problem.js';
 import { list } from '../../core/text.js';
 import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
-import type { DiskCandidate, DiskReport, NodePulseDisk } from '../../status/report.js';
+import type { DiskCandidate, DiskReport, NodeHeartbeatDisk } from '../../status/report.js';
 import { corosyncFacts, linkAddresses } from '../doctor/corosync-facts.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import {
@@ -18,7 +18,7 @@ import {
   warn,
   withProgress,
 } from '../kit/output.js';
-import { pulseDiskLine, section, verdictOnDisk } from '../render.js';
+import { heartbeatDiskLine, section, verdictOnDisk } from '../render.js';
 
 /** A candidate that this node has examined. */
 export interface ExaminedCandidate extends DiskCandidate {
@@ -68,7 +68,7 @@ export function renderDisks({ pulseDisk, candidates }: ExaminedDisks, paint: Pai
   const unsuitable = others.filter((candidate) => !suitable.includes(candidate));
   const rest = unsuitable.length - maxUnsuitable;
   const lines = [
-    ...(pulseDisk === null ? ['no node has a pulse disk'] : pulseDiskLine({ pulseDisk }, paint)),
+    ...(pulseDisk === null ? ['no node has a pulse disk'] : heartbeatDiskLine({ pulseDisk }, paint)),
     ...(pulseDisk?.nodes ?? []).map((node) => `\t${nodeLine(node, paint)}`),
     ...group(
       'storage that all nodes have',
@@ -86,9 +86,9 @@ function group(heading: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : section(heading, lines);
 }
 
-function nodeLine({ node, state, path, tookMs, problem }: NodePulseDisk, paint: Paint): string {
+function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDisk, paint: Paint): string {
   const where = path === null ? '' : `${path} `;
-  const texts: Readonly<Record<NodePulseDisk['state'], string>> = {
+  const texts: Readonly<Record<NodeHeartbeatDisk['state'], string>> = {
     ok: `${where}${paint('good', 'OK')}${tookMs === null ? '' : ` (${Math.ceil(tookMs)} ms)`}`,
     failed: `${where}${paint('bad', 'FAILED')}: it ${problem}`,
     other: `${where}${paint('bad', 'is another disk')} than on the other nodes`,

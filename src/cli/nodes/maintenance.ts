@@ -3,13 +3,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
-import { type StayingService, sentenceOn } from '../../core/explain/blocked.js';
+import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { type ChangeOptions, interruptibly } from '../actions.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
-import { maySwitchOff, type SwitchOffAnswer, servicesOn } from './power-off.js';
+import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
 
 export interface WaitOptions extends ChangeOptions {
   readonly waitMs: number;
@@ -80,12 +80,12 @@ async function settled(
   { socket, waitMs, lookMs = 1_000 }: WaitOptions,
   progress: Progress,
   signal: AbortSignal,
-): Promise<SwitchOffAnswer> {
+): Promise<PowerOffAnswer> {
   const client = new AgentClient(socket);
   const startMs = performance.now();
   const askedWallMs = Date.now();
   let heardMs = startMs;
-  let last: SwitchOffAnswer | null = null;
+  let last: PowerOffAnswer | null = null;
   for (;;) {
     const isOver = signal.aborted || performance.now() - startMs >= waitMs;
     if (isOver && last !== null) return last;
@@ -106,13 +106,13 @@ async function settled(
   }
 }
 
-function unfinished(last: SwitchOffAnswer, isInterrupted: boolean): SwitchOffAnswer {
+function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {
   const cause = isInterrupted ? 'the wait was interrupted' : 'the time is over';
   const answer = `do not switch ${last.node} off yet, because ${last.answer}; ${cause}, but the maintenance goes on: repeat the command to wait again`;
   return { ...last, maySwitchOff: false, answer };
 }
 
-async function tell({ warnings, answer }: SwitchOffAnswer): Promise<void> {
+async function tell({ warnings, answer }: PowerOffAnswer): Promise<void> {
   for (const warning of warnings) warn(warning);
   await print(printable(answer));
 }
@@ -146,7 +146,7 @@ class Progress {
     this.#print = print;
   }
 
-  async note(report: StatusReport, { remaining, staying, answer, maySwitchOff }: SwitchOffAnswer): Promise<void> {
+  async note(report: StatusReport, { remaining, staying, answer, maySwitchOff }: PowerOffAnswer): Promise<void> {
     const nowMs = performance.now();
     const left = this.#there.filter((sid) => !remaining.includes(sid));
     this.#there = remaining;
@@ -173,7 +173,7 @@ class Progress {
 }
 
 /** Time that passes is no news. */
-function stay(service: StayingService, name: string): News {
+function stay(service: BlockedResource, name: string): News {
   return { key: service.sid + service.reason, line: sentenceOn(service, name).text };
 }
 

@@ -1,6 +1,6 @@
 /** Answers the question whether a node may be switched off now, from the status of the cluster. */
 
-import { type StayingService, sentenceOn } from '../../core/explain/blocked.js';
+import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { mayRun, serviceStates } from '../../core/state/service-states.js';
 import { list, plural } from '../../core/text.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
@@ -8,7 +8,7 @@ import { isKept } from '../../status/running.js';
 import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 
 /** The command prints this with --json. */
-export interface SwitchOffAnswer {
+export interface PowerOffAnswer {
   readonly node: string;
   /** Null as long as waiting may help. */
   readonly maySwitchOff: boolean | null;
@@ -17,18 +17,18 @@ export interface SwitchOffAnswer {
   /** Services that run on the node, or may run there. */
   readonly remaining: readonly string[];
   /** Those that cannot leave it, each with the reason. */
-  readonly staying: readonly StayingService[];
+  readonly staying: readonly BlockedResource[];
   /** Things to know before the node is switched off. */
   readonly warnings: readonly string[];
 }
 
-type Verdict = Pick<SwitchOffAnswer, 'maySwitchOff' | 'answer'> & { readonly warnings?: readonly string[] };
+type Verdict = Pick<PowerOffAnswer, 'maySwitchOff' | 'answer'> & { readonly warnings?: readonly string[] };
 
 /**
  * @param askedWallMs the time at which the question was asked, by the clock of this machine. A node that was not heard since
  * then may be lost, and its vote must not count.
  */
-export function maySwitchOff(report: StatusReport, name: string, askedWallMs: number): SwitchOffAnswer {
+export function maySwitchOff(report: StatusReport, name: string, askedWallMs: number): PowerOffAnswer {
   const node = report.nodes.find((each) => each.name === name);
   const staying = node?.staying ?? [];
   const remaining = [...new Set([...servicesOn(report, name), ...staying].map(({ sid }) => sid))];
@@ -80,22 +80,22 @@ function judge(
   if (!isReported(node.staying)) return refuses(olderAgentSentence(`cannot tell whether ${name} may be powered off`));
   switch (node.state) {
     case 'released':
-      return judgeQuorum(report, node, `${name} has shut down and runs nothing`);
+      return checkQuorum(report, node, `${name} has shut down and runs nothing`);
     case 'fenced':
-      return judgeQuorum(report, node, `${name} was reset or is off, and runs nothing`);
+      return checkQuorum(report, node, `${name} was reset or is off, and runs nothing`);
     case 'unknown':
     case 'fence':
     case 'gone':
-      return judgeLost(report, node, remaining);
+      return checkLost(report, node, remaining);
     case 'online':
     case 'maintenance':
-      return judgePresent(report, node, remaining);
+      return checkPresent(report, node, remaining);
   }
 }
 
-function judgeLost(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
+function checkLost(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
   const { name, unprotected, takeoverInMs } = node;
-  if (remaining.length === 0) return judgeQuorum(report, node, `${name} is out of reach, and no service is left on it`);
+  if (remaining.length === 0) return checkQuorum(report, node, `${name} is out of reach, and no service is left on it`);
   const risk = `${name} is out of reach, and may still run ${list(remaining)}`;
   if (unprotected) {
     const remedy = `bring it back, or switch it off and run 'holdfast confirm-off ${name} --yes'`;
@@ -111,7 +111,7 @@ function judgeLost(report: StatusReport, node: NodeStatus, remaining: readonly s
   return waits(`${risk} until other nodes take over${when}`);
 }
 
-function judgePresent(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
+function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
   const { name, staying, maintenance, mode } = node;
   if (!maintenance && mode === 'active') {
     return refuses(`do not switch ${name} off, because its maintenance was ended: begin it again`);
@@ -127,14 +127,14 @@ function judgePresent(report: StatusReport, node: NodeStatus, remaining: readonl
     return waits(`${list(remaining)} ${plural(remaining.length, 'is', 'are')} still on ${name}`);
   if (node.empty !== true) return waits(`${name} has not confirmed yet that nothing runs there`);
   const { otherGuests } = node;
-  if (otherGuests === null || otherGuests === 0) return judgeQuorum(report, node, `${name} runs nothing any more`);
-  const verdict = judgeQuorum(report, node, `${name} runs no service of the cluster any more`);
+  if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} runs nothing any more`);
+  const verdict = checkQuorum(report, node, `${name} runs no service of the cluster any more`);
   const others = `guests that Holdfast does not manage still run on ${name} (${otherGuests}): stop or move them first`;
   return { ...verdict, warnings: [...(verdict.warnings ?? []), others] };
 }
 
 /** The node itself is empty. Without its vote, the others could lose their quorum, and would be reset. */
-function judgeQuorum({ nodes, disarm }: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
+function checkQuorum({ nodes, disarm }: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
   const yes = { maySwitchOff: true, answer: `${fact}: you can switch it off now` };
   const others = nodes.filter((node) => node.name !== name && node.state !== 'gone');
   if (quorumLeft === null) return waits(`it is not known whether the others have a quorum without ${name}`);

@@ -25,7 +25,7 @@ export async function telling<Answer>(
 }
 
 /** Prints which services stop until this node is back. An agent that cannot tell must not hold up the shutdown. */
-export async function tellWhatStops({ socket }: Pick<CommonOptions, 'socket'>, kind: string): Promise<void> {
+export async function reportWhatStops({ socket }: Pick<CommonOptions, 'socket'>, kind: string): Promise<void> {
   const answer = new AgentClient(socket).act('/v1/node/shutdown/preview', { kind }, usualMs);
   const { staying = [] } = await answer.catch(() => ({ staying: [] }));
   for (const { sid, reason } of staying) warn(`${sid} stops until this node is back, because ${reason}`);

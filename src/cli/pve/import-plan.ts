@@ -97,7 +97,7 @@ class Planner {
     this.#compareGroups();
     this.#compareRules();
     this.#findContradictions();
-    this.#judgeResources();
+    this.#checkResources();
     return this.#result(partial);
   }
 
@@ -151,7 +151,7 @@ class Planner {
     return [...new Map([...added.map(({ rule }) => [rule.id, rule] as const), ...this.#rules]).values()];
   }
 
-  #judgeResources(): void {
+  #checkResources(): void {
     for (const resource of this.#wanted.values()) {
       const problem = this.#problemOf(resource);
       if (problem !== null) this.#problems.set(resource.sid, problem);

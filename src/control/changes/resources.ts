@@ -9,7 +9,7 @@ import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
-import { mendFindings, mendFlaw, type Wish } from '../fixes.js';
+import { fixFindings, fixFlaw, type Wish } from '../fixes.js';
 import { serviceNamed, settingOf, typedName } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
@@ -59,10 +59,10 @@ export async function planAdd(
   // Nothing is mended for a resource that is refused anyway.
   if (!result.ok) throw new HoldfastError(result.code, result.message);
   const wish = { fix: fix === true, isReal: context.isReal };
-  const fixes = await mendObstacles(context, command, wish);
+  const fixes = await fixObstacles(context, command, wish);
   // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
-  const { warnings, ...kept } = await mendFlaw(driver, resource, wish);
+  const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
   return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
 }
@@ -89,7 +89,7 @@ async function withDiskLocations(
  * Refuses a resource that cannot run on this node, unless it is added for another one, and one that would start here outside
  * Holdfast's control. Mends what can be mended if the client wants that, and returns what was mended.
  */
-async function mendObstacles(
+async function fixObstacles(
   { checks, selfId }: ChangeContext,
   resource: Command & { type: 'resource-add' },
   wish: Wish,
@@ -103,7 +103,7 @@ async function mendObstacles(
     const what = left.prevents ? 'cannot run on this node' : 'was not added';
     throw new HoldfastError('HF_CONFLICT', `${resource.sid} ${what}, because ${left.text}${how}`);
   }
-  const mended = await mendFindings(found, wish);
+  const mended = await fixFindings(found, wish);
   if (wish.isReal && mended.length > 0) await checks.of(resource);
   return mended;
 }

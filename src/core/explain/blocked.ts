@@ -11,7 +11,7 @@ import { problem } from '../problem.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 
-export interface StayingService extends Cause {
+export interface BlockedResource extends Cause {
   readonly sid: string;
 }
 
@@ -23,8 +23,8 @@ export function nodesToEmpty({ members, state }: Pick<ManagerInput, 'members' | 
 }
 
 /** Returns the services that cannot leave, by node id. Most nodes need not become empty, and cost nothing. */
-export function stayingServices(round: Round): ReadonlyMap<number, readonly StayingService[]> {
-  const staying = new Map<number, StayingService[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
+export function blockedResources(round: Round): ReadonlyMap<number, readonly BlockedResource[]> {
+  const staying = new Map<number, BlockedResource[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
   if (staying.size === 0) return staying;
   for (const service of round.services) {
     const ofNode = service.nodeId === null ? undefined : staying.get(service.nodeId);
@@ -35,7 +35,7 @@ export function stayingServices(round: Round): ReadonlyMap<number, readonly Stay
 }
 
 /** Returns why the service cannot leave its node now; null if it can, or if the node need not become empty. */
-export function whyStaying(service: ServiceRecord, round: Round): Cause | null {
+export function whyBlocked(service: ServiceRecord, round: Round): Cause | null {
   return nodesToEmpty(round.input).includes(service.nodeId ?? 0) ? causeOf(service, round) : null;
 }
 
@@ -95,7 +95,7 @@ function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {
     : { reason, remedy: `run 'holdfast disable ${sid}'` };
 }
 
-export function sentenceOn({ sid, reason, remedy, retryInS }: StayingService, node: string): Problem {
+export function sentenceOn({ sid, reason, remedy, retryInS }: BlockedResource, node: string): Problem {
   return remedy === undefined
     ? problem(
         `${sid} cannot leave ${node} yet, because ${reason}`,

@@ -8,14 +8,14 @@ import {
   isHalted,
   isWanted,
   type ManagerInput,
-  mayRunOutOfReach,
+  mayRunUnreachable,
   nameOf,
   newRound,
   type Round,
 } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
-import { hasLookedFor } from '../manager/services/probes.js';
+import { hasProbedFor } from '../manager/services/probes.js';
 import { whyStartWaits } from '../manager/services/requirements.js';
 import { selectStart } from '../manager/services/starts.js';
 import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
@@ -26,7 +26,7 @@ import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { list } from '../text.js';
-import { sentenceOn, whyStaying } from './blocked.js';
+import { sentenceOn, whyBlocked } from './blocked.js';
 
 export interface Explanation {
   readonly sid: string;
@@ -67,7 +67,7 @@ function present(service: ServiceRecord, round: Round): string[] {
   const { state, uid, reason, requested } = service;
   const waiting = whyWaiting(service, round);
   const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
-  const staying = whyStaying(service, round);
+  const staying = whyBlocked(service, round);
   const lines = [
     `${whatHappens(service, round)}.`,
     isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
@@ -166,7 +166,7 @@ function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: Nod
   const { state, order } = service;
   if (!isWanted(service) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
   if (nodeId === null) {
-    const isSaid = whyWaiting(service, round) === reason || whyStaying(service, round) !== null;
+    const isSaid = whyWaiting(service, round) === reason || whyBlocked(service, round) !== null;
     return isSaid ? null : `No node can take it now, because ${reason}.`;
   }
   if (nodeId === service.nodeId && mayRun(state)) return `It stays there: ${reason}.`;
@@ -216,7 +216,7 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
   const { state, members, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   if (unheard.size > 0) return 'some nodes have not reported yet';
-  const looking = [...members].filter(([, { lrm }]) => !hasLookedFor(lrm, service));
+  const looking = [...members].filter(([, { lrm }]) => !hasProbedFor(lrm, service));
   if (looking.length > 0) {
     const names = looking.map(([nodeId]) => nameOf(round, nodeId)).join(', ');
     return `it is not known yet whether it already runs on ${names}`;
@@ -236,7 +236,7 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
 }
 
 function whyUnknown(service: ServiceRecord, round: Round): string | null {
-  if (!mayRunOutOfReach(service, round)) return null;
+  if (!mayRunUnreachable(service, round)) return null;
   const name = nameOf(round, service.nodeId);
   return `it may still run on ${name}, where it was not managed: ${howToProve(name)}`;
 }

@@ -10,7 +10,7 @@ import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import { type ClusterState, type Command, copyState, type ServiceRecord } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
-import { type StayingService, stayingServices } from './blocked.js';
+import { type BlockedResource, blockedResources } from './blocked.js';
 import { whyWaiting } from './explanation.js';
 
 export interface Place {
@@ -39,7 +39,7 @@ export interface Preview {
   /** Services that are requested to run and would find no node. */
   readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];
   /** Services that would stay on a node that is to become empty, unless they stay there already. */
-  readonly staying: readonly (StayingService & { readonly node: string })[];
+  readonly staying: readonly (BlockedResource & { readonly node: string })[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
 }
@@ -77,7 +77,7 @@ export function* previewSteps(
     ...changesOf(input.state, state),
     moves,
     unplaced: unplacedOf(final),
-    staying: newlyStaying(input, final),
+    staying: newlyBlocked(input, final),
     warnings: [...warningsOf(input, final), ...unsettled],
   };
 }
@@ -117,7 +117,7 @@ function inputFor(input: ManagerInput, state: ClusterState): ManagerInput {
     ...heartbeat,
     commitIndex: Number.MAX_SAFE_INTEGER,
     lrm: {
-      ...withoutLooks(heartbeat.lrm),
+      ...withoutProbes(heartbeat.lrm),
       results: answers.get(nodeId) ?? [],
       strays: heartbeat.lrm.strays.filter((sid) => mayStillBeStray(input.state, state, sid)),
       probedThrough: Number.MAX_SAFE_INTEGER,
@@ -142,7 +142,7 @@ function inputFor(input: ManagerInput, state: ClusterState): ManagerInput {
   };
 }
 
-function withoutLooks({ looking: _, ...report }: Heartbeat['lrm']): Heartbeat['lrm'] {
+function withoutProbes({ looking: _, ...report }: Heartbeat['lrm']): Heartbeat['lrm'] {
   return report;
 }
 
@@ -207,9 +207,9 @@ function unplacedOf(input: ManagerInput): Preview['unplaced'] {
     .map((service) => ({ sid: service.sid, reason: whyWaiting(service, round) ?? 'it is about to be started' }));
 }
 
-function newlyStaying(before: ManagerInput, after: ManagerInput): Preview['staying'] {
-  const known = new Set([...stayingServices(newRound(before)).values()].flat().map(({ sid, reason }) => sid + reason));
-  return [...stayingServices(newRound(after))].flatMap(([nodeId, services]) =>
+function newlyBlocked(before: ManagerInput, after: ManagerInput): Preview['staying'] {
+  const known = new Set([...blockedResources(newRound(before)).values()].flat().map(({ sid, reason }) => sid + reason));
+  return [...blockedResources(newRound(after))].flatMap(([nodeId, services]) =>
     services
       .filter(({ sid, reason }) => !known.has(sid + reason))
       .map((service) => ({ ...service, node: nameIn(after.state, nodeId) ?? '' })),

@@ -1,5 +1,5 @@
 import type { Electorate } from '../state/electorate.js';
-import { areEnough, oddNodes } from './exclusion.js';
+import { areEnough, nodesToExclude } from './exclusion.js';
 import { nodeToRestart } from './large-packets.js';
 import { badLinks, isLosingPulses, type LinkReport, pulseMs } from './links.js';
 
@@ -135,7 +135,7 @@ export interface RingSituation {
   /** The end of the lease is needed to hand over the resources, so a return has to succeed this much earlier. */
   readonly handOverMs: number;
   /** Another node says that this one should leave. */
-  readonly isCalledOdd: boolean;
+  readonly isExcludedByOthers: boolean;
   /** All present reports, with this node's own. */
   readonly reports: readonly LinkReport[];
   readonly nowMs: number;
@@ -193,7 +193,7 @@ function restart(aside: Aside, nowMs: number): AsideCommand {
  */
 function isRestarted(aside: Aside, { selfId, electorate, reports, settleMs, nowMs }: RingSituation): boolean {
   if (!aside.isRestart || nowMs - aside.sinceMs < settleMs / 2) return false;
-  aside.isRestart = !oddNodes(reports, electorate, selfId).includes(selfId);
+  aside.isRestart = !nodesToExclude(reports, electorate, selfId).includes(selfId);
   return aside.isRestart;
 }
 
@@ -210,7 +210,7 @@ function noteUnrest(aside: Aside, situation: RingSituation): void {
   const passedMs = Math.min(nowMs - aside.lookedMs, lateMs);
   aside.lookedMs = nowMs;
   const isUrgent = reports.some(({ inRing, hasLease }) => !inRing && hasLease);
-  const isOdd = believesOthers(situation) || oddNodes(reports, electorate).includes(selfId);
+  const isOdd = believesOthers(situation) || nodesToExclude(reports, electorate).includes(selfId);
   const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isOdd;
   const speed = isUnrest ? (isUrgent ? 2 : 1) : -1 / 4;
   // A silence shows only after `lateMs`. That time counts too, or short breaks that follow each other would never add up.
@@ -229,7 +229,7 @@ function noteUnrest(aside: Aside, situation: RingSituation): void {
 function isStillAtFault(situation: RingSituation): boolean {
   const { selfId, electorate, reports } = situation;
   if (believesOthers(situation)) return true;
-  const odd = oddNodes(reports, electorate);
+  const odd = nodesToExclude(reports, electorate);
   const staying = reports.filter(({ nodeId, inRing, hasLease }) => (inRing || hasLease) && !odd.includes(nodeId));
   const stayingIds = staying.map(({ nodeId }) => nodeId);
   return odd.includes(selfId) && isLosingPulses(reports, selfId, stayingIds);
@@ -239,8 +239,8 @@ function isStillAtFault(situation: RingSituation): boolean {
  * A node that was away may have an old electorate in its log, and judge wrongly by it. If it holds no lease, it has nothing
  * to lose, and believes another node that calls it odd.
  */
-function believesOthers({ isCalledOdd, leaseLeftMs }: RingSituation): boolean {
-  return isCalledOdd && leaseLeftMs <= 0;
+function believesOthers({ isExcludedByOthers, leaseLeftMs }: RingSituation): boolean {
+  return isExcludedByOthers && leaseLeftMs <= 0;
 }
 
 /**
@@ -251,7 +251,7 @@ function believesOthers({ isCalledOdd, leaseLeftMs }: RingSituation): boolean {
  */
 function mayReturn(aside: Aside, situation: RingSituation): boolean {
   const { selfId, electorate, reports, nowMs, leaseLeftMs, handOverMs, settleMs } = situation;
-  const odd = oddNodes(reports, electorate, selfId);
+  const odd = nodesToExclude(reports, electorate, selfId);
   if (odd.includes(selfId)) {
     aside.readySinceMs = null;
     return false;

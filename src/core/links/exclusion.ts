@@ -25,7 +25,7 @@ const maxSteps = 5_000;
  * another node may have to leave in its place.
  * @param returningId a node outside the ring that is considered even without a lease
  */
-export function oddNodes(reports: readonly LinkReport[], electorate: Electorate, returningId?: number): number[] {
+export function nodesToExclude(reports: readonly LinkReport[], electorate: Electorate, returningId?: number): number[] {
   const inRing = reports.filter((report) => report.inRing || report.hasLease || report.nodeId === returningId);
   const links = badLinks(inRing);
   if (links.length === 0) return [];

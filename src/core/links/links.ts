@@ -6,10 +6,10 @@
  * between two other nodes.
  */
 
-import { type LargePackets, noteArrival, type PacketNews, type Paths } from './paths.js';
+import { type LargePackets, noteArrival, type PacketGossip, type Paths } from './paths.js';
 
 /** What one agent sends to another directly. */
-export interface Pulse extends PacketNews {
+export interface Pulse extends PacketGossip {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation, from 1. The receiver sees by the gaps how many are lost. */
@@ -89,7 +89,7 @@ interface HeardNode {
   arrived: number;
   atMs: number;
   /** It says that this node should leave the ring. */
-  saysOdd: boolean;
+  saysExcluded: boolean;
 }
 
 export interface Links {
@@ -134,8 +134,8 @@ export function hear(
   let isNewest = true;
   if (known === undefined || known.incarnation !== pulse.incarnation) {
     // Earlier pulses were sent to an agent that was not there, or by one that is gone. They are not missing.
-    const { incarnation, number: newest, isOdd: saysOdd = false } = pulse;
-    links.heard.set(fromId, { incarnation, newest, arrived: ~0, atMs: nowMs, saysOdd });
+    const { incarnation, number: newest, isOdd: saysExcluded = false } = pulse;
+    links.heard.set(fromId, { incarnation, newest, arrived: ~0, atMs: nowMs, saysExcluded });
   } else {
     const steps = pulse.number - known.newest;
     isNewest = steps > 0;
@@ -145,7 +145,7 @@ export function hear(
     else if (steps > -countedPulses) known.arrived |= 1 << -steps;
     known.newest = Math.max(known.newest, pulse.number);
     known.atMs = nowMs;
-    if (isNewest) known.saysOdd = pulse.isOdd ?? false;
+    if (isNewest) known.saysExcluded = pulse.isOdd ?? false;
   }
   // The age of its reports is unknown if the pulse was delayed.
   if (!isNewest) return;
@@ -180,8 +180,8 @@ export function isLosingPulses(reports: readonly LinkReport[], selfId: number, o
 }
 
 /** True if another node says that this one should leave the ring. */
-export function isCalledOdd({ heard }: Links, nowMs: number): boolean {
-  return [...heard.values()].some(({ saysOdd, atMs }) => saysOdd && nowMs - atMs <= silentMs);
+export function isExcludedByOthers({ heard }: Links, nowMs: number): boolean {
+  return [...heard.values()].some(({ saysExcluded, atMs }) => saysExcluded && nowMs - atMs <= silentMs);
 }
 
 /** Returns how many of the node's last 32 pulses are missing here. */

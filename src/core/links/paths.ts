@@ -24,7 +24,7 @@ export function probeBytes(number: number, largest: number): number | null {
 }
 
 /** The part of a pulse that tells about packets. */
-export interface PacketNews {
+export interface PacketGossip {
   /** The sending port adds how large a packet the card of this link takes. Absent in agents that send no probes. */
   readonly largest?: number;
   /** The receiving port adds on which link of corosync it has arrived, and the sizes of the probes since the last pulse. */
@@ -48,7 +48,7 @@ export type Paths = Map<number, Map<number, Path>>;
 export function noteArrival(
   paths: Paths,
   fromId: number,
-  { incarnation, largest, arrival }: PacketNews & { readonly incarnation: string },
+  { incarnation, largest, arrival }: PacketGossip & { readonly incarnation: string },
 ): void {
   if (arrival === undefined) return;
   const links = paths.get(fromId) ?? new Map<number, Path>();

@@ -137,19 +137,19 @@ export function whyNotWithDevice(
  * A node has noticed it if it has been apart for long enough from one of `unbrokenIds`, which have had quorum all the time.
  * Otherwise this partition has to hold quorum for so long. That may take longer than the leases last: a node that comes back
  * has no view yet, and grants none.
- * @param inReach the nodes that are in the view
+ * @param reachableIds the nodes that are in the view
  */
 export function deviceWait(
   hold: QuorumHold,
   electorate: Electorate,
-  inReach: readonly number[],
+  reachableIds: readonly number[],
   unbrokenIds: readonly number[],
   context: ViewContext,
 ): string | null {
   const neededMs = noticeMs(electorate, context);
   const reports = unbrokenIds.flatMap((nodeId) => context.participants.get(nodeId)?.heartbeat?.apart ?? []);
   const hasNoticed = (nodeId: number): boolean =>
-    inReach.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
+    reachableIds.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
   if (hold.sinceMs !== null && votersOf(electorate).every(({ nodeId }) => hasNoticed(nodeId))) return null;
   const remainingMs = neededMs - heldMs(hold, context.nowMs);
   return remainingMs > 0

@@ -24,7 +24,7 @@ import { strays } from './report.js';
 import { rightsOf } from './standing.js';
 
 /** The value of `duplicate` in the detail of a notice. Alerts follow these. */
-export type DuplicateNews = 'found' | 'proved' | 'stopped' | 'gone' | 'assigned';
+export type DuplicateUpdate = 'found' | 'proved' | 'stopped' | 'gone' | 'assigned';
 
 /** The newest report of another member of this node's view, sent in that view. */
 export interface PeerReport {
@@ -291,7 +291,7 @@ export function afterDuplicateStop(
   notice(effects, 'service', 'error', text, { sid });
 }
 
-function forget(lrm: Lrm, sid: string, news: DuplicateNews, effects: Effect[]): void {
+function forget(lrm: Lrm, sid: string, news: DuplicateUpdate, effects: Effect[]): void {
   const stray = lrm.duplicates.strays.get(sid);
   lrm.duplicates.strays.delete(sid);
   if (stray?.isReported !== true) return;
@@ -299,9 +299,9 @@ function forget(lrm: Lrm, sid: string, news: DuplicateNews, effects: Effect[]): 
   tell(lrm, sid, news, effects);
 }
 
-function tell({ state }: Lrm, sid: string, duplicate: DuplicateNews, effects: Effect[]): void {
+function tell({ state }: Lrm, sid: string, duplicate: DuplicateUpdate, effects: Effect[]): void {
   const owner = state?.nodes[state.services[sid]?.nodeId ?? 0]?.name ?? 'another node';
-  const texts: Readonly<Record<DuplicateNews, string>> = {
+  const texts: Readonly<Record<DuplicateUpdate, string>> = {
     found: `${sid} runs on this node, but is assigned to ${owner}: it is stopped here if ${owner} confirms that it runs there too`,
     proved: `${sid} runs both on ${owner} and on this node: stopping the copy on this node`,
     stopped: `the second copy of ${sid} on this node was stopped: check its data`,

@@ -52,7 +52,7 @@ export interface Lrm {
    */
   readonly off: Set<string>;
   /** The last time that this node looked at one of them. */
-  lookedAtOffMs: number;
+  probedStoppedMs: number;
   readonly duplicates: DuplicateMemory;
   /** The report to the leader as one string, or null if it may have changed since. See `revisionOf`. */
   answers: string | null;
@@ -86,7 +86,7 @@ export interface LocalService {
   /** The progress of the migration under way, for people; null if it is unknown. */
   progress: string | null;
   /** The result of the operation under way will be out of date, so the service has to be monitored again after it. */
-  lookAgain: boolean;
+  pollAgain: boolean;
   /** The request of the manager to which `attempts`, `failure`, `done` and `giveUpMs` belong. */
   uid: number;
   /** Attempts to start it for this request. */
@@ -122,9 +122,9 @@ export interface LocalService {
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
   hasVanished: boolean;
   /** Whether a storage error had paused it when this agent migrated it away; null if this agent has not. */
-  hasLeftHalted: boolean | null;
+  hasLeftPaused: boolean | null;
   /** It arrives here by a move, and its old node has reported that a storage error paused it. See also `isToResume` in the log. */
-  arrivesHalted: boolean;
+  arrivesPaused: boolean;
   /** It was to be killed because its storage hung, and was not, because that answers again. */
   isSpared: boolean;
   /** The time at which this node stops waiting for the target of a move; 0 if it does not wait yet. */
@@ -193,7 +193,7 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     unknown: new Set(),
     present: new Set(),
     off: new Set(),
-    lookedAtOffMs: 0,
+    probedStoppedMs: 0,
     duplicates: newDuplicateMemory(),
     answers: null,
     revision: 1,
@@ -355,12 +355,12 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
     addLocalService(lrm, service);
     return;
   }
-  if (!isArriving(lrm, service)) known.arrivesHalted = false;
+  if (!isArriving(lrm, service)) known.arrivesPaused = false;
   if (!isMine(lrm, service)) forgetRun(known);
   if (known.service === service) return;
   if (!sameResource(known.service, service)) {
     if (known.operationId === null) addLocalService(lrm, service);
-    else lookAgain(lrm, known);
+    else pollAgain(lrm, known);
     return;
   }
   const before = known.service;
@@ -374,7 +374,7 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   // Another node has it now, so this one will not stop it. Without another look, it would never count as stopped here.
   const isLeftOpen = known.condition === 'broken' && !isMine(lrm, service);
   // Somebody may have started it by hand since the last look, or moved it to another node.
-  if (moves || isLeftOpen || service.state === 'request_start' || isDueToResume(lrm, service)) lookAgain(lrm, known);
+  if (moves || isLeftOpen || service.state === 'request_start' || isDueToResume(lrm, service)) pollAgain(lrm, known);
   // It may have arrived since this node has seen it stopped.
   if (moves && known.lastKnown === 'stopped') known.lastKnown = null;
 }
@@ -390,28 +390,28 @@ export function isDueToResume(lrm: Lrm, service: ServiceRecord): boolean {
 }
 
 /** The service will arrive here paused, because of an error of its storage elsewhere. */
-export function noteHalted({ services }: Lrm, { sid }: ServiceRecord): void {
+export function notePausedOnError({ services }: Lrm, { sid }: ServiceRecord): void {
   const local = services.get(sid);
-  if (local !== undefined) local.arrivesHalted = true;
+  if (local !== undefined) local.arrivesPaused = true;
 }
 
 /** Monitors the service again, after the operation under way if there is one. */
-export function lookAgain(lrm: Lrm, local: LocalService): void {
+export function pollAgain(lrm: Lrm, local: LocalService): void {
   local.condition = 'unknown';
-  local.lookAgain = local.operationId !== null;
+  local.pollAgain = local.operationId !== null;
   noteCondition(lrm, local);
 }
 
 /** Looks again for all that was seen to be stopped here. Somebody may have started it by hand since. */
-export function lookForAll(lrm: Lrm): void {
-  for (const local of lrm.services.values()) if (local.condition === 'stopped') lookAgain(lrm, local);
+export function probeAll(lrm: Lrm): void {
+  for (const local of lrm.services.values()) if (local.condition === 'stopped') pollAgain(lrm, local);
   noteChange(lrm);
 }
 
 /** Probes the resources of the other nodes again. */
-export function lookForForeign(lrm: Lrm): void {
+export function probeForeign(lrm: Lrm): void {
   for (const local of lrm.services.values()) {
-    if (local.condition === 'stopped' && !isMine(lrm, local.service)) lookAgain(lrm, local);
+    if (local.condition === 'stopped' && !isMine(lrm, local.service)) pollAgain(lrm, local);
   }
   noteChange(lrm);
 }
@@ -432,7 +432,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     lastKnown: null,
     operationId: null,
     progress: null,
-    lookAgain: false,
+    pollAgain: false,
     uid: service.uid,
     attempts: 0,
     restarts: 0,
@@ -451,8 +451,8 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isUnable: false,
     done: false,
     hasVanished: false,
-    hasLeftHalted: null,
-    arrivesHalted: false,
+    hasLeftPaused: null,
+    arrivesPaused: false,
     isSpared: false,
     giveUpMs: 0,
     heldUpSinceMs: null,
@@ -498,7 +498,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.failure = null;
   local.isUnable = false;
   local.done = false;
-  local.hasLeftHalted = null;
+  local.hasLeftPaused = null;
   local.isSpared = false;
   local.retryMs = 0;
   local.giveUpMs = 0;

@@ -19,11 +19,11 @@ import {
   isSettled,
   type LocalService,
   type Lrm,
-  lookAgain,
   mayBeHere,
   noteChange,
   noteCondition,
   noteRoutine,
+  pollAgain,
 } from './lrm.js';
 
 export type { OperationOutcome, Outcome };
@@ -97,12 +97,12 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
     else afterMigrate(local, service, outcome, nowMs, effects);
   }
   if (local.condition !== 'unknown') local.lastKnown = local.condition;
-  if (local.lookAgain) {
+  if (local.pollAgain) {
     local.condition = 'unknown';
     // It may have arrived or been started since the operation began.
     if (local.lastKnown === 'stopped') local.lastKnown = null;
   }
-  local.lookAgain = false;
+  local.pollAgain = false;
   noteCondition(lrm, local);
   // The service has changed during the operation. This makes `follow` adopt the change.
   if (service === undefined || service !== since) lrm.index = -1;
@@ -118,7 +118,7 @@ export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   if (local === undefined) return;
   if (isIncoming(lrm, local.service)) {
     // It may have arrived, and its old node may not know where it went.
-    lookAgain(lrm, local);
+    pollAgain(lrm, local);
     local.retryMs = 0;
     noteChange(lrm);
     return;
@@ -157,8 +157,10 @@ function saysNothing(lrm: Lrm, local: LocalService, operation: Operation, { outc
   // A move that could not begin has failed: the manager may choose another node.
   if (outcome === 'unclear') return operation !== 'migrate';
   if (outcome !== 'unable' || operation === 'start' || operation === 'migrate') return false;
-  const isFirstLook = operation === 'monitor' && local.condition === 'unknown';
-  return !isFirstLook || local.lastKnown === 'running' || local.lastKnown === 'broken' || mayBeHere(lrm, local.service);
+  const isFirstProbe = operation === 'monitor' && local.condition === 'unknown';
+  return (
+    !isFirstProbe || local.lastKnown === 'running' || local.lastKnown === 'broken' || mayBeHere(lrm, local.service)
+  );
 }
 
 /** Everything stays as it is, and the operation is tried again. What the manager waits for fails if that takes too long. */
@@ -362,7 +364,7 @@ function afterMigrate(
   if (service?.uid === local.uid) local.done = true;
   if (outcome.outcome === 'stopped') {
     local.condition = 'stopped';
-    local.hasLeftHalted = outcome.isHalted === true;
+    local.hasLeftPaused = outcome.isHalted === true;
     notice(effects, 'service', 'info', `${local.sid} has moved to another node`, { sid: local.sid });
     return;
   }

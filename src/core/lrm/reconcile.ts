@@ -35,7 +35,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   const { state, idle } = lrm;
   const { standing } = permission;
   if (state === null || (idle?.standing === standing && nowMs < idle.untilMs)) return;
-  const isCutOff = standing === 'isolated';
+  const isIsolated = standing === 'isolated';
   let untilMs = Number.POSITIVE_INFINITY;
   const due: DueOperation[] = [];
   let isAnyHeld = false;
@@ -46,14 +46,15 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (local.operationId !== null) {
       // Only a migration is cancelled, never the stop that follows it.
       if (lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
-      if (!isCalledBack(service) && !isCutOff && !local.isOutOfTime && failedRequirement(lrm, service) === null) return;
+      if (!isCalledBack(service) && !isIsolated && !local.isOutOfTime && failedRequirement(lrm, service) === null)
+        return;
       effects.push({ type: 'cancel', operationId: local.operationId });
       untilMs = nowMs;
       return;
     }
     const operation = nextOperation(lrm, local, service, permission, nowMs);
     if (isHeld(lrm, local, service, operation, permission, nowMs)) isAnyHeld = true;
-    else if (operation === null) untilMs = Math.min(untilMs, nextLookMs(local, service, isCutOff, nowMs));
+    else if (operation === null) untilMs = Math.min(untilMs, nextCheckMs(local, service, isIsolated, nowMs));
     else {
       due.push({ local, service, operation });
       return;
@@ -61,13 +62,13 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     local.queuedSinceMs = null;
   };
   for (const sid of lrm.timed) untilMs = Math.min(untilMs, followClocks(lrm, sid, permission, nowMs));
-  if (isCutOff) for (const sid of lrm.services.keys()) look(sid);
+  if (isIsolated) for (const sid of lrm.services.keys()) look(sid);
   else {
     for (const { sid } of lrm.mine) look(sid);
     for (const { sid } of lrm.incoming) look(sid);
     for (const sid of lrm.unknown) if (isForeign(lrm, state.services[sid])) look(sid);
   }
-  const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isCutOff, nowMs);
+  const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isIsolated, nowMs);
   for (const { local, service, operation } of admitted) {
     if (operation === 'migrate') {
       local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
@@ -78,7 +79,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     begin(lrm, local, service, operation, effects, stopLimitMs(permission, local.sid, nowMs));
   }
   lrm.overdue = overdue;
-  untilMs = Math.min(untilMs, nextMs, lookAtOff(lrm, state, nowMs, effects));
+  untilMs = Math.min(untilMs, nextMs, probeStopped(lrm, state, nowMs, effects));
   // The wait for another node also ends when that leaves the view, or takes too long.
   if (isAnyHeld) untilMs = Math.min(untilMs, nowMs + heldGapMs);
   lrm.idle = { standing, untilMs, isHeldBack: isAnyHeld || admitted.length < due.length };
@@ -116,14 +117,14 @@ function stopLimitMs({ forcedStopMs }: Permission, sid: string, nowMs: number): 
 }
 
 /** Begins a look at the stopped service that is due for one, and returns when the next one is due. */
-function lookAtOff(lrm: Lrm, { services }: ClusterState, nowMs: number, effects: Effect[]): number {
+function probeStopped(lrm: Lrm, { services }: ClusterState, nowMs: number, effects: Effect[]): number {
   const [sid] = lrm.off;
   const local = sid === undefined ? undefined : lrm.services.get(sid);
   const service = sid === undefined ? undefined : services[sid];
   if (sid === undefined || local === undefined || service === undefined) return Number.POSITIVE_INFINITY;
-  const dueMs = Math.max(lrm.lookedAtOffMs + offGapMs, local.lookedMs + offIntervalMs);
+  const dueMs = Math.max(lrm.probedStoppedMs + offGapMs, local.lookedMs + offIntervalMs);
   if (nowMs < dueMs) return dueMs;
-  lrm.lookedAtOffMs = nowMs;
+  lrm.probedStoppedMs = nowMs;
   // It goes to the end of the queue.
   lrm.off.delete(sid);
   lrm.off.add(sid);
@@ -132,9 +133,9 @@ function lookAtOff(lrm: Lrm, { services }: ClusterState, nowMs: number, effects:
 }
 
 /** Returns when a service for which nothing is due now has to be looked at again, if nothing changes until then. */
-function nextLookMs(local: LocalService, service: ServiceRecord, isCutOff: boolean, nowMs: number): number {
+function nextCheckMs(local: LocalService, service: ServiceRecord, isIsolated: boolean, nowMs: number): number {
   if (nowMs < local.retryMs) return local.retryMs;
-  if (isCutOff) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
+  if (isIsolated) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
   // The target of a move says in its heartbeats when it is ready.
   if (service.state === 'migrate') return nowMs;
   const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
@@ -265,7 +266,7 @@ export function begin(
   const ownMs = timeoutOf(service, operation);
   const timeoutMs = operation === 'stop' && limitMs !== null ? Math.min(ownMs ?? limitMs, limitMs) : ownMs;
   const targetId = operation === 'migrate' ? service.targetId : null;
-  const isToResume = local.arrivesHalted || isDueToResume(lrm, service);
+  const isToResume = local.arrivesPaused || isDueToResume(lrm, service);
   effects.push({ type: 'operate', operationId, operation, service, timeoutMs, targetId, isToResume });
 }
 

@@ -76,8 +76,8 @@ export function lookedThroughOf({ state, unknown, newestStartIndex }: Lrm): numb
 }
 
 /** Returns the looks that are not finished; null if there are none, or too many for a heartbeat. */
-export function lookingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Looking | null {
-  if (unknown.size === 0 || unknown.size > limits.looksListed) return null;
+export function probingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Looking | null {
+  if (unknown.size === 0 || unknown.size > limits.probesListed) return null;
   return { sids: [...unknown], addedIndex: newestIndex, startIndex: newestStartIndex };
 }
 
@@ -151,8 +151,8 @@ function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult
   const result = { sid: local.sid, uid: local.uid, outcome, detail: local.failure ?? local.progress ?? local.detail };
   if ((outcome === 'left' || outcome === 'stopped') && local.hasVanished) return { ...result, hasVanished: true };
   if (outcome === 'ready' && local.condition === 'running') return { ...result, hasArrived: true };
-  if (outcome === 'left' && local.hasLeftHalted !== null) {
-    return { ...result, isWitnessed: true, ...(local.hasLeftHalted && { isHalted: true }) };
+  if (outcome === 'left' && local.hasLeftPaused !== null) {
+    return { ...result, isWitnessed: true, ...(local.hasLeftPaused && { isHalted: true }) };
   }
   return local.isUnable ? { ...result, permanent: true } : result;
 }

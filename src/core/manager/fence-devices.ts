@@ -25,7 +25,7 @@ export type Presence = 'silent' | 'heard' | 'settled';
 /** @param isHolder the node may still run a service */
 export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerInput): Presence {
   const { nodeId, bootId } = node;
-  const { state, members, newcomers, unheard, silences, shotSilenceMs } = input;
+  const { state, members, newcomers, unheard, silences, fenceSilenceMs } = input;
   if (members.has(nodeId) || newcomers.has(nodeId) || unheard.has(nodeId) || node.state === 'online') return 'settled';
   // An operator has stopped its agent, so that its services go on without it.
   if (node.isEnded === true || !isHolder || provedDead(state, nodeId, bootId) || state.disarm?.phase === 'disarmed')
@@ -36,7 +36,7 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
   const isSilent = reports.every(
     ({ ageMs = 0, silenceMs, unheardMs = 0 }) =>
       // A leader that has just lost the others does not know what they hear now.
-      ageMs < freshMs && silenceMs >= shotSilenceMs && unheardMs >= shotSilenceMs,
+      ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= fenceSilenceMs,
   );
   return isSilent ? 'silent' : 'heard';
 }
@@ -46,7 +46,7 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
  * itself, and the shot would hit its next boot. A view that needs a quorum device begins only after that, so there a shot is
  * allowed for as long as it can shorten the wait.
  */
-export function shotLimitMs(node: NodeRecord, input: ManagerInput): number | null {
+export function powerFencingLimitMs(node: NodeRecord, input: ManagerInput): number | null {
   const { state, electorate, members, silences, leaseMs } = input;
   const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;

@@ -11,7 +11,7 @@ import { selectNode } from '../placement/placement.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
-import { leaveUselessNodes } from './health/evacuation.js';
+import { evacuateDegradedNodes } from './health/evacuation.js';
 import { bookRoom } from './memory/bookings.js';
 import { limitsMemory } from './memory/limit.js';
 import { shedLoad } from './memory/shedding.js';
@@ -42,7 +42,7 @@ export function decide(input: ManagerInput): Command[] {
   const disarming = decideDisarm(first);
   if (disarming !== null) return disarming.slice(0, commandsPerRound);
   const round = decideServices(first);
-  leaveUselessNodes(round);
+  evacuateDegradedNodes(round);
   if (round.commands.length === 0) shedLoad(round);
   if (round.commands.length === 0) balance(round);
   noteStableNodes(round);

@@ -23,7 +23,7 @@ import {
   provedDead,
 } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
-import { presenceOf, shotLimitMs } from './fence-devices.js';
+import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './round.js';
 
 /** A node that has been taken out of corosync's node list is remembered for this long, as in Proxmox VE. */
@@ -88,14 +88,14 @@ function coversAll(
 /** True if the node runs nothing without its watchdog any more, and knows that the cluster is armed. */
 function isProtectedAgain(known: NodeRecord, { lrm, commitIndex }: Heartbeat, { state }: ManagerInput): boolean {
   if (!known.unprotected || lrm.exposed || state.disarm !== null || commitIndex < state.armedIndex) return false;
-  return lrm.mode !== 'disarm' && (lrm.active || (lrm.empty && hasLookedForAll(state, commitIndex)));
+  return lrm.mode !== 'disarm' && (lrm.active || (lrm.empty && hasProbedAll(state, commitIndex)));
 }
 
 /**
  * True if the node has looked for every service that the disarm left alone. Until then it reports that it is empty even
  * if it runs one of them.
  */
-function hasLookedForAll({ services }: ManagerInput['state'], commitIndex: number): boolean {
+function hasProbedAll({ services }: ManagerInput['state'], commitIndex: number): boolean {
   return Object.values(services).every(
     ({ requested, state, addedIndex }) => requested === 'ignored' || (state !== 'ignored' && addedIndex <= commitIndex),
   );
@@ -146,8 +146,8 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (withdrawal?.bootId === bootId && coversAll(withdrawal, nodeId, input)) {
     return { type: 'node-released', nodeId, bootId };
   }
-  const mayBeShot = node.power === undefined && shotLimitMs(node, input) !== null;
-  if (mayBeShot && presenceOf(node, isHolder, input) === 'silent')
+  const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
+  if (mayBePowerFenced && presenceOf(node, isHolder, input) === 'silent')
     return { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel: null };
   // It had no armed watchdog when it was lost, so nothing resets it. It has to come back, or the operator confirms that
   // it is off.

@@ -21,8 +21,8 @@ import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
-import { supplyBars, supplyDoubts } from './health/bars.js';
-import type { SupplyTrouble } from './health/faults.js';
+import { healthBars, healthDoubts } from './health/bars.js';
+import type { HealthFault } from './health/faults.js';
 import { bytesPerMiB, memoryLimits } from './memory/limit.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
@@ -57,7 +57,7 @@ export interface ManagerInput {
   readonly inRing: readonly number[];
   readonly witnessIds: readonly number[];
   /** A node that nobody has heard for this long may be switched off. */
-  readonly shotSilenceMs: number;
+  readonly fenceSilenceMs: number;
   readonly nowMs: number;
   readonly memory: ManagerMemory;
 }
@@ -80,9 +80,9 @@ export interface ManagerMemory {
   /** Since when another node can use what a node cannot, by both nodes and what the one lacks. */
   readonly lacksSinceMs: Map<string, number>;
   /** The faults of the last round, by node and name, and those that have just ended, with the time when that was noticed. */
-  readonly recentFaults: Map<string, { readonly fault: SupplyTrouble; endedMs: number | null }>;
+  readonly recentFaults: Map<string, { readonly fault: HealthFault; endedMs: number | null }>;
   /** Like `since`, for services that have left a useless node. It outlasts the view, or each reboot would prolong their hour. */
-  readonly rescuedSince: Sightings;
+  readonly evacuatedSince: Sightings;
   /** The same for services in error, whose pause a new view must not prolong beyond the longest one. */
   readonly failedSince: Sightings;
   /** Since when each member has had no load report. */
@@ -90,7 +90,7 @@ export interface ManagerMemory {
   /** When each node with crashes was first seen in its present boot. It outlasts the view. */
   readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
   /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
-  triedRescues: number;
+  triedEvacuations: number;
 }
 
 type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
@@ -104,11 +104,11 @@ export function newManagerMemory(): ManagerMemory {
     goneSinceMs: new Map(),
     lacksSinceMs: new Map(),
     recentFaults: new Map(),
-    rescuedSince: new Map(),
+    evacuatedSince: new Map(),
     failedSince: new Map(),
     unmeasuredSinceMs: new Map(),
     upSince: new Map(),
-    triedRescues: 0,
+    triedEvacuations: 0,
   };
 }
 
@@ -375,8 +375,8 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[],
   const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
   const memoryLimitOf = memoryLimits(input, services);
-  const bars = supplyBars(loads, input.state, input.rules);
-  const doubtAbout = supplyDoubts(loads, input.state, input.rules, input.members);
+  const bars = healthBars(loads, input.state, input.rules);
+  const doubtAbout = healthDoubts(loads, input.state, input.rules, input.members);
   // A VM that has lost its storage or network is no better off where it is.
   const isOnDegradedNode = (sid: string): boolean =>
     bars.get(input.state.services[sid]?.nodeId ?? 0)?.lacking.has(sid) === true;
@@ -422,7 +422,7 @@ export function hasJustLeft({ rescue }: ServiceRecord): boolean {
 }
 
 /** Keeps that hour running through the next change of state, which would otherwise end it. */
-export function rescueOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
+export function evacuationOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
   return rescue === undefined ? {} : { rescue };
 }
 
@@ -495,7 +495,7 @@ function answerOf(round: Round, { sid, uid }: ServiceRecord, nodeId: number | nu
 }
 
 /** True if the service may have been left running, unmanaged, on a node that is out of reach now. */
-export function mayRunOutOfReach({ nodeId, bootId }: ServiceRecord, { input }: Round): boolean {
+export function mayRunUnreachable({ nodeId, bootId }: ServiceRecord, { input }: Round): boolean {
   return nodeId !== null && !input.members.has(nodeId) && !unmanagedIsGone(input.state, nodeId, bootId);
 }
 
@@ -548,7 +548,7 @@ export function transition(
  * again, only the nodes in reach would be asked whether it runs.
  */
 export function forget(service: ServiceRecord, round: Round): Command | null {
-  if (mayRunOutOfReach(service, round)) return null;
+  if (mayRunUnreachable(service, round)) return null;
   return { type: 'service-forget', sid: service.sid, expectUid: service.uid };
 }
 

@@ -9,7 +9,7 @@ import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
-import { follow, lookForForeign, noteHalted, type Permission } from '../lrm/lrm.js';
+import { follow, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { notice } from '../protocol/effects.js';
@@ -21,7 +21,7 @@ import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
 import { stalledAfterMs } from './progress.js';
 import { prepareEnd } from './shutdown/agent-end.js';
-import { hasLooked, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
+import { hasProbed, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 
 /** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
@@ -98,7 +98,7 @@ export function act(turn: Turn): void {
       leaseDeadlineMs: cluster.lease.deadlineMs,
       needed: needsProtection(lrm) && !hasWithdrawn,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,
-      certain: caughtUp && turn.quorate && hasLooked(node, cluster),
+      certain: caughtUp && turn.quorate && hasProbed(node, cluster),
       disarmed: node.log.committed.disarm?.phase === 'disarmed',
       nowMs,
     };
@@ -118,7 +118,7 @@ export function act(turn: Turn): void {
       managesWorkloads(state),
     isDraining: isLeaving(node) || state.nodes[cluster.selfId]?.maintenance === true,
   };
-  for (const service of lrm.incoming) if (isHalted(cluster, service)) noteHalted(lrm, service);
+  for (const service of lrm.incoming) if (isHalted(cluster, service)) notePausedOnError(lrm, service);
   hearOfDuplicates(lrm, duplicateReports(cluster), permission);
   reconcile(lrm, permission, nowMs, effects);
   handleDuplicates(lrm, permission, nowMs, effects);
@@ -134,7 +134,7 @@ function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
   if (cluster.replica.view === null) return;
   const acting: Acting = cluster.acting;
   // A node that is going down must not take back its word that it runs nothing.
-  if (nowMs - acting.inViewMs > absenceMs && node.shutdown === null) lookForForeign(cluster.lrm);
+  if (nowMs - acting.inViewMs > absenceMs && node.shutdown === null) probeForeign(cluster.lrm);
   acting.inViewMs = nowMs;
 }
 

@@ -16,8 +16,8 @@ import {
   down,
   duplicatesOf,
   lookedThroughOf,
-  lookingOf,
   probedThroughOf,
+  probingOf,
   remains,
   results,
   revisionOf,
@@ -97,10 +97,10 @@ function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sin
     const isJustDue = (dueSinceMs: number): boolean => dueSinceMs >= 0 && dueSinceMs < sinceMs;
     const silentMs = silenceTowards(cluster, nodeId, nowMs);
     const isTakeover = isJustDue(silentMs - neededSilenceMs(cluster.electorate, fenceBoundMs));
-    const isShot =
+    const isPowerFenced =
       node.log.committed.fenceDevices !== undefined &&
       isJustDue(Math.min(silentMs, unheardMs(node, cluster, nodeId, nowMs)) - requiredSilenceMs(node, cluster));
-    return (isTakeover || isShot) && isMissing(node, cluster, nodeId);
+    return (isTakeover || isPowerFenced) && isMissing(node, cluster, nodeId);
   });
 }
 
@@ -194,7 +194,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
   const left = remains(lrm);
   const hidden = unseen(lrm);
   const ended = down(lrm);
-  const looking = lookingOf(lrm);
+  const looking = probingOf(lrm);
   return {
     results: results(lrm, cluster.acting.standing),
     strays: strays(lrm),

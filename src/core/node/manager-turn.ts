@@ -124,7 +124,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     leaseMs: cluster.times.budget.leaseMs,
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
-    shotSilenceMs: requiredSilenceMs(node, cluster),
+    fenceSilenceMs: requiredSilenceMs(node, cluster),
     nowMs,
     memory,
   };

@@ -12,13 +12,13 @@ import {
   recentRestarts,
   restartTakesMs,
 } from '../links/aside.js';
-import { oddNodes } from '../links/exclusion.js';
+import { nodesToExclude } from '../links/exclusion.js';
 import { forcedStopLeadMs } from '../links/heartbeat-disk.js';
 import { largePacketProblems } from '../links/large-packets.js';
 import {
   badLinks,
   hear,
-  isCalledOdd,
+  isExcludedByOthers,
   type LinkReport,
   missingHere,
   type Pulse,
@@ -47,8 +47,8 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
   if (nowMs - links.sentMs < pulseMs) return null;
   const reports = linkReports(cluster, nowMs);
   const seq = sendPulses(node, cluster, reports, nowMs, effects);
-  tellBadLinks(cluster, reports, nowMs, effects);
-  tellLargePackets(cluster, reports, nowMs, effects);
+  logBadLinks(cluster, reports, nowMs, effects);
+  logLargePackets(cluster, reports, nowMs, effects);
   const command = considerRing(aside, situation(node, cluster, reports, nowMs));
   if (command === null) return seq;
   notice(effects, 'cluster', 'warn', sentences[command === 'stop' && aside.isRestart ? 'restart' : command]);
@@ -85,7 +85,7 @@ function situation(
     electorate,
     leaseLeftMs: lease.deadlineMs - nowMs,
     handOverMs: node.options.pulseDisk === null ? 0 : forcedStopLeadMs(lease.leaseMs),
-    isCalledOdd: isCalledOdd(cluster.links, nowMs),
+    isExcludedByOthers: isExcludedByOthers(cluster.links, nowMs),
     reports: cluster.connected || isHeld(lease, nowMs) ? reports : withoutUnlisted(cluster, reports),
     nowMs,
   };
@@ -151,7 +151,7 @@ function sendPulses(
   const told = reportsToSend(reports);
   for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
     const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
-    const isOdd = oddNodes(reports, electorate, toId).includes(toId);
+    const isOdd = nodesToExclude(reports, electorate, toId).includes(toId);
     effects.push({
       type: 'pulse',
       toId,
@@ -231,7 +231,7 @@ export function isBarred({ log, cluster }: LocalNode, nodeId: number, bootId: st
 const lastingMs = 8_000;
 
 /** Logs it once when links become bad, and once when all are good again. */
-function tellBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: number, effects: Effect[]): void {
+function logBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: number, effects: Effect[]): void {
   const { electorate } = cluster;
   const known: BadLinkWatch = cluster.badLinks;
   const links = badLinks(reports);
@@ -248,7 +248,7 @@ function tellBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowM
 }
 
 /** Logs it when links begin to lose large packets, and when all sizes pass again. */
-function tellLargePackets(
+function logLargePackets(
   { links, electorate }: ClusterPart,
   reports: readonly LinkReport[],
   nowMs: number,

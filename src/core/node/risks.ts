@@ -37,21 +37,21 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
   if (!isQuorate(membership)) return [];
   const stays = whyItStays(node, cluster);
   if (stays !== null) return [stays];
-  const inReach = votingNodes(node, cluster);
+  const reachableIds = votingNodes(node, cluster);
   if (electorate.isForced) return [forcedRisk(electorate)];
-  if (electorate.former) return changeRisks(electorate.former, inReach, configuration.deviceIsVoting === true);
+  if (electorate.former) return changeRisks(electorate.former, reachableIds, configuration.deviceIsVoting === true);
   const voters = electorate.nodes.filter(({ votes }) => votes > 0);
-  const present = voters.filter(({ nodeId }) => inReach.includes(nodeId));
+  const present = voters.filter(({ nodeId }) => reachableIds.includes(nodeId));
   const isDeviceGone = (electorate.deviceVotes ?? 0) > 0 && configuration.deviceIsVoting === false;
   const deviceVotes = isDeviceGone ? 0 : (electorate.deviceVotes ?? 0);
-  const spareVotes = votesOf(electorate, inReach) + deviceVotes - quorumVotes(electorate);
+  const spareVotes = votesOf(electorate, reachableIds) + deviceVotes - quorumVotes(electorate);
   const needed = present.filter(({ votes }) => votes > spareVotes);
   const device = problem(
     'the quorum device does not vote',
     'check corosync-qdevice on the nodes and corosync-qnetd on its host',
   );
   if (needed.length === 0 || voters.length < 2) return isDeviceGone ? [device] : [];
-  const absent = voters.filter(({ nodeId }) => !inReach.includes(nodeId)).map(({ name }) => name);
+  const absent = voters.filter(({ nodeId }) => !reachableIds.includes(nodeId)).map(({ name }) => name);
   const loss = needed.length === present.length ? 'any node' : needed.map(({ name }) => name).join(' or ');
   const remedy = isDeviceGone
     ? device.text
@@ -72,11 +72,11 @@ function forcedRisk({ nodes }: Electorate): Problem {
 }
 
 /** While the votes change, the nodes in reach also need a quorum of the former votes. */
-function changeRisks(former: Votes, inReach: readonly number[], deviceIsVoting: boolean): Problem[] {
+function changeRisks(former: Votes, reachableIds: readonly number[], deviceIsVoting: boolean): Problem[] {
   const deviceVotes = deviceIsVoting ? (former.deviceVotes ?? 0) : 0;
-  const spareVotes = votesOf(former, inReach) + deviceVotes - quorumVotes(former);
+  const spareVotes = votesOf(former, reachableIds) + deviceVotes - quorumVotes(former);
   const voters = former.nodes.filter(({ votes }) => votes > 0);
-  const absent = voters.filter(({ nodeId }) => !inReach.includes(nodeId)).map(({ name }) => name);
+  const absent = voters.filter(({ nodeId }) => !reachableIds.includes(nodeId)).map(({ name }) => name);
   if (spareVotes < 0) {
     return [
       problem(
@@ -85,7 +85,7 @@ function changeRisks(former: Votes, inReach: readonly number[], deviceIsVoting: 
       ),
     ];
   }
-  const needed = voters.filter(({ nodeId, votes }) => votes > spareVotes && inReach.includes(nodeId));
+  const needed = voters.filter(({ nodeId, votes }) => votes > spareVotes && reachableIds.includes(nodeId));
   if (needed.length === 0) return [];
   const names = list(needed.map(({ name }) => name));
   return [
@@ -174,7 +174,7 @@ export function riskOfMaintenance({ nodes, electorate }: ClusterState, nodeId: n
 const lastingMs = 120_000;
 
 /** Logs a risk that lasts, and at once what a shutdown waits for. */
-export function tellRisks({ node, cluster, nowMs, effects }: Turn): void {
+export function logRisks({ node, cluster, nowMs, effects }: Turn): void {
   const risks: RiskWatch = cluster.risks;
   const text = textsOf(risksOf(node, cluster)).join('; ');
   if (text !== risks.text) Object.assign(risks, { text, sinceMs: nowMs });

@@ -34,7 +34,7 @@ import { noteProgress, stallOf } from './progress.js';
 import { attendLinks, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
-import { tellRisks } from './risks.js';
+import { logRisks } from './risks.js';
 import { onEnd } from './shutdown/agent-end.js';
 import { resetIfUnstoppable } from './shutdown/self-reset.js';
 import { onShutdown } from './shutdown/shutdown.js';
@@ -82,7 +82,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   noteForce(node, cluster, now.bootMs);
   const turn = newTurn(node, cluster, now, effects);
   afterEvent(turn);
-  if (event.type === 'tick') tellRisks(turn);
+  if (event.type === 'tick') logRisks(turn);
   const isQuiet = event.type === 'tick' || event.type === 'outcome';
   if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = now.bootMs;
   return effects;

@@ -218,20 +218,20 @@ export interface NodeReport {
   /** The newest results of the checks of this node (agent/checks.ts), as far as they have found something. */
   readonly obstacles: readonly Obstacle[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
-  readonly incidents?: IncidentNews;
+  readonly incidents?: IncidentGossip;
   /** The fence devices that this node cannot use, each with the reason as a clause. For people only. Absent if there are none. */
   readonly fenceProblems?: readonly { readonly id: string; readonly problem: string }[];
   /** For people only (src/status/heartbeat-disk/report.ts). Older agents do not send it. */
   readonly storage?: StorageReport;
   /** Absent if the node watches nothing, and from older agents. */
-  readonly supplies?: SupplyReport;
+  readonly supplies?: HealthReport;
 }
 
 /** The storage and the networks that guests need, as their node sees them. */
-export interface SupplyReport {
-  readonly storage: readonly StorageSupply[];
+export interface HealthReport {
+  readonly storage: readonly StorageHealth[];
   /** Those with an uplink. */
-  readonly bridges: readonly BridgeSupply[];
+  readonly bridges: readonly BridgeHealth[];
   /** The resources here that an error of their storage has paused. They go on where it works. Absent if there are none. */
   readonly halted?: readonly string[];
   /** The resources here that are paused for another reason. A move leaves them paused. Absent if there are none. */
@@ -240,7 +240,7 @@ export interface SupplyReport {
   readonly isLooking?: true;
 }
 
-export interface StorageSupply {
+export interface StorageHealth {
   /** A mount point, a device, a volume group, a pool or an iSCSI target. */
   readonly place: string;
   /** For so many seconds, it has not answered; 0 if it does. */
@@ -257,7 +257,7 @@ export interface StorageSupply {
   readonly isRead?: true;
 }
 
-export interface BridgeSupply {
+export interface BridgeHealth {
   /** A bridge, `BRIDGE:VLAN`, or the NIC below a macvtap device. */
   readonly bridge: string;
   /** For so many seconds, none of its uplinks has had a carrier; 0 if one has. */
@@ -268,7 +268,7 @@ export interface BridgeSupply {
   readonly isCarrierOnly?: true;
   /** Its link has just come up, and spanning tree may be the cause of the silence. Absent if not. */
   readonly isSettling?: true;
-  /** As with `StorageSupply`, and so are the next ones. */
+  /** As with `StorageHealth`, and so are the next ones. */
   readonly sids: readonly string[];
   readonly isSuspect?: true;
   readonly isUnused?: true;
@@ -277,12 +277,12 @@ export interface BridgeSupply {
 /** The storage that a node may share with the others. The core passes it on and does not read it. */
 export interface StorageReport {
   /** Null if its configuration names no pulse disk. */
-  readonly pulseDisk: PulseDiskReport | null;
+  readonly pulseDisk: HeartbeatDiskReport | null;
   readonly shared: readonly SharedStorage[];
 }
 
 /** The part of `DiskCondition` (src/ports/heartbeat-disk.ts) that people compare. */
-export interface PulseDiskReport {
+export interface HeartbeatDiskReport {
   readonly path: string;
   readonly id: string | null;
   readonly tookMs: number | null;
@@ -304,7 +304,7 @@ export interface SharedStorage {
 }
 
 /** The incidents that a node knows. The core passes them on and does not read them. */
-export interface IncidentNews {
+export interface IncidentGossip {
   /** Two nodes with the same digest know the same. */
   readonly digest: string;
   /** Some of the records, for those who lack them. */

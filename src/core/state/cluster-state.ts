@@ -463,7 +463,7 @@ export const limits = {
   /** Per node. A reset takes minutes, so a day does not have many more. */
   selfResetsKept: 64,
   /** Looks under way that a node lists by name. With more, the manager waits for all. */
-  looksListed: 64,
+  probesListed: 64,
   /** A machine with two power supplies and a BMC has three. */
   fenceDevices: 1_024,
   fenceLevel: 9,

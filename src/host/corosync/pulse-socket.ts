@@ -13,7 +13,7 @@ import { decodeProbe, decodePulse, encodeProbe, encodePulse, pulseKey } from '..
 import { secretOf } from './secret.js';
 
 /** After this time, the key is read again, and links that could not be used are tried again. */
-const defaultLookMs = 10_000;
+const defaultPollMs = 10_000;
 
 export interface PulseSocketOptions {
   readonly port: number;
@@ -107,7 +107,7 @@ export class PulseSocket implements Pulses {
       const problems = await this.#update(this.#configuration);
       if (this.#closed) return;
       this.#tell(problems.length === 0 ? null : problems.join('; '));
-      this.#timer = setTimeout(() => this.#look(), this.#options.lookMs ?? defaultLookMs).unref();
+      this.#timer = setTimeout(() => this.#look(), this.#options.lookMs ?? defaultPollMs).unref();
     });
   }
 

@@ -3,20 +3,20 @@
  * goes on running.
  */
 
-import type { Judgement, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
+import type { DriverOutcome, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
 
-export const running: Judgement = { outcome: 'running', detail: 'it runs' };
+export const running: DriverOutcome = { outcome: 'running', detail: 'it runs' };
 
 /** The caller has seen that nothing of the resource runs here. `detail` says by what. */
-export function stopped(detail: string): Judgement {
+export function stopped(detail: string): DriverOutcome {
   return { outcome: 'stopped', detail };
 }
 
-export function unclear(detail: string): Judgement {
+export function unclear(detail: string): DriverOutcome {
   return { outcome: 'unclear', detail };
 }
 
-export function unable(detail: string): Judgement {
+export function unable(detail: string): DriverOutcome {
   return { outcome: 'unable', detail };
 }
 
@@ -24,8 +24,8 @@ export function unable(detail: string): Judgement {
 export async function carryOut(
   operation: ResourceOperation | 'migrate',
   sid: string,
-  work: () => Promise<Judgement>,
-  failure: (error: unknown) => Judgement,
+  work: () => Promise<DriverOutcome>,
+  failure: (error: unknown) => DriverOutcome,
 ): Promise<OperationResult> {
   const startMs = performance.now();
   const result = await work().catch((error: unknown) => afterError(operation, failure(error)));
@@ -40,7 +40,7 @@ export async function carryOut(
  * A look that has failed changes nothing, and a stop can be repeated. But a start or a move that was interrupted may have
  * begun, so the resource may run in part.
  */
-function afterError(operation: ResourceOperation | 'migrate', judged: Judgement): Judgement {
+function afterError(operation: ResourceOperation | 'migrate', judged: DriverOutcome): DriverOutcome {
   if (operation === 'monitor' && judged.outcome === 'error') return unclear(judged.detail);
   const mayHaveBegun = (operation === 'start' || operation === 'migrate') && judged.outcome === 'unclear';
   return mayHaveBegun ? { outcome: 'error', detail: judged.detail } : judged;

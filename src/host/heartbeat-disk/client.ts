@@ -38,7 +38,7 @@ export interface DiskAnswers {
 }
 
 /** Connects again until it is closed. */
-export class PulseDiskClient {
+export class HeartbeatDiskClient {
   readonly #socketPath: string;
   readonly #request: DiskRequest;
   readonly #answers: DiskAnswers;

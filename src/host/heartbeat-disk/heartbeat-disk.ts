@@ -4,13 +4,13 @@ import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
 import type { Clock } from '../../ports/clock.js';
 import type { ClusterConfiguration } from '../../ports/cluster.js';
-import type { DiskCondition, PulseDisk } from '../../ports/heartbeat-disk.js';
+import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
 import { decodeDiskPulse, encodeDiskPulse, highestSlot } from '../../wire/disk-pulse.js';
 import { pulseKey } from '../../wire/pulse.js';
 import { secretOf } from '../corosync/secret.js';
 import { saveLastView } from '../store/last-view.js';
-import { PulseDiskClient } from './client.js';
-import { pulseDiskProblem } from './problems.js';
+import { HeartbeatDiskClient } from './client.js';
+import { heartbeatDiskProblem } from './problems.js';
 
 /** After this time, the key is read again. */
 const lookMs = 10_000;
@@ -24,7 +24,7 @@ const overwrites = { count: 3, withinMs: 30_000 } as const;
 
 const noSecret = new Error('corosync does not tell its key: update corosync to version 3');
 
-export interface PulseDiskOptions {
+export interface HeartbeatDiskOptions {
   /** A device, a file, or a directory. */
   readonly path: string;
   /** The Unix socket of holdfast-disk. */
@@ -34,14 +34,14 @@ export interface PulseDiskOptions {
   readonly log: { error(fields: object, message: string): void };
 }
 
-export class HostPulseDisk implements PulseDisk {
-  readonly #options: PulseDiskOptions;
+export class HostHeartbeatDisk implements HeartbeatDisk {
+  readonly #options: HeartbeatDiskOptions;
   #handler: (fromId: number, pulse: DiskPulse) => void = () => undefined;
   /** Null before the first one, and after the end. */
   #configuration: ClusterConfiguration | null = null;
   #configured = '';
   #key: Buffer | null = null;
-  #client: PulseDiskClient | null = null;
+  #client: HeartbeatDiskClient | null = null;
   #timer: NodeJS.Timeout | undefined;
   /** The last content of each slot that the handler got, because a new connection tells all of them again. */
   readonly #heard = new Map<number, Buffer>();
@@ -53,7 +53,7 @@ export class HostPulseDisk implements PulseDisk {
   #view: LastView | null = null;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(options: PulseDiskOptions) {
+  constructor(options: HeartbeatDiskOptions) {
     this.#options = options;
     this.#condition = { path: options.path, id: null, tookMs: null, answeredMs: null, problem: null };
   }
@@ -108,7 +108,7 @@ export class HostPulseDisk implements PulseDisk {
     // Writing continues: if both clusters stopped, each would find the disk free again.
     const isShared =
       this.#overwrittenMs.filter((atMs) => nowMs - atMs < overwrites.withinMs).length >= overwrites.count;
-    return this.#condition.problem ?? (isShared ? pulseDiskProblem(this.#options.path, 'overwritten') : null);
+    return this.#condition.problem ?? (isShared ? heartbeatDiskProblem(this.#options.path, 'overwritten') : null);
   }
 
   /** Reads the key, now and from time to time, and connects as soon as there is one. */
@@ -131,12 +131,12 @@ export class HostPulseDisk implements PulseDisk {
     this.#timer = setTimeout(() => this.#look(configuration), lookMs).unref();
   }
 
-  #connect({ localNodeId, clusterName, nodes }: ClusterConfiguration): PulseDiskClient {
+  #connect({ localNodeId, clusterName, nodes }: ClusterConfiguration): HeartbeatDiskClient {
     const { path, socket } = this.#options;
     const ids = [localNodeId, ...nodes.map(({ nodeId }) => nodeId)].filter((nodeId) => nodeId <= highestSlot);
     const request = { path, clusterName, slot: localNodeId, slots: Math.max(...ids) + 1 };
     this.#tell({ problem: null });
-    return new PulseDiskClient(socket, request, {
+    return new HeartbeatDiskClient(socket, request, {
       onSlot: (slot, content) => this.#receive(slot, content),
       onOverwritten: () => {
         this.#overwrittenMs = [...this.#overwrittenMs, this.#options.clock.bootMs()].slice(-overwrites.count);
@@ -145,7 +145,7 @@ export class HostPulseDisk implements PulseDisk {
         const answeredMs = this.#options.clock.bootMs();
         this.#tell({ id, answeredMs, problem: null, ...(tookMs === null ? {} : { tookMs }) });
       },
-      onProblem: (problem) => this.#tell({ problem: pulseDiskProblem(path, problem) }),
+      onProblem: (problem) => this.#tell({ problem: heartbeatDiskProblem(path, problem) }),
     });
   }
 

@@ -34,7 +34,7 @@ const sentences: Readonly<Record<string, (path: string, detail: string) => strin
 };
 
 /** Returns the end of a sentence that begins with "the pulse disk PATH". */
-export function pulseDiskProblem(path: string, problem: string): string {
+export function heartbeatDiskProblem(path: string, problem: string): string {
   const [word = '', ...detail] = problem.split(' ');
   const sentence = Object.hasOwn(sentences, word) ? sentences[word] : undefined;
   return sentence?.(path, detail.join(' ')) ?? `does not work (${problem}): check the storage and the way to it`;

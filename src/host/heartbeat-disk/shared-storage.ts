@@ -205,7 +205,7 @@ async function namesIn(folder: string): Promise<string[]> {
   return (await readdir(folder).catch(() => [])).sort(compareText);
 }
 
-const lookIntervalMs = 60_000;
+const pollIntervalMs = 60_000;
 
 /** Looks for shared storage now and every minute. Returns the function that tells what was found last. */
 export function followSharedStorage(read = readSharedStorage): () => readonly SharedStorage[] {
@@ -213,7 +213,7 @@ export function followSharedStorage(read = readSharedStorage): () => readonly Sh
   const look = async (): Promise<void> => {
     // Without /proc or /sys, nothing is found, and no harm is done.
     found = await read().catch(() => []);
-    setTimeout(look, lookIntervalMs).unref();
+    setTimeout(look, pollIntervalMs).unref();
   };
   look();
   return () => found;

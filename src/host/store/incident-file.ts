@@ -14,7 +14,7 @@ export class IncidentFile implements IncidentStore {
   readonly #directory: string;
   readonly #path: string;
   /** A write that was cut off has left a part of a line. */
-  #isCutOff = false;
+  #isTruncated = false;
   #exists = false;
   /** The format number of the file that was found; NaN if there was none. */
   #foundFormat = Number.NaN;
@@ -42,7 +42,7 @@ export class IncidentFile implements IncidentStore {
       throw new HoldfastError('HF_STORE', `${this.#path} is not in the format ${format}: it is kept as ${aside}`);
     }
     this.#exists = true;
-    this.#isCutOff = lines.pop() !== '';
+    this.#isTruncated = lines.pop() !== '';
     return lines;
   }
 
@@ -51,14 +51,14 @@ export class IncidentFile implements IncidentStore {
     try {
       const file = await open(this.#path, 'a');
       try {
-        await file.writeFile(`${this.#isCutOff ? '\n' : ''}${lines.map((line) => `${line}\n`).join('')}`);
+        await file.writeFile(`${this.#isTruncated ? '\n' : ''}${lines.map((line) => `${line}\n`).join('')}`);
         await file.datasync();
       } finally {
         await file.close();
       }
-      this.#isCutOff = false;
+      this.#isTruncated = false;
     } catch (error) {
-      this.#isCutOff = true;
+      this.#isTruncated = true;
       throw storeError('write', this.#path, error);
     }
   }
@@ -71,6 +71,6 @@ export class IncidentFile implements IncidentStore {
       throw storeError('write', this.#path, error);
     }
     this.#exists = true;
-    this.#isCutOff = false;
+    this.#isTruncated = false;
   }
 }

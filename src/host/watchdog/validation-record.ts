@@ -452,11 +452,11 @@ export class ValidationChanges {
     return `the validation records in ${this.#directory} have changed since this agent started: restart the agent`;
   }
 
-  /** Checks every few seconds while `mayTell` returns true. Calls `tell` once, when the records have changed. */
-  watch(mayTell: () => boolean, tell: (problem: string) => void, everyMs = lookMs): void {
+  /** Checks every few seconds while `mayNotify` returns true. Calls `tell` once, when the records have changed. */
+  watch(mayNotify: () => boolean, tell: (problem: string) => void, everyMs = lookMs): void {
     const look = async (): Promise<void> => {
-      const problem = mayTell() ? await this.problem() : null;
-      if (problem !== null && mayTell()) tell(problem);
+      const problem = mayNotify() ? await this.problem() : null;
+      if (problem !== null && mayNotify()) tell(problem);
       else setTimeout(look, everyMs).unref();
     };
     setTimeout(look, everyMs).unref();

@@ -68,7 +68,7 @@ const disarmMs = 100;
 /** Time between attempts to store the end of a validation. */
 const retryMs = 1_000;
 /** If the next boot comes later than this after the last sign of life, it is not taken for a reset by the watchdog. */
-const tooLateToTellMs = maxBootMs + 10_000;
+const tooLateToNotifyMs = maxBootMs + 10_000;
 /** Number of timeouts to wait for the reset. A usable watchdog needs at most two. */
 const waitedTimeouts = 4;
 const sayEveryMs = 1_000;
@@ -320,7 +320,7 @@ async function storeEnd(
   { append, device, clock, sleep, say }: RunPorts,
 ): Promise<void> {
   const startMs = clock.bootMs();
-  const patienceMs = ending.step === 'interrupted' ? tooLateToTellMs : maxStoreMs;
+  const patienceMs = ending.step === 'interrupted' ? tooLateToNotifyMs : maxStoreMs;
   let write = follow(append(ending));
   let triedMs = startMs;
   for (let nowMs = startMs; write.outcome !== 'durable'; nowMs = clock.bootMs()) {

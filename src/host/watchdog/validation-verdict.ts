@@ -58,7 +58,7 @@ export async function conclude(
   steps: readonly Step[],
   facts: BootFacts,
 ): Promise<Exclude<Completion, { outcome: 'none' | 'under-way' }>> {
-  const judgement = judgeRun(steps, facts);
+  const judgement = checkRun(steps, facts);
   if (judgement.outcome === 'damaged') throw damagedRun(files.runPath);
   if (judgement.outcome === 'untried') {
     await files.removeRun();
@@ -138,7 +138,7 @@ export async function processStart(pid: number, root = '/'): Promise<string | nu
   return living === undefined ? null : String(living.startTicks);
 }
 
-export type Judgement =
+export type DriverOutcome =
   | Extract<Completion, { outcome: 'untried' | 'verdict' }>
   /** The last pet was due, but the beginning of the record is lost: it is unknown which watchdog was validated. */
   | { readonly outcome: 'damaged' };
@@ -157,7 +157,7 @@ export const maxBootMs = 600_000;
 /** Each of these steps shows that the last pet was due, even if the others are lost. */
 const triedSteps: ReadonlySet<Step['step']> = new Set(['last-pet-due', 'last-pet', 'alive', 'outlived']);
 
-export function judgeRun(steps: readonly Step[], facts: BootFacts): Judgement {
+export function checkRun(steps: readonly Step[], facts: BootFacts): DriverOutcome {
   const begin = stepOf(steps, 'begin');
   const isTried = steps.some(({ step }) => triedSteps.has(step)) && stepOf(steps, 'aborted') === undefined;
   if (!isTried) return { outcome: 'untried', sentence: untried(begin, steps, facts) };
@@ -216,7 +216,7 @@ function find(steps: readonly Step[], begin: Begin, measured: Measured | undefin
   if (begin.bootId === facts.bootId) return unfinished('its command died, and this machine was not reset');
   const down = whenDown(steps, pet);
   if (down === null) return unfinished('the machine went down at the last pet');
-  return judgeReset(down, measured, facts, facts.bootWallMs - pet.wallMs);
+  return checkReset(down, measured, facts, facts.bootWallMs - pet.wallMs);
 }
 
 function didNotReset(waitedS: number, { timeoutS }: Measured): Finding {
@@ -244,7 +244,7 @@ function whenDown(steps: readonly Step[], pet: Extract<Step, { step: 'last-pet' 
 }
 
 /** @param bootedMs time from the last pet to the start of the present kernel, by the wall clock */
-function judgeReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs: number): Finding {
+function checkReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs: number): Finding {
   const { earliestMs, latestMs } = down;
   const evidence = [
     `the last sign of life came ${inSeconds(earliestMs)} after the last pet; a machine that lived on would have disarmed the watchdog ${inSeconds(latestMs)} after it`,

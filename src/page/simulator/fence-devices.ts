@@ -1,14 +1,14 @@
 /** Follows what fence devices do with the machines of a simulated cluster. */
 
-import { shotLimitMs } from '../../core/manager/fence-devices.js';
+import { powerFencingLimitMs } from '../../core/manager/fence-devices.js';
 import type { ManagerInput } from '../../core/manager/round.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { World } from '../../sim/world/world.js';
-import { shot, silent, switchedOff, switchedOn } from '../text/fence-devices.js';
-import type { Mark, Phase, Switching } from '../view.js';
+import { poweredOff, poweredOn, shot, silent } from '../text/fence-devices.js';
+import type { Mark, Phase, PowerPhase } from '../view.js';
 
-export class Shots {
+export class PowerFencing {
   marks: readonly Mark[] = [];
   /** The nodes whose machines were off at the last look, each with whether its device is to switch it on. */
   readonly #off = new Map<number, boolean>();
@@ -22,9 +22,9 @@ export class Shots {
     this.#nowMs = nowMs;
   }
 
-  onShot({ nodeId, bootId }: SimNode): void {
+  onPowerOffSent({ nodeId, bootId }: SimNode): void {
     this.#ended.set(nodeId, bootId);
-    this.#mark(nodeId, switchedOff);
+    this.#mark(nodeId, poweredOff);
   }
 
   onCommitted(command: Command, world: World): void {
@@ -34,7 +34,7 @@ export class Shots {
   }
 
   look({ nodeId, name, up }: SimNode, world: World): void {
-    if (up && this.#off.get(nodeId)) this.#mark(nodeId, switchedOn);
+    if (up && this.#off.get(nodeId)) this.#mark(nodeId, poweredOn);
     if (up) this.#off.delete(nodeId);
     else this.#off.set(nodeId, world.state.nodes[nodeId]?.power !== undefined && !world.bmcs.isSilent(name));
   }
@@ -65,7 +65,7 @@ export function isHeard({ nodeId, up, agent, agentIsStuck }: SimNode, world: Wor
 }
 
 /** @param input what the leader knows; null: nobody leads yet */
-export function switchingOf(node: SimNode, phase: Phase, input: ManagerInput | null, world: World): Switching | null {
+export function powerPhaseOf(node: SimNode, phase: Phase, input: ManagerInput | null, world: World): PowerPhase | null {
   const { state, nodes, hasBmcs, bmcs } = world;
   const record = state.nodes[node.nodeId];
   if (!hasBmcs || record === undefined) return null;
@@ -74,5 +74,7 @@ export function switchingOf(node: SimNode, phase: Phase, input: ManagerInput | n
   if (isSilent || phase === 'idle' || phase === 'proved' || isHeard(node, world)) return null;
   // Only a majority may switch off others.
   const heard = nodes.filter((each) => isHeard(each, world));
-  return 2 * heard.length > nodes.length && (input === null || shotLimitMs(record, input) !== null) ? 'soon' : null;
+  return 2 * heard.length > nodes.length && (input === null || powerFencingLimitMs(record, input) !== null)
+    ? 'soon'
+    : null;
 }

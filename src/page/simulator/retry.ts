@@ -3,7 +3,7 @@
 import type { Mutation } from '../../control/changes/table.js';
 import { HoldfastError } from '../../core/errors.js';
 
-const lookEveryMs = 300;
+const pollIntervalMs = 300;
 /** The cluster clears an error at once, unless it has to stop what is left of the service. */
 const patienceMs = 30_000;
 
@@ -25,7 +25,7 @@ export async function retryInTwoSteps(
       const message = `${sid} is still in error, and is now disabled: find out why it cannot be stopped, then start it`;
       throw new HoldfastError('HF_CONFLICT', message);
     }
-    await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+    await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
   }
   await request('started');
 }

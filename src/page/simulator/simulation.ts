@@ -15,7 +15,7 @@ import type { Fault } from '../../sim/faults.js';
 import { cutAt, longestMs, RecordedRun, type Recording } from '../../sim/recording.js';
 import { noReports } from '../../sim/world/no-reports.js';
 import type { LogEntry, View } from '../view.js';
-import { lookEveryMs, Watch } from './watch.js';
+import { pollIntervalMs, Watch } from './watch.js';
 
 /** The page's clock begins here. By then, the cluster is complete and its first machines run. */
 export const beginMs = 30_000;
@@ -82,7 +82,7 @@ export class Simulation {
   async step(): Promise<boolean> {
     const { entries } = this.#watch;
     const endMs = this.#run.nowMs + longestStepMs;
-    while (this.#watch.entries === entries && this.#run.nowMs < endMs) await this.advance(lookEveryMs);
+    while (this.#watch.entries === entries && this.#run.nowMs < endMs) await this.advance(pollIntervalMs);
     return this.#watch.entries !== entries;
   }
 
@@ -96,7 +96,7 @@ export class Simulation {
       for (const { nodeId, command, resolve } of this.#questions.splice(0)) {
         resolve(this.#run.act({ kind: 'ask', node: nodeId, command }));
       }
-      await this.#run.runTo(Math.min(untilMs, this.#run.nowMs + lookEveryMs));
+      await this.#run.runTo(Math.min(untilMs, this.#run.nowMs + pollIntervalMs));
       this.#watch.look();
     }
   }

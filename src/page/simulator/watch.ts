@@ -11,13 +11,13 @@ import type { Fault } from '../../sim/faults.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { Reset, TruthChange, WorldObserver } from '../../sim/world/options.js';
 import type { World } from '../../sim/world/world.js';
-import { cutOffOf } from '../../status/isolation.js';
-import type { CutOff } from '../../status/report.js';
+import { isolationOf } from '../../status/isolation.js';
+import type { IsolationStatus } from '../../status/report.js';
 import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
-import { cutOffStates, withdrawn } from '../text/outage.js';
+import { isolationStates, withdrawn } from '../text/outage.js';
 import { groupText, ruleText } from '../text/policies.js';
-import { fenced, tellStory } from '../text/story.js';
+import { fenced, storyOf } from '../text/story.js';
 import {
   type LogEntry,
   lateMs,
@@ -29,10 +29,10 @@ import {
   type View,
 } from '../view.js';
 import { deedOf } from './actions.js';
-import { isHeard, Shots, switchingOf } from './fence-devices.js';
+import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
 
 /** `look` has to be called at least this often in simulated time, so that the time line is exact enough. */
-export const lookEveryMs = 250;
+export const pollIntervalMs = 250;
 /** The longest time line of the page. */
 const keptMs = 3_600_000;
 
@@ -42,7 +42,7 @@ interface Seen {
   span: OpenSpan | null;
   reset: Reset | null;
   /** The last span, if a fence device has proved that the node is off. The node has run nothing since. */
-  shotSpan: OpenSpan | null;
+  powerFencedSpan: OpenSpan | null;
 }
 
 export class Watch {
@@ -53,7 +53,7 @@ export class Watch {
   readonly #hosts = new Map<string, number>();
   #world: World | null = null;
   #spans: OpenSpan[] = [];
-  readonly #shots = new Shots(() => this.#nowMs - this.#beginMs);
+  readonly #shots = new PowerFencing(() => this.#nowMs - this.#beginMs);
   #starts: Start[] = [];
   #log: LogEntry[] = [];
   #entries = 0;
@@ -73,7 +73,7 @@ export class Watch {
       this.#note(reset.atMs, 'error', reset.node, null, `is reset: ${why}`);
     },
     shot: ({ target }) => {
-      this.#shots.onShot(this.#attached.node(target));
+      this.#shots.onPowerOffSent(this.#attached.node(target));
       this.#note(this.#nowMs, 'error', target, null, 'is switched off by its fence device');
     },
     committed: (entry) => this.#onCommitted(entry),
@@ -113,7 +113,7 @@ export class Watch {
       seen.span = phase === 'idle' ? null : { nodeId: node.nodeId, phase, fromMs, toMs: null, cause };
       if (seen.span !== null) {
         this.#spans.push(seen.span);
-        seen.shotSpan = cause === shot ? seen.span : null;
+        seen.powerFencedSpan = cause === shot ? seen.span : null;
       }
       seen.phase = phase;
     }
@@ -127,7 +127,7 @@ export class Watch {
       if (provedDead(state, node.nodeId, record.bootId)) return 'proved';
       return holds ? 'lost' : 'idle';
     }
-    const cutOff = cutOffNow(node);
+    const cutOff = isolationNow(node);
     if (cutOff?.kind === 'withdrawn') return provedDead(state, node.nodeId, node.bootId) ? 'proved' : 'ending';
     // A machine that was switched off and on again runs nothing before its node is back.
     if (!node.isWatchdogArmed) return this.#shots.hasFenced(node, this.#attached) ? 'proved' : 'idle';
@@ -140,7 +140,7 @@ export class Watch {
   #beginOf(phase: Phase, node: SimNode, { reset }: Seen): number {
     const { declarations } = this.#attached;
     if (phase === 'ending') return renewedAtMs(node, this.#nowMs) ?? this.#nowMs;
-    if (phase === 'apart') return this.#nowMs - (cutOffNow(node)?.ms ?? 0);
+    if (phase === 'apart') return this.#nowMs - (isolationNow(node)?.ms ?? 0);
     if (phase === 'lost' && reset !== null && reset.bootId === node.bootId) return reset.atMs;
     const declared = declarations.findLast(({ nodeId }) => nodeId === node.nodeId);
     return phase === 'proved' && declared !== undefined ? declared.atMs : this.#nowMs;
@@ -151,7 +151,7 @@ export class Watch {
     if (runs) this.#hosts.set(sid, nodeId);
     const lost = fromId === undefined || fromId === nodeId ? undefined : this.#of(fromId);
     // A machine that was switched off and on again may be back before its services run elsewhere.
-    const proved = lost?.phase === 'proved' ? lost.span : lost?.shotSpan;
+    const proved = lost?.phase === 'proved' ? lost.span : lost?.powerFencedSpan;
     if (runs && why === 'started' && proved) {
       const { nodeId: fromId, fromMs: provedMs } = proved;
       this.#starts.push({ sid, atMs: atMs - this.#beginMs, nodeId, fromId, provedMs });
@@ -215,7 +215,7 @@ export class Watch {
           runsOn: world.where(sid)[0]?.name ?? null,
           target: nameOf(targetId ?? order?.nodeId ?? null),
           detail: state === 'error' ? reason : null,
-          isBroken: world.resources.isTroubled(sid),
+          isBroken: world.resources.hasFault(sid),
         })),
       spans: this.#spans,
       marks: this.#shots.marks,
@@ -230,7 +230,7 @@ export class Watch {
       rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
       groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),
       shutdownPolicy: options.shutdownPolicy,
-      story: tellStory(told),
+      story: storyOf(told),
       ...answers,
     };
   }
@@ -244,12 +244,12 @@ export class Watch {
     const endsMs = watchdog === null ? 0 : watchdog.petMs + watchdog.effectiveMs - world.nowMs;
     const leftMs = lease === undefined ? endsMs : lease.deadlineMs - node.clock.bootMs();
     const hasLease = phase === 'held' || phase === 'apart' || phase === 'ending';
-    const cutOff = cutOffNow(node);
+    const cutOff = isolationNow(node);
     const disk = world.pulseDisk?.behaviourOn(nodeId);
     const isLost = phase === 'ending' || phase === 'lost';
     // It takes a while with many services.
     const input = isLost || (phase === 'held' && !isHeard(node, world)) ? inputOf(leader) : null;
-    const switching = switchingOf(node, phase, input, world);
+    const switching = powerPhaseOf(node, phase, input, world);
     return {
       nodeId,
       name,
@@ -292,8 +292,8 @@ export class Watch {
   #stateOf(node: SimNode, leader: SimNode | null): string {
     const record = this.#attached.state.nodes[node.nodeId];
     if (!node.up) return record?.fencedBootIds.includes(record.bootId) ? 'Fenced' : 'Off';
-    const cutOff = cutOffNow(node);
-    if (cutOff !== null) return cutOffStates[cutOff.kind];
+    const cutOff = isolationNow(node);
+    if (cutOff !== null) return isolationStates[cutOff.kind];
     if (this.#of(node.nodeId).phase === 'ending') return 'Lease running out';
     if (node.agent === null) return 'No agent';
     const isMember = leader?.agent?.node.cluster?.replica.view?.members.some(({ nodeId }) => nodeId === node.nodeId);
@@ -315,7 +315,7 @@ export class Watch {
   }
 
   #of(nodeId: number): Seen {
-    const seen = this.#seen.get(nodeId) ?? { phase: 'idle', span: null, reset: null, shotSpan: null };
+    const seen = this.#seen.get(nodeId) ?? { phase: 'idle', span: null, reset: null, powerFencedSpan: null };
     this.#seen.set(nodeId, seen);
     return seen;
   }
@@ -338,9 +338,9 @@ function inputOf(leader: SimNode | null): ManagerInput | null {
   return managerInput(agent, { ...agent.cluster, manager }, leader.clock.bootMs());
 }
 
-function cutOffNow({ agent, clock }: SimNode): CutOff | null {
+function isolationNow({ agent, clock }: SimNode): IsolationStatus | null {
   const cluster = agent?.node.cluster ?? null;
-  return agent && cluster && cutOffOf(agent.node, cluster, clock.bootMs());
+  return agent && cluster && isolationOf(agent.node, cluster, clock.bootMs());
 }
 
 /** Returns when the last heartbeat was sent that enough nodes have echoed; null if no agent runs. */

@@ -1,7 +1,7 @@
 /** Lists the events in a node's life, with those still to come, for the time line and for the steps of a takeover. */
 
 import type { NodeView, View } from '../view.js';
-import { isBeingShot } from './fence-devices.js';
+import { isBeingPowerFenced } from './fence-devices.js';
 import { endOf } from './outage.js';
 import { fenced } from './story.js';
 
@@ -22,7 +22,7 @@ export function lifeOf(node: NodeView, { spans, marks, nowMs }: View): LifeEvent
   ]
     .filter(({ text }) => text !== '')
     .sort((a, b) => a.atMs - b.atMs);
-  if (isBeingShot(node)) return past;
+  if (isBeingPowerFenced(node)) return past;
   const end = endOf(node);
   return [
     ...past,

@@ -1,7 +1,7 @@
 /** Tells of nodes that hear no other over the network, and of what the pulse disk does for them. */
 
 import { list, plural } from '../../core/text.js';
-import type { CutOff } from '../../status/report.js';
+import type { IsolationStatus } from '../../status/report.js';
 import type { NodeView, Story } from '../view.js';
 import { label } from './labels.js';
 import { seconds } from './times.js';
@@ -10,7 +10,7 @@ import { seconds } from './times.js';
 export const withdrawn = label('withdrawn');
 
 /** The states of such nodes in words. */
-export const cutOffStates: Readonly<Record<CutOff['kind'], string>> = {
+export const isolationStates: Readonly<Record<IsolationStatus['kind'], string>> = {
   'no-network': 'No network, goes on',
   empty: 'Cut off, runs nothing',
   kept: 'Cut off, goes on',
@@ -53,7 +53,7 @@ export function aboutOutage(nodes: readonly NodeView[]): Story | null {
 }
 
 /** Tells of a node that the others go on without. */
-export function aboutCutOff(node: NodeView, { kind, ms }: CutOff): Omit<Story, 'offer'> {
+export function aboutIsolation(node: NodeView, { kind, ms }: IsolationStatus): Omit<Story, 'offer'> {
   const who = `${node.name} is cut off from the others`;
   const elsewhere = 'They start elsewhere as soon as the others read on the pulse disk that they have stopped.';
   switch (kind) {

@@ -11,9 +11,9 @@ import {
   type Start,
   type Story,
 } from '../view.js';
-import { isBeingShot, shot } from './fence-devices.js';
+import { isBeingPowerFenced, shot } from './fence-devices.js';
 import { label } from './labels.js';
-import { aboutCutOff, aboutOutage, withdrawn } from './outage.js';
+import { aboutIsolation, aboutOutage, withdrawn } from './outage.js';
 import { seconds } from './times.js';
 
 /** The cause on the time line when enough nodes have waited for a lost one. */
@@ -37,22 +37,23 @@ interface Told {
  * The gravest thing comes first: a node that is about to die, one that is dead, and then what moves. All is well only if
  * nothing else can be said.
  */
-export function tellStory(view: Told): Story {
+export function storyOf(view: Told): Story {
   if (view.silence !== null) return aboutSilence(view.silence);
-  const story = storyOf(view);
+  const story = mainStory(view);
   // Nothing can be broken or mended in a live cluster from here.
   return view.isLive ? { ...story, offer: null } : story;
 }
 
-function storyOf(view: Told): Story {
+function mainStory(view: Told): Story {
   const { nodes, services } = view;
   const outage = aboutOutage(nodes);
   if (outage !== null) return outage;
   // A single node needs no other.
-  const isCutOff = (node: NodeView): boolean => node.phase === 'held' && brokenPart(node) !== null && nodes.length > 1;
+  const isIsolated = (node: NodeView): boolean =>
+    node.phase === 'held' && brokenPart(node) !== null && nodes.length > 1;
   const isEnding = ({ phase, cutOff }: NodeView): boolean =>
     phase === 'ending' || phase === 'apart' || (view.isLive && cutOff?.kind === 'withdrawn');
-  const ending = nodes.find(isEnding) ?? nodes.find(isCutOff);
+  const ending = nodes.find(isEnding) ?? nodes.find(isIsolated);
   if (ending !== undefined) return aboutEnding(ending, view);
   const lost = nodes.find(({ phase }) => phase === 'lost');
   if (lost !== undefined) return aboutLost(lost, view);
@@ -70,19 +71,19 @@ function storyOf(view: Told): Story {
   const failed = services.filter(({ state }) => state === 'error');
   if (failed.length > 0) return aboutFailed(failed);
   if (gone !== undefined) return aboutGone(gone, view);
-  const isSwitched = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
-  const absent = nodes.find((node) => isSwitched(node) || brokenPart(node) !== null || node.isUnreachable === true);
+  const isPowerCycling = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
+  const absent = nodes.find((node) => isPowerCycling(node) || brokenPart(node) !== null || node.isUnreachable === true);
   if (absent !== undefined) return aboutAbsent(absent);
   for (const node of nodes) {
     const damage = aboutDamage(node, services);
     if (damage !== null) return damage;
   }
-  const trouble = aboutTrouble(view);
+  const trouble = aboutProblems(view);
   if (trouble !== null) return trouble;
   const last = nodes.at(-1);
   return {
     headline: `All is well: ${countOf(services)}`,
-    more: aboutShot(view),
+    more: aboutPowerFencing(view),
     offer:
       last === undefined
         ? null
@@ -135,7 +136,7 @@ function aboutFailed(failed: readonly ServiceView[]): Story {
 }
 
 /** Tells of what is wrong although nothing moves, starts or fails at the moment. */
-function aboutTrouble({ nodes, services, problems }: Told): Story | null {
+function aboutProblems({ nodes, services, problems }: Told): Story | null {
   const missing = services.filter(isMissing);
   const [first] = missing;
   if (first !== undefined) {
@@ -217,7 +218,7 @@ function aboutEnding(node: NodeView, view: Told): Story {
     part: broken,
     nodeId,
   };
-  if (node.cutOff !== null) return { ...aboutCutOff(node, node.cutOff), offer };
+  if (node.cutOff !== null) return { ...aboutIsolation(node, node.cutOff), offer };
   if (broken === 'network' && node.pulseDisk === 'works') {
     return { headline: why, more: 'It finds out over the pulse disk whether they go on without it.', offer };
   }
@@ -276,7 +277,7 @@ function aboutLost(node: NodeView, view: Told): Story {
   const offer = bringBack(node);
   const had = view.services.filter((service) => service.node === name && (view.isLive || service.runsOn === null));
   const what = had.length === 0 ? 'its services' : names(had);
-  if (isBeingShot(node)) {
+  if (isBeingPowerFenced(node)) {
     const start = `${state}. ${what} ${verb(had, 'start')} elsewhere`;
     if (!view.isLive) return plainStory(`${start} soon`, 'Its fence device has to confirm first that it is off.');
     const otherwise = takeoverInMs === null ? '' : ` If it cannot, that takes ${seconds(takeoverInMs)}.`;
@@ -325,9 +326,9 @@ function aboutGone(gone: NodeView, { spans, starts }: Told): Story {
   const proved = spans.findLast((span) => span.nodeId === nodeId && span.phase === 'proved');
   const headline = proved === undefined ? null : takeover(proved, name, spans, starts);
   if (headline === null) {
-    const isCutOff = proved?.cause === withdrawn;
+    const isIsolated = proved?.cause === withdrawn;
     return {
-      headline: isCutOff
+      headline: isIsolated
         ? `${name} is cut off from the others, and runs nothing`
         : reasons[brokenPart(gone) ?? 'power'](name),
       more: '',
@@ -351,11 +352,11 @@ function takeover(proved: Span, name: string, spans: readonly Span[], starts: re
 }
 
 /** People are still told of a shot for this long, because the node may be back at once. */
-const shotToldMs = 60_000;
+const powerFencingShownMs = 60_000;
 
 /** Tells of a node that was switched off and is back; empty if there is none. */
-function aboutShot({ nodes, spans, starts, nowMs }: Told): string {
-  const last = spans.findLast(({ cause, fromMs }) => cause === shot && nowMs - fromMs < shotToldMs);
+function aboutPowerFencing({ nodes, spans, starts, nowMs }: Told): string {
+  const last = spans.findLast(({ cause, fromMs }) => cause === shot && nowMs - fromMs < powerFencingShownMs);
   const name = nodes.find(({ nodeId }) => nodeId === last?.nodeId)?.name;
   if (last === undefined || name === undefined) return '';
   const text = takeover(last, name, spans, starts);

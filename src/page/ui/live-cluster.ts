@@ -13,7 +13,7 @@ import type { Diary } from './overview/incidents.js';
 import type { Server } from './server.js';
 import type { Send } from './simulator.js';
 
-const lookEveryMs = 1_000;
+const pollIntervalMs = 1_000;
 /** A state that is older than this is not shown as the present one. */
 const freshMs = 5_000;
 const mostEvents = 2_048;
@@ -31,14 +31,14 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   /** Looks one after the other, so that no event is taken twice and no older answer replaces a newer one. */
   let looked = Promise.resolve();
   function look(): Promise<void> {
-    looked = looked.then(lookOnce).catch((error: Error) => {
+    looked = looked.then(pollOnce).catch((error: Error) => {
       failure = error.message;
       tellAge();
     });
     return looked;
   }
 
-  async function lookOnce(): Promise<void> {
+  async function pollOnce(): Promise<void> {
     const after = events.at(-1)?.number ?? 0;
     const query = new URLSearchParams({ after: String(after), ...(sid === null ? {} : { explain: sid }) });
     const { history, ...state } = (await server.ask('GET', `/cluster?${query}`)) as LiveState & { history: History };
@@ -46,7 +46,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
       agent = history.agent;
       events = [];
       // Another process of the agent numbers its events anew.
-      if (after > 0) return lookOnce();
+      if (after > 0) return pollOnce();
     }
     events = [...events, ...history.events].slice(-mostEvents);
     heardMs = Date.now();
@@ -67,7 +67,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   async function follow(): Promise<void> {
     for (;;) {
       await look();
-      await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
     }
   }
 
@@ -91,7 +91,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   }
 
   void follow();
-  setInterval(tellAge, lookEveryMs);
+  setInterval(tellAge, pollIntervalMs);
   return (message) => {
     if (message.type === 'explain' && sid !== message.sid) {
       sid = message.sid;

@@ -20,10 +20,10 @@ const crowd = ['vm:111', 'vm:113', 'vm:115'];
 /** Their node has tried to kill them by then, and may have been reset. */
 const crowdedMs = 320_000;
 /** Keeps these draws apart from those of the plan and of the world. */
-const supplySalt = 17 * 2 ** 32;
+const healthSalt = 17 * 2 ** 32;
 
-export function withSupplies(plan: FuzzPlan): FuzzPlan {
-  const random = new Random(plan.seed + supplySalt);
+export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
+  const random = new Random(plan.seed + healthSalt);
   const fromMs = plan.faults[0]?.atMs ?? 0;
   const uselessNodes = random.pick(['all', 'all', 'move', 'tell'] as const) ?? 'all';
   const changes = { uselessNodes, maxWorkers: random.pick([1, 2, 4]) ?? 4 };

@@ -11,7 +11,7 @@ import type { FuzzPlan } from './plan.js';
 const diskSalt = 11 * 2 ** 32;
 const troubles = ['fails', 'hangs', 'slow', 'torn'] as const;
 
-export function withPulseDisk(plan: FuzzPlan): FuzzPlan {
+export function withHeartbeatDisk(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + diskSalt);
   const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
   const added: TimedFault[] = [];

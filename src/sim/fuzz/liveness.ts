@@ -315,7 +315,7 @@ function misplaced(
     breach === null ? free.filter((node) => group.length === 1 && isPreferred(state, rules, service, node)) : free;
   if (better.length === 0) return [];
   const isOnProbation = (node: NodeRecord): boolean =>
-    group.some((each) => supplies.suppliedMs(each, node.nodeId) < probationMs) ||
+    group.some((each) => supplies.healthyForMs(each, node.nodeId) < probationMs) ||
     nowMs - (supplies.aloneMs.get(node.nodeId) ?? Number.NEGATIVE_INFINITY) < probationMs;
   const text = `${breach ?? `${sid} runs on a node of lower priority`}, though ${better.map(({ name }) => name).join(' ')} could take it`;
   return [

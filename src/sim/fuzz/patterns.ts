@@ -5,7 +5,7 @@
 
 import { petIntervalMs } from '../../core/fencing/budget.js';
 import type { Command } from '../../core/state/cluster-state.js';
-import type { Fault, ResourceTrouble } from '../faults.js';
+import type { Fault, ResourceIncident } from '../faults.js';
 import { addition, type Draft } from './commands.js';
 
 export interface Step {
@@ -67,12 +67,12 @@ export const incidents: readonly Incident[] = [
   // Resources, and commands in the middle of trouble.
   { weight: 2, draw: (d) => now({ kind: 'resource-dies', sid: sid(d) }) },
   { weight: 2, draw: badResource },
-  { weight: 4, draw: moveMeetsTrouble },
+  { weight: 4, draw: faultDuringMove },
   { weight: 4, draw: moveToLeavingNode },
-  { weight: 4, draw: returnMeetsTrouble },
+  { weight: 4, draw: faultDuringReturn },
   { weight: 3, draw: sourceRebootsAfterMove },
-  { weight: 3, draw: disarmMeetsTrouble },
-  { weight: 2, draw: shutdownMeetsTrouble },
+  { weight: 3, draw: faultDuringDisarm },
+  { weight: 2, draw: faultDuringShutdown },
   { weight: 1, draw: rollingReboot },
   { weight: 4, draw: startedByHand },
   { weight: 3, draw: startedWhileStopped },
@@ -463,7 +463,7 @@ function fullDisk(draft: Draft): Step[] {
 
 // ---- resources, and commands in the middle of trouble ----
 
-const troubles: readonly ResourceTrouble[] = [
+const troubles: readonly ResourceIncident[] = [
   'fails',
   'fails',
   'half',
@@ -479,7 +479,7 @@ const troubles: readonly ResourceTrouble[] = [
   'killed',
 ];
 /** What is missing is missing each time. */
-const lasting: ReadonlySet<ResourceTrouble> = new Set(['no-storage', 'one-node', 'cannot-ask', 'cannot-begin']);
+const lasting: ReadonlySet<ResourceIncident> = new Set(['no-storage', 'one-node', 'cannot-ask', 'cannot-begin']);
 
 function badResource(draft: Draft): Step[] {
   const { random } = draft;
@@ -492,7 +492,7 @@ function badResource(draft: Draft): Step[] {
 }
 
 /** One of the nodes that take part in a move is lost in the middle of it. */
-function moveMeetsTrouble(draft: Draft): Step[] {
+function faultDuringMove(draft: Draft): Step[] {
   const { random } = draft;
   const target = node(draft);
   const kind = random.chance(0.7) ? 'migrate' : 'relocate';
@@ -533,7 +533,7 @@ function moveToLeavingNode(draft: Draft): Step[] {
  * The maintenance of a node ends, and services migrate back to it. It runs nothing, so that its watchdog is not armed
  * yet. Then trouble hits this node, or one that the services come from, which may already have lost its agent.
  */
-function returnMeetsTrouble(draft: Draft): Step[] {
+function faultDuringReturn(draft: Draft): Step[] {
   const { random } = draft;
   const target = node(draft);
   const asked = otherThan(target, draft);
@@ -558,9 +558,9 @@ function returnMeetsTrouble(draft: Draft): Step[] {
     ]) ?? kill;
   const steps = [...now(maintain(true)), { afterMs: backMs, fault: maintain(false) }];
   if (random.chance(0.3)) steps.push({ afterMs: backMs - 500, fault: watchdogFailure(target, draft) });
-  const troubleMs = backMs + random.int(-300, 4_000);
-  if (random.chance(0.3)) steps.push({ afterMs: troubleMs - random.int(0, 2_000), fault: kill });
-  return [...steps, { afterMs: troubleMs, fault: trouble }];
+  const faultMs = backMs + random.int(-300, 4_000);
+  if (random.chance(0.3)) steps.push({ afterMs: faultMs - random.int(0, 2_000), fault: kill });
+  return [...steps, { afterMs: faultMs, fault: trouble }];
 }
 
 /**
@@ -588,7 +588,7 @@ function sourceRebootsAfterMove(draft: Draft): Step[] {
 }
 
 /** A node is lost while the cluster is disarmed, and the cluster is armed again before the node is back. */
-function disarmMeetsTrouble(draft: Draft): Step[] {
+function faultDuringDisarm(draft: Draft): Step[] {
   const { random } = draft;
   const mode = random.chance(0.6) ? 'freeze' : 'ignore';
   const hit = node(draft);
@@ -606,7 +606,7 @@ function disarmMeetsTrouble(draft: Draft): Step[] {
   return steps;
 }
 
-function shutdownMeetsTrouble(draft: Draft): Step[] {
+function faultDuringShutdown(draft: Draft): Step[] {
   const { random, nodes } = draft;
   const all = random.chance(0.2);
   const steps = now(shutdown(all ? nodes : [node(draft)], draft));
@@ -683,7 +683,7 @@ function startedWhileStopped(draft: Draft): Step[] {
 function lateStorage(draft: Draft): Step[] {
   const { random, nodes, sids } = draft;
   const hit = sids.filter(() => random.chance(0.6));
-  const behave = (how: ResourceTrouble): Fault[] =>
+  const behave = (how: ResourceIncident): Fault[] =>
     hit.map((each) => ({ kind: 'resource-behaves', sid: each, how, rate: 1, seed: random.int(1, 1_000_000) }));
   const backMs = random.int(5_000, 400_000);
   return [

@@ -61,7 +61,7 @@ class FuzzRun {
       deviceVotes: plan.deviceVotes,
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
-      watchesSupplies: plan.hasSupplies ?? false,
+      monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
       resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),
       offAfterResetMs: [2_000, 20_000],
@@ -76,7 +76,7 @@ class FuzzRun {
           this.#triggers.noteMessage(message);
         },
         shot: (shot) => {
-          this.#checker.power.noteShot(shot);
+          this.#checker.power.notePowerOff(shot);
           this.#triggers.noteStep('power-command');
         },
         poweredOn: (command) => this.#checker.power.notePowerOn(command),

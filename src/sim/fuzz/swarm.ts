@@ -9,8 +9,8 @@ import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import { withFenceDevices } from './fence-device-faults.js';
-import { withSupplies } from './health-faults.js';
-import { withPulseDisk } from './heartbeat-disk-faults.js';
+import { withHealthFaults } from './health-faults.js';
+import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
 import { drawOutage, type Features, type Outage, outages, outagesFor } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { type Workload, withWorkload } from './workloads.js';
@@ -105,8 +105,8 @@ function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features
 /** Many faults that pile up, of every feature that the cluster has. */
 function withStorm(plan: FuzzPlan, random: Random): FuzzPlan {
   // The supplies come first, because they may drop the other faults.
-  let storm = plan.hasSupplies ? withSupplies(plan) : plan;
-  if (plan.hasPulseDisk) storm = withPulseDisk(storm);
+  let storm = plan.hasSupplies ? withHealthFaults(plan) : plan;
+  if (plan.hasPulseDisk) storm = withHeartbeatDisk(storm);
   if (plan.hasFenceDevices) storm = withFenceDevices(storm);
   const outage = random.chance(0.3) ? later(random.int(bootstrapMs, storm.faultsEndMs), anyOutage(storm, random)) : [];
   const faults = [...storm.faults, ...outage].filter(({ atMs }) => atMs < storm.faultsEndMs);

@@ -10,10 +10,10 @@ import type { Pleas } from './excuses.js';
 import type { Rule, Violation } from './invariants.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { DecisionChecker } from './rules/decisions.js';
-import { RescueChecker } from './rules/evacuations.js';
+import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
-import { PlacementJudge } from './rules/placement.js';
+import { PlacementChecker } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
 import { WorkloadChecker } from './rules/workloads.js';
 import { UnseenCopies } from './unseen-copies.js';
@@ -44,11 +44,11 @@ export class Checker {
   readonly #liars: ReadonlySet<string>;
   readonly #conditions: Conditions;
   readonly #unseen: UnseenCopies;
-  readonly #placement: PlacementJudge;
+  readonly #placement: PlacementChecker;
   readonly #resets: ResetChecker;
   readonly #decisions: DecisionChecker;
   readonly #failover: FailoverChecker;
-  readonly #rescues: RescueChecker;
+  readonly #rescues: EvacuationChecker;
   /** All services before the newest entry. */
   #before: Readonly<Record<string, ServiceRecord>> = {};
   /** The epoch of the newest view that has begun. */
@@ -70,14 +70,14 @@ export class Checker {
     this.#liars = liars;
     this.#conditions = conditions;
     this.#unseen = new UnseenCopies(world, hidden);
-    this.#placement = new PlacementJudge(
+    this.#placement = new PlacementChecker(
       (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': liars.has(sid) }),
       (sid, nodeId) => this.#wasFoundOn(sid, nodeId),
     );
     this.#resets = new ResetChecker(world, conditions, verdict);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
-    this.#rescues = new RescueChecker(world, verdict);
+    this.#rescues = new EvacuationChecker(world, verdict);
   }
 
   /** Call this every two seconds. */

@@ -8,7 +8,7 @@ import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
 import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
-import { decideInFull, goesOn } from '../../core/manager/services/services.js';
+import { decideInFull, keepsRunning } from '../../core/manager/services/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import { isLeaving } from '../../core/node/shutdown/shutdown.js';
@@ -127,7 +127,7 @@ export class HostedAgent extends Agent {
     const input = managerInput(this.node, cluster, this.#nowMs());
     const round = newRound({ ...input, memory: structuredClone(input.memory) });
     for (const service of round.services) {
-      if (!goesOn(service, round) || decideInFull(service, round) === null) continue;
+      if (!keepsRunning(service, round) || decideInFull(service, round) === null) continue;
       this.#watch.onStale(`the conclusion that ${service.sid} simply goes on`);
     }
   }

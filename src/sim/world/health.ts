@@ -41,7 +41,7 @@ export interface Viewer {
   readonly senders: () => readonly number[];
 }
 
-export class SimSupplies {
+export class SimHealth {
   readonly #timeline: Timeline;
   readonly #storage = new Map<string, Since<StorageState>>();
   readonly #uplinks = new Map<number, Since<UplinkState>>();
@@ -81,8 +81,8 @@ export class SimSupplies {
   }
 
   /** Returns for how long the node has had all that the resource needs; 0 if it lacks something now. */
-  suppliedMs(sid: string, nodeId: number): number {
-    const needs = needsSupplies(sid) ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)] : [];
+  healthyForMs(sid: string, nodeId: number): number {
+    const needs = needsStorageAndNetwork(sid) ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)] : [];
     const sinceMs = needs.map((each) => (each.state === 'works' ? each.sinceMs : this.#timeline.nowMs));
     return this.#timeline.nowMs - Math.max(...sinceMs);
   }
@@ -90,13 +90,13 @@ export class SimSupplies {
   // ---- operations ----
 
   isHalted(sid: string, nodeId: number): boolean {
-    return needsSupplies(sid) && this.storage(nodeId, storageOf(sid)).state === 'fails';
+    return needsStorageAndNetwork(sid) && this.storage(nodeId, storageOf(sid)).state === 'fails';
   }
 
   /** Returns what the storage does to an operation, as the driver of real machines would report it. */
   faultOf({ sid, operation, nodeId, runs }: Omit<OperationCall, 'targetId'>): ResourceFault | null {
     const { state } = this.storage(nodeId, storageOf(sid));
-    if (!needsSupplies(sid) || state === 'works' || operation === 'monitor') return null;
+    if (!needsStorageAndNetwork(sid) || state === 'works' || operation === 'monitor') return null;
     const detail = 'simulated: its disk does not answer';
     if (operation === 'start') return { kind: 'fail', permanent: true, detail };
     if (operation === 'migrate') return state === 'fails' ? null : { kind: 'fail', detail };
@@ -158,7 +158,7 @@ export class SimSupplies {
 }
 
 /** Only virtual machines have disks and a network that are watched. */
-export function needsSupplies(sid: string): boolean {
+export function needsStorageAndNetwork(sid: string): boolean {
   return sid.startsWith('vm:');
 }
 
@@ -166,6 +166,6 @@ export function storageOf(sid: string): StorageName {
   return Number(sid.slice(-1)) % 2 === 1 ? '/srv/a' : '/srv/b';
 }
 
-export function suppliesOf(sid: string) {
+export function healthNeedsOf(sid: string) {
   return { disks: [`${storageOf(sid)}/disk`], bridges: [bridge] };
 }

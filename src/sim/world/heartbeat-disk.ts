@@ -5,7 +5,7 @@
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
-import type { DiskCondition, PulseDisk } from '../../ports/heartbeat-disk.js';
+import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
 import type { Random, Timeline } from './time.js';
 
 /** The behaviour of the disk on one machine. */
@@ -22,10 +22,10 @@ export interface DiskBehaviour {
 
 const healthy: DiskBehaviour = { writeMs: 5, fails: false, hangs: false, tornRate: 0 };
 /** The process looks this often whether the disk answers again. */
-const hangLookMs = 500;
+const hangPollMs = 500;
 
 /** The disk itself. */
-export class SimPulseDisk {
+export class SimHeartbeatDisk {
   /** Null: the slot cannot be read, because only a part of it was written. */
   readonly #slots = new Map<number, DiskPulse | null>();
   readonly #behaviour = new Map<number, DiskBehaviour>();
@@ -60,7 +60,7 @@ export class SimPulseDisk {
 export interface DiskSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
-  readonly disk: SimPulseDisk;
+  readonly disk: SimHeartbeatDisk;
   readonly nodeId: number;
   /** False: the machine has lost the disk for good. */
   readonly isPlugged: () => boolean;
@@ -77,7 +77,7 @@ export class SimDiskProcess {
     this.#world = world;
   }
 
-  get disk(): SimPulseDisk {
+  get disk(): SimHeartbeatDisk {
     return this.#world.disk;
   }
 
@@ -101,7 +101,7 @@ export class SimDiskProcess {
     const { timeline, random, disk, nodeId, isPlugged } = this.#world;
     const { hangs, fails, tornRate } = disk.behaviourOn(nodeId);
     if (hangs) {
-      timeline.after(hangLookMs, () => this.#end(pulse));
+      timeline.after(hangPollMs, () => this.#end(pulse));
       return;
     }
     if (!fails && isPlugged()) {
@@ -114,7 +114,7 @@ export class SimDiskProcess {
 }
 
 /** The connection of one agent to the process. */
-export class SimDiskPort implements PulseDisk {
+export class SimDiskPort implements HeartbeatDisk {
   readonly #process: SimDiskProcess;
   readonly #nodeId: number;
   readonly #deliver: (run: () => void) => void;

@@ -125,8 +125,8 @@ export class SimNode implements Machine {
   }
 
   #newWatchdog(): SimWatchdogDevice {
-    const { kappa = 1, kappaTold = kappa, minTimeoutS = 1, maxTimeoutS = 0, nowayout = false } = this.options;
-    const facts = { kappa, kappaTold, minTimeoutS, maxTimeoutS, nowayout };
+    const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0, nowayout = false } = this.options;
+    const facts = { kappa, isKappaLogged, minTimeoutS, maxTimeoutS, nowayout };
     return new SimWatchdogDevice(this.#world.timeline, facts, () => this.reset('watchdog'));
   }
 
@@ -364,7 +364,7 @@ export class SimNode implements Machine {
     const process = this.#process;
     if (process === null || !process.state.stopped) return;
     process.state.stopped = false;
-    process.keeper?.goOn();
+    process.keeper?.advance();
     process.state.catchUp();
   }
 
@@ -431,7 +431,7 @@ export class SimNode implements Machine {
   }
 
   #nodeOptions(): NodeOptions {
-    const { kappa = 1, kappaTold = kappa, minTimeoutS = 1, maxTimeoutS = 0 } = this.options;
+    const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0 } = this.options;
     const active = this.watchdog?.isRunning === true && !this.watchdog.isParked;
     return {
       incarnation: `${this.bootId}.${this.#agentStarts}`,
@@ -439,7 +439,7 @@ export class SimNode implements Machine {
       protocol: this.protocol,
       startedMs: this.clock.bootMs(),
       fenceBoundMs: this.fenceBoundMs,
-      watchdog: this.watchdog === null ? null : { kappa: kappaTold, minTimeoutS, maxTimeoutS, active },
+      watchdog: this.watchdog === null ? null : { kappa: isKappaLogged, minTimeoutS, maxTimeoutS, active },
       protectionLabel: this.watchdog === null ? 'UNPROTECTED (no watchdog)' : 'protected',
       refusal: this.watchdog === null ? 'there is no watchdog' : null,
       migratesLive: this.#world.resourceTypes.filter(migratesLive),
@@ -495,7 +495,7 @@ export class SimNode implements Machine {
     const viewer = { nodeId: this.nodeId, clock, senders: this.#world.beaconSenders };
     return {
       clock: inLoop,
-      ...(this.#world.watchesSupplies && {
+      ...(this.#world.monitorsHealth && {
         storageWatch: supplies.storageWatch(viewer),
         guestNetworks: supplies.guestNetworks(viewer),
       }),
@@ -580,8 +580,9 @@ export class SimNode implements Machine {
     if (!doomed || options.bootId !== this.bootId) return;
     invariants.exercised.add('fenced-goes-on');
     timeline.after(0, () => {
-      const goesOn = this.up && this.bootId === options.bootId && this.resetWorks && this.#process?.agent === agent;
-      if (goesOn)
+      const keepsRunning =
+        this.up && this.bootId === options.bootId && this.resetWorks && this.#process?.agent === agent;
+      if (keepsRunning)
         invariants.violate('fenced-goes-on', `${this.name} knows that its boot was declared fenced, and goes on`);
     });
   }

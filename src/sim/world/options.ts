@@ -6,7 +6,7 @@ import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
-import type { SimShot } from './fence-devices/bmcs.js';
+import type { SimPowerOff } from './fence-devices/bmcs.js';
 import type { CorosyncConf } from './network/corosync.js';
 import type { OperationCall } from './resource-faults.js';
 import type { Capacity, ResourceBehaviour } from './resources.js';
@@ -47,7 +47,7 @@ export interface WorldOptions {
   /** The machines share a disk for pulses. Default false. */
   readonly hasPulseDisk?: boolean;
   /** The agents watch the storage and the network of virtual machines. Default false, which saves a tenth of the time. */
-  readonly watchesSupplies?: boolean;
+  readonly monitorsHealth?: boolean;
   readonly codec?: Partial<{
     /** One message in this many is really encoded. Default 64. */
     readonly wireEvery: number;
@@ -77,7 +77,7 @@ export interface SimNodeOptions {
   /** The watchdog resets the machine after this many timeouts without a pet. Default 1. */
   readonly kappa?: 1 | 2;
   /** The kappa that the agent is told. Default: the true one. */
-  readonly kappaTold?: 1 | 2;
+  readonly isKappaLogged?: 1 | 2;
   /** Default 1. */
   readonly minTimeoutS?: number;
   /** Default 0: there is no limit. */
@@ -177,9 +177,9 @@ export interface WorldObserver {
   truth?(change: TruthChange): void;
   operation?(begun: BegunOperation): void;
   reset?(reset: Reset): void;
-  shot?(shot: SimShot): void;
+  shot?(shot: SimPowerOff): void;
   /** A BMC has accepted a command to power on a machine that is off. */
-  poweredOn?(command: SimShot): void;
+  poweredOn?(command: SimPowerOff): void;
   /** Called when the first agent commits an entry. `result` is that of applying the entry to the true state. */
   committed?(entry: Entry, result: ApplyResult): void;
   declared?(declaration: Declaration): void;

@@ -10,7 +10,7 @@ import type {
   ResourceOperation,
   Supplies,
 } from '../../ports/resource-driver.js';
-import { needsSupplies, type SimSupplies, storageOf, suppliesOf } from './health.js';
+import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
 import type { Random, Range, Timeline } from './time.js';
 
@@ -66,7 +66,7 @@ export class SimResources {
   }
 
   /** Does it behave differently from what is configured? */
-  isTroubled(sid: string): boolean {
+  hasFault(sid: string): boolean {
     return this.#overrides.has(sid);
   }
 
@@ -105,7 +105,7 @@ export interface DriverSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
   readonly resources: SimResources;
-  readonly supplies: SimSupplies;
+  readonly supplies: SimHealth;
   readonly nodeId: number;
   readonly node: string;
   readonly nodeIdOf: (name: string) => number | null;
@@ -170,8 +170,8 @@ class SimDriver implements ResourceDriver {
     return this.#world.resources.behaviour(sid).monitorIntervalMs;
   }
 
-  async suppliesOf({ sid }: ResourceDefinition): Promise<Supplies> {
-    return needsSupplies(sid) ? suppliesOf(sid) : { disks: [], bridges: [] };
+  async healthNeedsOf({ sid }: ResourceDefinition): Promise<Supplies> {
+    return needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] };
   }
 
   run(

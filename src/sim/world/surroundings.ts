@@ -1,7 +1,7 @@
 import type { Invariants } from '../invariants/invariants.js';
 import type { SimBmcs } from './fence-devices/bmcs.js';
-import type { SimSupplies } from './health.js';
-import type { SimPulseDisk } from './heartbeat-disk.js';
+import type { SimHealth } from './health.js';
+import type { SimHeartbeatDisk } from './heartbeat-disk.js';
 import type { SimCodec } from './network/cluster.js';
 import type { CorosyncTimes } from './network/corosync.js';
 import type { SimNetwork } from './network/network.js';
@@ -25,10 +25,10 @@ export interface Surroundings<Node> {
   readonly saveMs: Range;
   readonly times: CorosyncTimes;
   /** Returns null if the machines share none. */
-  readonly pulseDisk: () => SimPulseDisk | null;
+  readonly pulseDisk: () => SimHeartbeatDisk | null;
   readonly bmcs: SimBmcs;
-  readonly supplies: SimSupplies;
-  readonly watchesSupplies: boolean;
+  readonly supplies: SimHealth;
+  readonly monitorsHealth: boolean;
   readonly portsOf: WorldOptions['portsOf'];
   /** The nodes whose agents run. */
   readonly beaconSenders: () => readonly number[];

@@ -8,7 +8,7 @@ export interface DeviceFacts {
   /** The device resets the machine after this many timeouts without a pet. */
   readonly kappa: 1 | 2;
   /** The kappa that agents are told. */
-  readonly kappaTold: 1 | 2;
+  readonly isKappaLogged: 1 | 2;
   readonly minTimeoutS: number;
   readonly maxTimeoutS: number;
   /** The device can never be stopped once it has been started. */
@@ -19,7 +19,7 @@ export interface DeviceFacts {
  * `open`: the device cannot be opened. `timeout`: it refuses every timeout. `pets`: it ignores pets. `release`: it goes
  * on counting when it is released. `gone`: it was taken away, and no longer counts.
  */
-export type WatchdogTrouble = 'open' | 'timeout' | 'pets' | 'release' | 'gone';
+export type WatchdogFault = 'open' | 'timeout' | 'pets' | 'release' | 'gone';
 
 /** Timeout of a device that was opened and given no timeout. */
 const defaultTimeoutS = 30;
@@ -40,7 +40,7 @@ export class SimWatchdogDevice {
   #hasTimeout = false;
   #isParked = false;
   timeoutS = defaultTimeoutS;
-  #trouble: WatchdogTrouble | null = null;
+  #trouble: WatchdogFault | null = null;
   /** The last attempt to arm it failed because of the trouble. */
   hasRefused = false;
   readonly #timeline: Timeline;
@@ -58,11 +58,11 @@ export class SimWatchdogDevice {
   }
 
   /** Null: the device works. */
-  get trouble(): WatchdogTrouble | null {
+  get trouble(): WatchdogFault | null {
     return this.#trouble;
   }
 
-  set trouble(trouble: WatchdogTrouble | null) {
+  set trouble(trouble: WatchdogFault | null) {
     this.#trouble = trouble;
     if (trouble === 'gone') this.stop();
   }
@@ -180,8 +180,8 @@ export class SimKeeper implements Watchdog {
 
   async inspect(): Promise<WatchdogInfo> {
     const { device } = this.#world;
-    const { kappaTold, minTimeoutS, maxTimeoutS } = device.facts;
-    const facts = { minTimeoutS, maxTimeoutS, kappa: kappaTold, nowayout: false, bootStatus: 0, validated: true };
+    const { isKappaLogged, minTimeoutS, maxTimeoutS } = device.facts;
+    const facts = { minTimeoutS, maxTimeoutS, kappa: isKappaLogged, nowayout: false, bootStatus: 0, validated: true };
     const state = { active: device.isRunning, timeoutS: device.timeoutS };
     return { device: '/dev/watchdog0', kind: 'kernel', identity: 'simulated', ...facts, ...state };
   }
@@ -250,7 +250,7 @@ export class SimKeeper implements Watchdog {
   }
 
   /** The process continues after SIGSTOP. */
-  goOn(): void {
+  advance(): void {
     if (this.#state === 'armed' && !this.#stalled) this.#tick();
   }
 

@@ -13,8 +13,8 @@ import type { ClusterNode } from '../../ports/cluster.js';
 import { Invariants, type Violation } from '../invariants/invariants.js';
 import { SimBmcs } from './fence-devices/bmcs.js';
 import { GivenBmcs } from './fence-devices/registration.js';
-import { SimSupplies } from './health.js';
-import { type DiskBehaviour, SimPulseDisk } from './heartbeat-disk.js';
+import { SimHealth } from './health.js';
+import { type DiskBehaviour, SimHeartbeatDisk } from './heartbeat-disk.js';
 import { SimCodec } from './network/cluster.js';
 import { areQuorate, type CorosyncConf, type CorosyncTimes, type SimCorosync, votesIn } from './network/corosync.js';
 import { SimNetwork, SimQuorumDevice } from './network/network.js';
@@ -50,9 +50,9 @@ export class World {
   readonly declarations: Declaration[] = [];
   readonly quorumDevice: SimQuorumDevice;
   readonly bmcs: SimBmcs;
-  readonly supplies: SimSupplies;
+  readonly supplies: SimHealth;
   readonly #givenBmcs = new GivenBmcs(this);
-  #pulseDisk: SimPulseDisk | null;
+  #pulseDisk: SimHeartbeatDisk | null;
   /** See `setTimes`. */
   readonly #times: CorosyncTimes;
   readonly #timeline = new Timeline();
@@ -75,7 +75,7 @@ export class World {
       deviceSyncTimeoutMs: options.deviceSyncTimeoutMs ?? 1_000,
     };
     this.witnessIds = options.nodes.flatMap(({ nodeId, isWitness }) => (isWitness ? nodeId : []));
-    this.#pulseDisk = options.hasPulseDisk ? new SimPulseDisk(this.witnessIds) : null;
+    this.#pulseDisk = options.hasPulseDisk ? new SimHeartbeatDisk(this.witnessIds) : null;
     this.network = new SimNetwork(
       {
         timeline: this.#timeline,
@@ -94,7 +94,7 @@ export class World {
       onReach: () => this.#noteReach(),
       onVotes: () => this.#noteCuts(),
     });
-    this.supplies = new SimSupplies(this.#timeline);
+    this.supplies = new SimHealth(this.#timeline);
     this.bmcs = new SimBmcs({
       timeline: this.#timeline,
       random: this.random,
@@ -265,20 +265,20 @@ export class World {
   }
 
   /** Null: the machines share none. */
-  get pulseDisk(): SimPulseDisk | null {
+  get pulseDisk(): SimHeartbeatDisk | null {
     return this.#pulseDisk;
   }
 
   /** Gives the machines a pulse disk, or takes it away. Agents read their configuration only when they start. */
-  sharePulseDisk(isShared: boolean): void {
+  shareHeartbeatDisk(isShared: boolean): void {
     if (isShared === (this.#pulseDisk !== null)) return;
-    this.#pulseDisk = isShared ? new SimPulseDisk(this.witnessIds) : null;
+    this.#pulseDisk = isShared ? new SimHeartbeatDisk(this.witnessIds) : null;
     for (const node of this.nodes) node.endAgent(0);
     this.#noteReach();
   }
 
   /** Changes how the pulse disk behaves on these nodes; null: it is healthy there again. */
-  setPulseDisk(which: readonly (string | number)[], change: Partial<DiskBehaviour> | null): void {
+  setHeartbeatDisk(which: readonly (string | number)[], change: Partial<DiskBehaviour> | null): void {
     for (const one of which) this.pulseDisk?.behave(this.node(one).nodeId, change);
     this.#noteReach();
   }
@@ -416,11 +416,11 @@ export class World {
    * Judged by links and not by rings, so that quorum is lost at once and not when corosync notices. A node without
    * corosync has quorum as long as the agents of a quorum grant it leases.
    */
-  #isQuorate({ corosync }: SimNode, inReach: readonly SimCorosync[]): boolean {
+  #isQuorate({ corosync }: SimNode, reachableIds: readonly SimCorosync[]): boolean {
     const { ring, conf } = corosync;
-    const nodeIds = inReach.map(({ nodeId }) => nodeId);
+    const nodeIds = reachableIds.map(({ nodeId }) => nodeId);
     const isUndecided = ring === null || ring.awaitsDevice || !ring.whole;
-    const mayHaveVotes = ring?.hasDeviceVotes || (isUndecided && this.quorumDevice.mayVoteFor(inReach));
+    const mayHaveVotes = ring?.hasDeviceVotes || (isUndecided && this.quorumDevice.mayVoteFor(reachableIds));
     if (areQuorate(conf, nodeIds, mayHaveVotes)) return true;
     return this.#couldGrant(nodeIds);
   }
@@ -455,9 +455,9 @@ export class World {
   }
 
   #noteCut(node: SimNode): void {
-    const inReach = this.#reachable(node);
-    const lastGrantMs = this.#noteGrants(node, new Set(inReach.map(({ nodeId }) => nodeId)));
-    if (!node.up || this.#isQuorate(node, inReach)) {
+    const reachableIds = this.#reachable(node);
+    const lastGrantMs = this.#noteGrants(node, new Set(reachableIds.map(({ nodeId }) => nodeId)));
+    if (!node.up || this.#isQuorate(node, reachableIds)) {
       node.cutSinceMs = null;
       return;
     }
@@ -560,7 +560,7 @@ export class World {
       pulseDisk: () => this.#pulseDisk,
       bmcs: this.bmcs,
       supplies: this.supplies,
-      watchesSupplies: this.#options.watchesSupplies ?? false,
+      monitorsHealth: this.#options.monitorsHealth ?? false,
       portsOf: this.#options.portsOf,
       beaconSenders: () => this.nodes.flatMap(({ nodeId, agent }) => (agent === null ? [] : nodeId)),
       nodeByName: (name) => this.nodes.find((node) => node.name === name),

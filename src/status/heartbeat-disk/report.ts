@@ -12,8 +12,8 @@ import { nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
 import type { DiskCondition } from '../../ports/heartbeat-disk.js';
 import { storageLimits } from '../../wire/codec.js';
-import type { DiskCandidate, DiskReport, NodePulseDisk, PulseDiskStatus, TimingLine } from '../report.js';
-import { diskUsers, loadOf, pulseDiskStatus, type Reporters } from './verdict.js';
+import type { DiskCandidate, DiskReport, HeartbeatDiskStatus, NodeHeartbeatDisk, TimingLine } from '../report.js';
+import { diskUsers, heartbeatDiskStatus, loadOf, type Reporters } from './verdict.js';
 
 // ---- what this node tells ----
 
@@ -53,7 +53,7 @@ const slowMs = 1_000;
 const writesInRenewal = 5;
 
 /** Returns the times that depend on the pulse disk; none if this node has no disk. */
-export function pulseDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
+export function heartbeatDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (options.pulseDisk === null) return [];
   const { leaseMs } = cluster.times.budget;
   const slowestWrite = {
@@ -83,11 +83,11 @@ export function pulseDiskTimes({ options, log }: LocalNode, cluster: ClusterPart
   ];
 }
 
-export function pulseDiskWarnings(status: PulseDiskStatus | null): Problem[] {
+export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Problem[] {
   if (status === null) return [];
   const { nodes, isReachedByMajority } = status;
-  const those = (state: NodePulseDisk['state']) => nodes.filter((each) => each.state === state);
-  const named = (some: readonly NodePulseDisk[]) => list(some.map(({ node }) => node));
+  const those = (state: NodeHeartbeatDisk['state']) => nodes.filter((each) => each.state === state);
+  const named = (some: readonly NodeHeartbeatDisk[]) => list(some.map(({ node }) => node));
   const [failed] = those('failed');
   const usual = nodes.filter(({ state, id }) => id !== null && (state === 'ok' || state === 'unknown'));
   const usualNames = usual.length === 0 ? 'the other nodes' : named(usual);
@@ -143,7 +143,10 @@ export function diskReport(cluster: Reporters | null): DiskReport {
       : [{ name: nodeName(cluster.electorate, nodeId), isOwn: nodeId === cluster.selfId, shared }];
   });
   const ids = sortedUnique(nodes.flatMap(({ shared }) => shared.map(({ id }) => id)));
-  return { pulseDisk: pulseDiskStatus(cluster), candidates: ids.flatMap((id) => candidate(id, nodes)).sort(byMerit) };
+  return {
+    pulseDisk: heartbeatDiskStatus(cluster),
+    candidates: ids.flatMap((id) => candidate(id, nodes)).sort(byMerit),
+  };
 }
 
 interface NodeStorage {

@@ -10,7 +10,7 @@ import { isWitness } from '../../core/node/members.js';
 import type { NodeReport } from '../../core/protocol/messages.js';
 import { isQuorum, nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
-import type { NodePulseDisk, PulseDiskStatus } from '../report.js';
+import type { HeartbeatDiskStatus, NodeHeartbeatDisk } from '../report.js';
 
 /** The part of the cluster that knows the reports of all nodes. */
 export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 'selfId'> {
@@ -22,13 +22,13 @@ export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 's
 }
 
 /** A node as its own report has it. `ok` here only means that nothing is wrong at its end. */
-interface Claim extends NodePulseDisk {
+interface Claim extends NodeHeartbeatDisk {
   readonly nodeId: number;
   readonly hearing: DiskHearing | undefined;
 }
 
 /** Returns null if no node has a heartbeat disk. */
-export function pulseDiskStatus(cluster: Reporters): PulseDiskStatus | null {
+export function heartbeatDiskStatus(cluster: Reporters): HeartbeatDiskStatus | null {
   const nodeIds = diskUsers(cluster);
   const disks = nodeIds.flatMap((nodeId) => loadOf(cluster, nodeId)?.storage?.pulseDisk ?? []);
   if (disks.length === 0) return null;
@@ -72,7 +72,7 @@ function claimOf(cluster: Reporters, nodeId: number, usualId: string | undefined
   return { ...known, state: claimedState(load, usualId), path, id, tookMs, problem };
 }
 
-function claimedState(load: NodeReport | null, usualId: string | undefined): NodePulseDisk['state'] {
+function claimedState(load: NodeReport | null, usualId: string | undefined): NodeHeartbeatDisk['state'] {
   if (load === null) return 'unknown';
   if (load.storage === undefined) return 'outdated';
   const { pulseDisk } = load.storage;
@@ -97,7 +97,7 @@ function hearingOf(cluster: Reporters, nodeId: number): DiskHearing | undefined 
 }
 
 /** One deaf node must not put the blame on all others, so a node is at fault only if most of its paths are broken. */
-function verified(claim: Claim, claims: readonly Claim[]): NodePulseDisk {
+function verified(claim: Claim, claims: readonly Claim[]): NodeHeartbeatDisk {
   const { nodeId: _id, hearing: _hearing, ...seen } = claim;
   if (seen.state !== 'ok' || claims.length === 1) return seen;
   const others = claims.filter((other) => other !== claim && other.state === 'ok');

@@ -81,7 +81,7 @@ class Cluster {
   async reports(seconds = 5): Promise<string[]> {
     for (let second = 0; second < seconds; second++) {
       this.#nowMs += 1_000;
-      for (const [i, checks] of this.#checks.entries()) checks.goOn(this.state, i + 1, this.#nowMs);
+      for (const [i, checks] of this.#checks.entries()) checks.advance(this.state, i + 1, this.#nowMs);
       await setImmediate();
     }
     const reports = this.#checks.map((checks) => checks.obstacles(() => false, this.state));

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { SupplyWatch } from '../../../src/agent/health/watch.js';
+import { HealthWatch } from '../../../src/agent/health/watch.js';
 import { ruleInput } from '../../../src/control/changes/planned-change.js';
 import type { Peer, Peers } from '../../../src/core/log/membership.js';
-import { supplyTroubles, troublesToTell } from '../../../src/core/manager/health/faults.js';
+import { faultsToReport, healthFaults } from '../../../src/core/manager/health/faults.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Rule, ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../../src/ports/guest-networks.js';
@@ -25,10 +25,10 @@ function world() {
   const watched: (readonly string[])[] = [];
   const asked = { isInUse: (_disk: string): boolean => false, unsigned: [] as readonly number[] };
   const peers: Peers = new Map();
-  const driver: Pick<ResourceDriver, 'suppliesOf'> = {
-    suppliesOf: async ({ sid }) => supplies[sid] ?? Promise.reject(new Error('no definition')),
+  const driver: Pick<ResourceDriver, 'healthNeedsOf'> = {
+    healthNeedsOf: async ({ sid }) => supplies[sid] ?? Promise.reject(new Error('no definition')),
   };
-  const watch = new SupplyWatch({
+  const watch = new HealthWatch({
     drivers: new Map([['vm', driver as ResourceDriver]]),
     storageWatch: {
       watch: (paths, isInUse) => {
@@ -50,8 +50,8 @@ function world() {
     },
   });
   const configuration = { localNodeId: 1, clusterName: 'c' };
-  const goOn = async (nowMs: number): Promise<void> => {
-    watch.goOn(cluster.state, configuration, nowMs, () => ({
+  const advance = async (nowMs: number): Promise<void> => {
+    watch.advance(cluster.state, configuration, nowMs, () => ({
       nodeName: 'node1',
       rules: compileRules(ruleInput(cluster.state, ['node1', 'node2'])),
       peers,
@@ -67,8 +67,8 @@ function world() {
     asked,
     peers,
     /** What people are told, if only this node reports. */
-    told: (nowMs: number) => troublesToTell(new Map([[1, watch.report(nowMs)]])).map(({ name }) => name),
-    goOn,
+    told: (nowMs: number) => faultsToReport(new Map([[1, watch.report(nowMs)]])).map(({ name }) => name),
+    advance,
     report: (nowMs: number) => watch.report(nowMs),
     problem: () => watch.problem?.text ?? null,
   };
@@ -89,23 +89,23 @@ function peerWith(parts: object): Peer {
 }
 
 t.test('the storage and bridges of all machines are watched, and those of removed ones no more', async (t) => {
-  const { cluster, watched, goOn } = world();
-  await goOn(0);
-  await goOn(1_000);
+  const { cluster, watched, advance } = world();
+  await advance(0);
+  await advance(1_000);
   t.equal(watched.length, 2, 'not more often than every 5 s');
-  await goOn(5_000);
+  await advance(5_000);
   t.same(watched.slice(2), [
     ['/dev/vg/c', '/srv/nas/a.img', '/srv/nas/b.img'],
     ['br0', 'br1'],
   ]);
   delete cluster.state.services['vm:2'];
-  await goOn(10_000);
+  await advance(10_000);
   t.same(watched.slice(4), [['/srv/nas/a.img', '/srv/nas/b.img'], ['br0']]);
 });
 
 t.test('silent storage is reported with the machines that need it', async (t) => {
-  const { storage, goOn, report } = world();
-  await goOn(0);
+  const { storage, advance, report } = world();
+  await advance(0);
   const condition = { watchedMs: 0, answeredMs: 60_000, error: null };
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas' });
   storage.set('/dev/vg/c', { ...condition, place: '/dev/vg/c', error: 'EIO' });
@@ -136,8 +136,8 @@ t.test('silent storage is reported with the machines that need it', async (t) =>
 });
 
 t.test('storage that nobody watches is told', async (t) => {
-  const { storage, goOn, problem } = world();
-  await goOn(0);
+  const { storage, advance, problem } = world();
+  await advance(0);
   t.equal(problem(), null);
   const condition = { place: '/srv/nas', watchedMs: null, answeredMs: null, error: 'connect ENOENT' };
   storage.set('/srv/nas/a.img', condition);
@@ -147,11 +147,11 @@ t.test('storage that nobody watches is told', async (t) => {
 });
 
 t.test('a bridge that has lost its uplink is told apart from a private one', async (t) => {
-  const { bridges, goOn, report } = world();
+  const { bridges, advance, report } = world();
   const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier, linkUps: 0 }];
   bridges.push({ bridge: 'br0', exists: true, uplinks: uplink(true), heardMs: new Map([[2, 9_000]]) });
   bridges.push({ bridge: 'private', exists: true, uplinks: [], heardMs: new Map() });
-  await goOn(10_000);
+  await advance(10_000);
   t.same(report(10_000).supplies?.bridges, [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }]);
   t.match(
     report(39_000).supplies?.bridges,
@@ -159,23 +159,23 @@ t.test('a bridge that has lost its uplink is told apart from a private one', asy
     'the switch forwards nothing',
   );
   bridges[0] = { bridge: 'br0', exists: true, uplinks: uplink(false), heardMs: new Map([[2, 9_000]]) };
-  await goOn(20_000);
+  await advance(20_000);
   t.match(report(50_000).supplies?.bridges, [{ bridge: 'br0', downS: 30, sids: ['vm:1', 'vm:2'] }]);
   bridges[0] = { bridge: 'br0', exists: true, uplinks: [], heardMs: new Map([[2, 9_000]]) };
   t.match(report(50_000).supplies?.bridges, [{ bridge: 'br0', downS: 30 }], 'its card has gone');
 });
 
 t.test('an uplink without a carrier is down, whatever is heard', async (t) => {
-  const { bridges, goOn, report } = world();
+  const { bridges, advance, report } = world();
   const heardMs = new Map([[2, 9_000]]);
   const uplink = { name: 'eth1', hasCarrier: false, linkUps: 0 };
   bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs });
-  await goOn(10_000);
+  await advance(10_000);
   heardMs.set(2, 38_000);
-  await goOn(39_000);
+  await advance(39_000);
   t.match(report(40_000).supplies?.bridges, [{ downS: 30 }]);
   uplink.linkUps = 1;
-  await goOn(45_000);
+  await advance(45_000);
   t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'unless it has been up between two looks');
 });
 
@@ -183,16 +183,16 @@ t.test('a short loss of the link raises no alarm while spanning tree blocks the 
   const hearing = { supplies: { storage: [], bridges: [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }] } };
   /** Returns after how many seconds of silence it counts. */
   const countsAfterS = async (linkUpsAfter: (silentS: number) => number): Promise<number | null> => {
-    const { bridges, goOn, report } = world();
+    const { bridges, advance, report } = world();
     const uplink = { name: 'eth1', hasCarrier: true, linkUps: 0 };
     bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map([[2, 100_000]]) });
-    await goOn(0);
+    await advance(0);
     for (let silentS = 0; silentS < 200; silentS += 5) {
       const nowMs = 100_000 + silentS * 1_000;
       uplink.linkUps = linkUpsAfter(silentS);
-      await goOn(nowMs);
+      await advance(nowMs);
       const loads = [report(nowMs), hearing, hearing];
-      if (supplyTroubles(new Map(loads.entries())).length > 0) return silentS;
+      if (healthFaults(new Map(loads.entries())).length > 0) return silentS;
     }
     return null;
   };
@@ -202,33 +202,33 @@ t.test('a short loss of the link raises no alarm while spanning tree blocks the 
 });
 
 t.test('a node without beacons reports only its carrier', async (t) => {
-  const { bridges, goOn, report } = world();
+  const { bridges, advance, report } = world();
   const uplink = { name: 'eth1', hasCarrier: true, linkUps: 0 };
   bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map(), isCarrierOnly: true });
-  await goOn(0);
+  await advance(0);
   t.same(report(60_000).supplies?.bridges, [{ bridge: 'br0', downS: 0, deafS: 0, isCarrierOnly: true, sids: [] }]);
   uplink.hasCarrier = false;
-  await goOn(60_000);
+  await advance(60_000);
   t.match(report(90_000).supplies?.bridges, [{ downS: 30 }]);
   bridges[0] = { bridge: 'br0', exists: false, uplinks: [], heardMs: new Map(), isCarrierOnly: true };
-  await goOn(90_000);
+  await advance(90_000);
   t.match(report(100_000).supplies?.bridges, [{ downS: 40 }], 'its NIC has gone');
 });
 
 t.test('only released agents may send unsigned beacons', async (t) => {
-  const { peers, asked, goOn } = world();
+  const { peers, asked, advance } = world();
   peers.set(2, peerWith({ heartbeat: {} }));
   peers.set(3, peerWith({ nodeId: 3, heartbeat: { protocol: 3 } }));
   peers.set(4, peerWith({ nodeId: 4 }));
-  await goOn(0);
+  await advance(0);
   t.same(asked.unsigned, [2]);
 });
 
 t.test('an uplink that has its carrier again is not reported as lost', async (t) => {
-  const { bridges, goOn, report } = world();
+  const { bridges, advance, report } = world();
   const uplink = { name: 'eth1', hasCarrier: false, linkUps: 0 };
   bridges.push({ bridge: 'br0', exists: true, uplinks: [uplink], heardMs: new Map([[2, 9_000]]) });
-  await goOn(10_000);
+  await advance(10_000);
   uplink.hasCarrier = true;
   t.match(report(40_000).supplies?.bridges, [{ downS: 0 }]);
 });
@@ -236,11 +236,11 @@ t.test('an uplink that has its carrier again is not reported as lost', async (t)
 const failing = { place: '/dev/vg', watchedMs: 0, answeredMs: null, error: 'EIO' };
 
 t.test('what only VMs need that may not run here is no cause for alarm', async (t) => {
-  const { cluster, storage, goOn, report, told } = world();
+  const { cluster, storage, advance, report, told } = world();
   storage.set('/dev/vg/c', failing);
   set(cluster, 'vm:2', runsOn(2));
-  await goOn(0);
-  await goOn(5_000);
+  await advance(0);
+  await advance(5_000);
   t.same(told(60_000), ['/dev/vg']);
   const nodes = [{ name: 'node2', priority: 0 }];
   const rule: Rule = {
@@ -254,47 +254,47 @@ t.test('what only VMs need that may not run here is no cause for alarm', async (
     comment: '',
   };
   cluster.run({ type: 'rule-set', mode: 'add', rule });
-  await goOn(60_000);
+  await advance(60_000);
   t.same(told(60_000), []);
   t.match(report(60_000).supplies?.storage, [{ sids: ['vm:2'] }], 'the manager knows it if the rule is removed');
   set(cluster, 'vm:2', runsOn(1));
-  await goOn(65_000);
+  await advance(65_000);
   t.same(told(65_000), ['/dev/vg'], 'it is here all the same');
 });
 
 t.test('a volume that another resource activates counts only where that runs', async (t) => {
-  const { cluster, storage, goOn, report, told } = world();
+  const { cluster, storage, advance, report, told } = world();
   cluster.run(add('ocf:volume'));
   set(cluster, 'ocf:volume', runsOn(2));
   set(cluster, 'vm:2', { ...runsOn(2), requires: ['ocf:volume'] });
   storage.set('/dev/vg/c', failing);
-  await goOn(0);
-  await goOn(5_000);
+  await advance(0);
+  await advance(5_000);
   t.same(report(60_000).supplies?.storage, [], 'it is neither lost nor healthy');
   storage.set('/dev/vg/c', { ...failing, error: null });
   t.same(told(60_000), ['/dev/vg'], 'a hang is never by design');
   storage.set('/dev/vg/c', failing);
   set(cluster, 'ocf:volume', runsOn(1));
-  await goOn(60_000);
+  await advance(60_000);
   t.same(report(70_000).supplies?.storage, [], 'the errors are older than the activation');
   t.same(told(90_000), ['/dev/vg']);
 });
 
 t.test('storage without any of the disks is not reported', async (t) => {
-  const { storage, goOn, report } = world();
-  await goOn(0);
+  const { storage, advance, report } = world();
+  await advance(0);
   storage.set('/srv/nas/a.img', { place: '/', watchedMs: 0, answeredMs: 55_000, error: null, isAbsent: true });
   storage.set('/dev/vg/c', { place: '/dev/vg/c', watchedMs: null, answeredMs: null, error: null, isAbsent: true });
   t.same(report(60_000).supplies?.storage, []);
 });
 
 t.test('a refusal from the start is a fault once another node has read the storage', async (t) => {
-  const { storage, peers, goOn, report, told, problem } = world();
+  const { storage, peers, advance, report, told, problem } = world();
   storage.set('/dev/vg/c', { ...failing, error: 'EACCES', refusal: 'permission denied' });
   const hear = (nowMs: number, more: object) => {
     const supplies = { storage: [{ place: '/dev/vg', silentS: 0, error: null, sids: [], ...more }], bridges: [] };
     peers.set(2, peerWith({ load: { supplies }, loadMs: nowMs }));
-    return goOn(nowMs);
+    return advance(nowMs);
   };
   await hear(60_000, {});
   t.same(report(60_000).supplies?.storage, [], 'a released agent says the same if it is refused');
@@ -306,18 +306,18 @@ t.test('a refusal from the start is a fault once another node has read the stora
 });
 
 t.test('of a volume group, only the VMs on the failed disk are affected', async (t) => {
-  const { storage, goOn, report } = world();
-  await goOn(0);
+  const { storage, advance, report } = world();
+  await advance(0);
   storage.set('/dev/vg/c', failing);
   storage.set('/srv/nas/a.img', { ...failing, answeredMs: 60_000, error: null });
   t.same(report(60_000).supplies?.storage, [{ place: '/dev/vg', silentS: 60, error: 'EIO', sids: ['vm:2'] }]);
 });
 
 t.test('a disk is no longer in use here as soon as its VM begins to migrate', async (t) => {
-  const { cluster, asked, watched, goOn, watch } = world();
+  const { cluster, asked, watched, advance, watch } = world();
   set(cluster, 'vm:1', runsOn(1));
-  await goOn(0);
-  await goOn(5_000);
+  await advance(0);
+  await advance(5_000);
   t.same(watched.at(-2), ['/srv/nas/a.img', '/srv/nas/b.img', '/dev/vg/c'], 'those in use come first');
   t.same([asked.isInUse('/srv/nas/a.img'), asked.isInUse('/dev/vg/c')], [true, false]);
   watch.noteResult('vm:1', { outcome: 'stopped' });

@@ -6,18 +6,23 @@ import { createStatusServer } from '../../../src/api/status-server.js';
 import { renderDisks } from '../../../src/cli/heartbeat-disk/show.js';
 import { plain } from '../../../src/cli/kit/output.js';
 import { renderStatus } from '../../../src/cli/render.js';
-import type { DiskReport, NodePulseDisk, PulseDiskStatus } from '../../../src/status/report.js';
+import type { DiskReport, HeartbeatDiskStatus, NodeHeartbeatDisk } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast as run } from '../../fixtures/agent/run-holdfast.js';
 
-const ok: NodePulseDisk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 1.2, problem: null };
-const failed: NodePulseDisk = { ...ok, node: 'node3', state: 'failed', problem: 'does not answer: check its storage' };
-const unknown: NodePulseDisk = { ...ok, node: 'node3', state: 'unknown' };
-const disk = (...nodes: readonly NodePulseDisk[]): PulseDiskStatus => ({ isReachedByMajority: true, nodes });
+const ok: NodeHeartbeatDisk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 1.2, problem: null };
+const failed: NodeHeartbeatDisk = {
+  ...ok,
+  node: 'node3',
+  state: 'failed',
+  problem: 'does not answer: check its storage',
+};
+const unknown: NodeHeartbeatDisk = { ...ok, node: 'node3', state: 'unknown' };
+const disk = (...nodes: readonly NodeHeartbeatDisk[]): HeartbeatDiskStatus => ({ isReachedByMajority: true, nodes });
 const free = { id: 'nas:/ha', path: '/mnt/ha', missingOn: [], against: [] };
 
 t.test('the status has one line about the pulse disk, and none without one', async (t) => {
-  const lines = (pulseDisk: PulseDiskStatus | null) =>
+  const lines = (pulseDisk: HeartbeatDiskStatus | null) =>
     renderStatus({ ...healthyReport, pulseDisk }, plain, false).filter((line) => line.includes('pulse disk'));
   t.strictSame(lines(null), []);
   t.strictSame(lines(disk(ok, ok, { ...ok, tookMs: 0.3 })), ['pulse disk OK (3 of 3 nodes, 2 ms)']);

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { sentenceOn, stayingServices } from '../../../src/core/explain/blocked.js';
+import { blockedResources, sentenceOn } from '../../../src/core/explain/blocked.js';
 import { newRound } from '../../../src/core/manager/round.js';
 import type { Command, Rule } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -12,8 +12,8 @@ const rule = (rule: Rule): Command => ({ type: 'rule-set', mode: 'add', rule });
 const maintenance = (nodeId: number): Command => ({ type: 'node-maintenance', nodeId, enabled: true });
 
 /** Returns a sentence for each service that stays on node 2. */
-function stayingOn2(world: ManagerWorld): string[] {
-  return (stayingServices(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
+function blockedOn2(world: ManagerWorld): string[] {
+  return (blockedResources(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
 }
 
 function start(world: ManagerWorld, sid: string, nodeId = 2, settings: Parameters<typeof add>[1] = {}): void {
@@ -44,14 +44,14 @@ t.test('a rule keeps a service on a node in maintenance, and another one waits i
   const world = worldWith('vm:1');
   start(world, 'vm:2');
   world.run(rule(restrict('db', ['vm:1'], 'node2')));
-  t.same(stayingOn2(world), [], 'nothing has to leave yet');
+  t.same(blockedOn2(world), [], 'nothing has to leave yet');
   world.run(maintenance(2));
   const sentence = 'vm:1 cannot leave node2, because rule db allows only node2: change the rule, or stop vm:1';
-  t.same(stayingOn2(world), [sentence], 'known before the manager has moved anything');
+  t.same(blockedOn2(world), [sentence], 'known before the manager has moved anything');
   world.answer = () => null;
   world.settle();
   t.match(world.places(), ['vm:1 started node2', 'vm:2 migrate node2']);
-  t.same(stayingOn2(world), [sentence], 'one that is on its way does not stay');
+  t.same(blockedOn2(world), [sentence], 'one that is on its way does not stay');
 });
 
 t.test('a group is called a group, and a node that could take the service is named with what it lacks', async (t) => {
@@ -61,7 +61,7 @@ t.test('a group is called a group, and a node that could take the service is nam
   world.run({ type: 'group-set', mode: 'add', group });
   start(world, 'vm:1', 2, { group: 'web' });
   world.run(maintenance(2), maintenance(3));
-  t.same(stayingOn2(world), [
+  t.same(blockedOn2(world), [
     'vm:1 cannot leave node2, because group web allows only node2 and node3, and node3 is in maintenance: ' +
       'end the maintenance of node3, or change the group, or stop vm:1',
   ]);
@@ -71,9 +71,9 @@ t.test('a missing disk keeps a service where it is', async (t) => {
   const world = worldWith('vm:1');
   world.run(maintenance(2));
   bar(world, 'vm:1', 'its disk /srv/a is missing: mount it', 1);
-  t.same(stayingOn2(world), [], 'node3 has it');
+  t.same(blockedOn2(world), [], 'node3 has it');
   world.absent.add(3);
-  t.match(stayingOn2(world), [
+  t.match(blockedOn2(world), [
     /because node1 cannot run it \(its disk \/srv\/a is missing: mount it\) and node3 is out of reach: fix that on node1, or stop vm:1$/,
   ]);
 });
@@ -84,7 +84,7 @@ t.test('a service that is kept together with one that may not leave says so', as
   world.run(rule(restrict('db', ['vm:1'], 'node2')), rule(together('pair', 'vm:1', 'vm:2')));
   world.settle();
   world.run(maintenance(2));
-  t.match(stayingOn2(world), [/^vm:1 .* because rule db/, /because it is kept together with vm:1, for which rule db/]);
+  t.match(blockedOn2(world), [/^vm:1 .* because rule db/, /because it is kept together with vm:1, for which rule db/]);
 });
 
 t.test(
@@ -98,7 +98,7 @@ t.test(
     world.run(maintenance(2));
     world.round();
     t.match(world.service('vm:2'), { state: 'migrate' });
-    t.same(stayingOn2(world), []);
+    t.same(blockedOn2(world), []);
   },
 );
 
@@ -107,12 +107,12 @@ t.test('a service waits its turn while one that it is kept apart from leaves the
   start(world, 'vm:2', 1);
   world.run(rule(apart('a', 'vm:1', 'vm:2')));
   world.run(maintenance(2));
-  t.match(stayingOn2(world), [/because rule a keeps it apart from vm:2 on node1: change the rule, or stop vm:1$/]);
+  t.match(blockedOn2(world), [/because rule a keeps it apart from vm:2 on node1: change the rule, or stop vm:1$/]);
   world.run({ type: 'resource-set', sid: 'vm:2', changes: { requested: 'stopped' }, unset: [] });
   world.answer = (service) => (service.sid === 'vm:2' ? null : obliging(service));
   world.settle();
   t.match(world.places(), ['vm:1 started node2', 'vm:2 request_stop node1']);
-  t.same(stayingOn2(world), []);
+  t.same(blockedOn2(world), []);
 });
 
 t.test('a failed move is tried again, and asking when changes nothing', async (t) => {
@@ -122,48 +122,48 @@ t.test('a failed move is tried again, and asking when changes nothing', async (t
   world.settle();
   const told =
     /^vm:1 cannot leave node2 yet, because its next move is delayed \(its move to node\d failed: migrate running\): wait for the next attempt within \d+ s$/;
-  t.match(stayingOn2(world), [told]);
-  t.match(stayingOn2(world), [/next attempt within 10 s$/]);
+  t.match(blockedOn2(world), [told]);
+  t.match(blockedOn2(world), [/next attempt within 10 s$/]);
   world.nowMs += 4_000;
-  t.match(stayingOn2(world), [/next attempt within 6 s$/]);
+  t.match(blockedOn2(world), [/next attempt within 6 s$/]);
   world.memory.since.clear();
-  stayingOn2(world);
+  blockedOn2(world);
   t.equal(world.memory.since.size, 0);
 });
 
 t.test('a service in error may still run on its node', async (t) => {
   const world = worldWith('vm:1');
   world.run(serviceState(world.state, 'vm:1', 'error', 2), maintenance(2));
-  t.match(stayingOn2(world), [
+  t.match(blockedOn2(world), [
     /^vm:1 cannot leave node2 yet, because it is in error .* until it is tried again: wait$/,
   ]);
   world.run({ type: 'options-set', changes: { retryErrors: false } });
-  t.match(stayingOn2(world), [/because it is in error and may still run there: run 'holdfast disable vm:1'$/]);
+  t.match(blockedOn2(world), [/because it is in error and may still run there: run 'holdfast disable vm:1'$/]);
 });
 
 t.test('while the cluster is disarmed, nothing leaves; what is not managed may run', async (t) => {
   const world = worldWith('vm:1');
   world.run(maintenance(2), { type: 'disarm', mode: 'freeze' });
   world.settle();
-  t.match(stayingOn2(world), [/because the cluster is disarmed: run 'holdfast arm'$/]);
+  t.match(blockedOn2(world), [/because the cluster is disarmed: run 'holdfast arm'$/]);
   const other = worldWith('vm:1');
   other.run({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] }, maintenance(2));
   other.settle();
   t.match(other.places(), ['vm:1 ignored node2']);
-  t.match(stayingOn2(other), [/because it is not managed, and may still run there: stop it there/]);
+  t.match(blockedOn2(other), [/because it is not managed, and may still run there: stop it there/]);
 });
 
 t.test('services that stop with their node are named, unless the policy wants them to wait for it', async (t) => {
   const world = worldWith('vm:1');
   world.run(rule(restrict('db', ['vm:1'], 'node2')));
   world.reports.set(2, { leaving: true, mode: 'shutdown' });
-  t.match(stayingOn2(world), [/because rule db allows only node2/]);
+  t.match(blockedOn2(world), [/because rule db allows only node2/]);
   world.reports.set(2, { leaving: true, mode: 'maintenance' });
   world.settle();
   t.match(world.places(), ['vm:1 freeze node2']);
-  t.match(stayingOn2(world), [/because rule db allows only node2/]);
+  t.match(blockedOn2(world), [/because rule db allows only node2/]);
   world.reports.set(2, { leaving: true, mode: 'restart' });
-  t.same(stayingOn2(world), []);
+  t.same(blockedOn2(world), []);
 });
 
 t.test('whatever the rules are, exactly the services that the manager leaves on the node have a reason', async () => {
@@ -187,7 +187,7 @@ t.test('whatever the rules are, exactly the services that the manager leaves on 
       const left = Object.values(world.state.services).filter(
         ({ nodeId, state }) => nodeId === 2 && state === 'started',
       );
-      const staying = stayingServices(newRound(world.input())).get(2) ?? [];
+      const staying = blockedResources(newRound(world.input())).get(2) ?? [];
       const sorted = (services: readonly { readonly sid: string }[]) => `${services.map(({ sid }) => sid).sort()}`;
       return sorted(staying) === sorted(left) && staying.every(({ remedy }) => remedy !== undefined);
     }),

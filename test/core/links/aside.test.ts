@@ -17,7 +17,7 @@ interface Scene {
   dead: readonly number[];
   delivers: boolean;
   leaseLeftMs: number;
-  isCalledOdd: boolean;
+  isExcludedByOthers: boolean;
   /** False: commands to stop and start corosync have no effect. */
   obeys: boolean;
   connected: boolean;
@@ -38,7 +38,7 @@ function scene(selfId: number, count: number, changes: Partial<Scene> = {}): Sce
     dead: [],
     delivers: true,
     leaseLeftMs: 40_000,
-    isCalledOdd: false,
+    isExcludedByOthers: false,
     obeys: true,
     connected: true,
     nowMs: 0,
@@ -68,7 +68,7 @@ function pass(on: Scene, seconds: number): string[] {
       electorate: voters(on.count),
       leaseLeftMs: on.leaseLeftMs,
       handOverMs: 0,
-      isCalledOdd: on.isCalledOdd,
+      isExcludedByOthers: on.isExcludedByOthers,
       reports: reports(on),
       nowMs: on.nowMs,
     });
@@ -104,7 +104,7 @@ t.test('a node with the odd links stops its corosync when nothing is delivered f
 });
 
 t.test('a node without a lease believes others that call it odd', async (t) => {
-  const on = scene(3, 3, { delivers: false, isCalledOdd: true });
+  const on = scene(3, 3, { delivers: false, isExcludedByOthers: true });
   t.strictSame(pass(on, 60), [], 'with a lease it does not');
   on.leaseLeftMs = 0;
   t.strictSame(pass(on, 10), ['66 stop']);

@@ -83,7 +83,7 @@ function commandsIn(seconds: number, narrow: readonly (readonly [number, number]
       electorate: voters(3),
       leaseLeftMs: 40_000,
       handOverMs: 0,
-      isCalledOdd: false,
+      isExcludedByOthers: false,
       reports: own.map((report) => (report.nodeId === 3 ? { ...report, inRing: connected } : report)),
       nowMs,
     });

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { oddNodes } from '../../../src/core/links/exclusion.js';
+import { nodesToExclude } from '../../../src/core/links/exclusion.js';
 import { badLinks, type LinkReport } from '../../../src/core/links/links.js';
 import { type Electorate, isQuorum } from '../../../src/core/state/electorate.js';
 import { reportOf, reportsOf, voters } from '../../fixtures/core/link-reports.js';
@@ -55,7 +55,7 @@ t.test('the nodes that stay are a quorum without a bad link, and as few as possi
   fc.assert(
     fc.property(clusters(6), (reports) => {
       const electorate = voters(reports.length);
-      const chosen = oddNodes(reports, electorate);
+      const chosen = nodesToExclude(reports, electorate);
       const ids = idsOf(wanted(reports));
       const subsets = Array.from({ length: 2 ** ids.length }, (_, set) => ids.filter((_, i) => (set >> i) % 2 === 1));
       const possible = subsets.filter((gone) => isCure(gone, reports, electorate));
@@ -76,7 +76,7 @@ t.test('all nodes choose the same, in whatever order they know the reports', asy
   fc.assert(
     fc.property(shuffled, ([reports, others]) => {
       const electorate = voters(reports.length);
-      return oddNodes(reports, electorate).join() === oddNodes(others, electorate).join();
+      return nodesToExclude(reports, electorate).join() === nodesToExclude(others, electorate).join();
     }),
     { numRuns: 500 },
   );
@@ -84,7 +84,7 @@ t.test('all nodes choose the same, in whatever order they know the reports', asy
 
 t.test('who leaves if either end could', async (t) => {
   const choose = (changes: (nodeId: number) => Partial<LinkReport>): number[] =>
-    oddNodes(reportsOf(4, [[1, 2]], changes), voters(4));
+    nodesToExclude(reportsOf(4, [[1, 2]], changes), voters(4));
   t.strictSame(
     choose(() => ({})),
     [2],
@@ -102,7 +102,7 @@ t.test('who leaves if either end could', async (t) => {
     'the one that misses pulses on its other links, too',
   );
   t.strictSame(
-    oddNodes(
+    nodesToExclude(
       [
         reportOf(1, { missing: [2, 3].map((nodeId) => ({ nodeId, pulses: 20 })) }),
         ...[2, 3, 4, 5].map((nodeId) => reportOf(nodeId)),
@@ -119,8 +119,8 @@ t.test('who leaves if either end could', async (t) => {
   );
   const out = { inRing: false, hasLease: false };
   const reports = reportsOf(4, [[1, 2]], (nodeId) => (nodeId === 1 ? out : {}));
-  t.strictSame(oddNodes(reports, voters(4)), [], 'one has left already');
-  t.strictSame(oddNodes(reports, voters(4), 1), [1], 'and stays out');
+  t.strictSame(nodesToExclude(reports, voters(4)), [], 'one has left already');
+  t.strictSame(nodesToExclude(reports, voters(4), 1), [1], 'and stays out');
   t.strictSame(
     choose((nodeId) => ({ inRing: nodeId !== 1 })),
     [1],
@@ -136,13 +136,13 @@ t.test('who leaves if either end could', async (t) => {
 });
 
 t.test('nobody leaves if the rest would have no quorum', async (t) => {
-  t.strictSame(oddNodes(reportsOf(2, [[1, 2]]), voters(2)), []);
+  t.strictSame(nodesToExclude(reportsOf(2, [[1, 2]]), voters(2)), []);
   const two = [
     [1, 2],
     [3, 4],
   ] as const;
-  t.strictSame(oddNodes(reportsOf(4, two), voters(4)), []);
-  t.strictSame(oddNodes(reportsOf(5, two), voters(5)), [2, 4]);
+  t.strictSame(nodesToExclude(reportsOf(4, two), voters(4)), []);
+  t.strictSame(nodesToExclude(reportsOf(5, two), voters(5)), [2, 4]);
 });
 
 /** An electorate that counts how often somebody asks it for a quorum, which the search does once in each step. */
@@ -165,7 +165,7 @@ t.test('the search ends soon in a cluster of 32 nodes, and finds several lossy n
       const { electorate, looks } = counting(32);
       const links = bad.filter(([a, b]) => a !== b);
       t.strictSame(
-        oddNodes(
+        nodesToExclude(
           reportsOf(32, links, () => ({ hasLease })),
           electorate,
         ),
@@ -176,6 +176,6 @@ t.test('the search ends soon in a cluster of 32 nodes, and finds several lossy n
   }
   const pairs = Array.from({ length: 15 }, (_, i) => [2 * i + 1, 2 * i + 2] as const);
   const { electorate, looks } = counting(32);
-  t.strictSame(oddNodes(reportsOf(32, pairs), electorate), [], 'too many bad links');
+  t.strictSame(nodesToExclude(reportsOf(32, pairs), electorate), [], 'too many bad links');
   t.ok(looks() < 20_000, `${looks()} steps`);
 });

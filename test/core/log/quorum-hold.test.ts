@@ -29,7 +29,7 @@ t.test('a node whose corosync was stopped while the other had the vote of the de
   await world.run(40_000);
   t.ok(world.leader()?.nodeId === 2, 'node2 leads alone');
   world.partition([[1], [2]]);
-  world.node(1).corosync.goOn();
+  world.node(1).corosync.advance();
   await world.run(70_000);
   t.notOk(
     world.node(1).agent?.node.cluster?.replica.leadership?.phase === 'active',

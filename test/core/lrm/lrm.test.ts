@@ -11,9 +11,9 @@ import { type OperationOutcome, onChanged, onOutcome } from '../../../src/core/l
 import { reconcile } from '../../../src/core/lrm/reconcile.js';
 import {
   allStopped,
-  lookingOf,
   needsProtection,
   probedThroughOf,
+  probingOf,
   results,
   revisionOf,
 } from '../../../src/core/lrm/report.js';
@@ -125,9 +125,9 @@ t.test('a move that was called back is cancelled, and the stop after it is not',
 t.test('the looks that are not finished are listed, with how much this node knows', async (t) => {
   const { lrm, look, finish } = world(true);
   look(0);
-  t.strictSame(lookingOf(lrm), { sids: ['ocf:a'], addedIndex: 2, startIndex: 0 });
+  t.strictSame(probingOf(lrm), { sids: ['ocf:a'], addedIndex: 2, startIndex: 0 });
   finish('stopped', '', 100);
-  t.equal(lookingOf(lrm), null);
+  t.equal(probingOf(lrm), null);
 });
 
 t.test('a look at a service that runs as it should is no news for the leader', async (t) => {

@@ -2,7 +2,7 @@ import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
 import { lossOf } from '../../../src/core/explain/loss.js';
 import { decide } from '../../../src/core/manager/manager.js';
-import type { BridgeSupply, NodeReport, StorageSupply, SupplyReport } from '../../../src/core/protocol/messages.js';
+import type { BridgeHealth, HealthReport, NodeReport, StorageHealth } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
@@ -12,13 +12,13 @@ import { restrict, together } from '../../fixtures/core/placement-world.js';
 
 const machine = { cpus: 8, memoryBytes: 2 ** 36, usedCpus: 0, usedMemoryBytes: 0 };
 
-function load(supplies: SupplyReport): NodeReport {
+function load(supplies: HealthReport): NodeReport {
   return { sinceIndex: 0, node: machine, otherGuests: 0, services: [], obstacles: [], supplies };
 }
 
 const place = '/srv/nas';
 const bridge = 'br0';
-const fine: SupplyReport = {
+const fine: HealthReport = {
   storage: [{ place, silentS: 0, error: null, sids: [] }],
   bridges: [{ bridge, downS: 0, deafS: 0, sids: [] }],
 };
@@ -39,12 +39,12 @@ class Cluster extends ManagerWorld {
     this.settle();
   }
 
-  storage(nodeId: number, change: Partial<StorageSupply>, halted: readonly string[] = []): void {
+  storage(nodeId: number, change: Partial<StorageHealth>, halted: readonly string[] = []): void {
     const storage = [{ place, silentS: 0, error: null, sids: this.#sids, ...change }];
     this.loads.set(nodeId, load({ ...fine, storage, halted }));
   }
 
-  bridge(nodeId: number, change: Partial<BridgeSupply>): void {
+  bridge(nodeId: number, change: Partial<BridgeHealth>): void {
     const bridges = [{ bridge, downS: 0, deafS: 0, sids: this.#sids, ...change }];
     this.loads.set(nodeId, load({ ...fine, bridges }));
   }
@@ -96,7 +96,7 @@ t.test('a machine on storage that hangs is never moved live', async (t) => {
     load({
       ...cluster.loads.get(1)?.supplies,
       bridges: [{ bridge, downS: 500, deafS: 500, sids: ['vm:1'] }],
-    } as SupplyReport),
+    } as HealthReport),
   );
   t.same(cluster.next(), [], 'although its network has gone as well');
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'all' } });

@@ -108,7 +108,7 @@ class ArbitraryCluster {
       leaseMs: 46_000,
       inRing: [],
       witnessIds: [],
-      shotSilenceMs: 4_500,
+      fenceSilenceMs: 4_500,
       nowMs: this.nowMs,
       memory: this.memory,
     };

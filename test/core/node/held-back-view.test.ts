@@ -50,7 +50,7 @@ async function play({ stoppedId, cause, afterMs, seed }: Schedule): Promise<Worl
   await Promise.all([world.request(other.name, add('vm:2')).catch(() => 0), world.runFor(5_000)]);
   other.powerOff();
   await world.runFor(1_000);
-  stopped.corosync.goOn();
+  stopped.corosync.advance();
   await world.runFor(60_000);
   await Promise.all([world.request(stopped.name, add('vm:3')).catch(() => 0), world.runFor(5_000)]);
   return world;

@@ -199,7 +199,7 @@ t.test('a corosync that wakes and hands back old heartbeats does not make the pa
   corosync.stop();
   world.networkOff(2);
   await world.runFor(35_000);
-  corosync.goOn();
+  corosync.advance();
   for (const item of corosync.outgoing.splice(0)) corosync.ring?.cutShort(item, [corosync]);
   await world.runFor(60_000);
   t.ok(world.node(1).running.has('vm:2'));

@@ -5,7 +5,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { DiskPulse } from '../../../src/core/links/heartbeat-disk.js';
-import { HostPulseDisk } from '../../../src/host/heartbeat-disk/heartbeat-disk.js';
+import { HostHeartbeatDisk } from '../../../src/host/heartbeat-disk/heartbeat-disk.js';
 import { createHostClock } from '../../../src/host/os/machine.js';
 import { loadNative } from '../../../src/host/os/native.js';
 import { loadLastView } from '../../../src/host/store/last-view.js';
@@ -46,13 +46,13 @@ function pulseOf(number: number): DiskPulse {
 /** A node with its agent's side of the disk. `heard` has what it was told, as `NODE NUMBER`. */
 class DiskNode {
   readonly heard: string[] = [];
-  readonly disk: HostPulseDisk;
+  readonly disk: HostHeartbeatDisk;
   readonly stateDir: string;
 
   constructor(t: Test, path: string, socket: string) {
     this.stateDir = t.testdir();
     const log = { error: (_fields: object, message: string) => t.fail(message) };
-    this.disk = new HostPulseDisk({ path, socket, stateDir: this.stateDir, clock, log });
+    this.disk = new HostHeartbeatDisk({ path, socket, stateDir: this.stateDir, clock, log });
     this.disk.start((fromId, { number }) => this.heard.push(`${fromId} ${number}`));
     t.teardown(() => this.disk.close());
   }

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { parseSteps, type Step, type Validation } from '../../../src/host/watchdog/validation-record.js';
-import { judgeRun } from '../../../src/host/watchdog/validation-verdict.js';
+import { checkRun } from '../../../src/host/watchdog/validation-verdict.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 import { type Course, type Nature, World } from '../../fixtures/watchdog/validation-world.js';
 
@@ -8,7 +8,7 @@ const never = Number.POSITIVE_INFINITY;
 
 async function verdictIn(nature: Partial<Nature>): Promise<Course & { readonly validation: Validation | null }> {
   const course = await new World(nature).validate();
-  const judgement = judgeRun(course.steps, course.facts);
+  const judgement = checkRun(course.steps, course.facts);
   return { ...course, validation: judgement.outcome === 'verdict' ? judgement.validation : null };
 }
 
@@ -72,12 +72,12 @@ t.test('a watchdog that does not reset, or resets at another time, is never call
 t.test('the power fails at any moment', async (t) => {
   const early = await verdictIn({ powerLossMs: 30 });
   t.match(early.validation, null);
-  const judgement = judgeRun(early.steps, early.facts);
+  const judgement = checkRun(early.steps, early.facts);
   t.match(judgement, {
     outcome: 'untried',
     sentence: /because the machine went down while the watchdog was still being petted/,
   });
-  t.match(judgeRun([], early.facts), { outcome: 'untried', sentence: /before it had begun/ });
+  t.match(checkRun([], early.facts), { outcome: 'untried', sentence: /before it had begun/ });
   for (const [moment, sentence] of [
     [petMs + 1, /went down at the last pet/],
     [petMs + 5, /went down at the last pet/],
@@ -126,7 +126,7 @@ t.test('a slow disk makes the measured time less exact', async (t) => {
   const record = slow.steps.map(
     (step): Step => (step.step === 'alive' ? { ...step, untilMs: step.bootMs + 3_500 } : step),
   );
-  t.match(judgeRun(record, slow.facts), {
+  t.match(checkRun(record, slow.facts), {
     validation: { verdict: 'unfinished', sentence: /disk is too slow, or the machine too busy/ },
   });
 });
@@ -249,13 +249,13 @@ t.test('if the command is killed after the last pet, a later reset proves nothin
   }
   const { steps, facts } = await verdictIn({ killMs: petMs + 3_000 });
   const unwitnessed = steps.filter(({ step }) => step !== 'interrupted');
-  t.match(judgeRun(unwitnessed, facts), { validation: { bootAfter: facts.bootId } });
-  t.match(judgeRun(unwitnessed, { ...facts, bootId: 'before' }), { validation: { bootAfter: null } });
-  t.match(judgeRun(unwitnessed, { ...facts, bootId: 'before' }), {
+  t.match(checkRun(unwitnessed, facts), { validation: { bootAfter: facts.bootId } });
+  t.match(checkRun(unwitnessed, { ...facts, bootId: 'before' }), { validation: { bootAfter: null } });
+  t.match(checkRun(unwitnessed, { ...facts, bootId: 'before' }), {
     validation: { verdict: 'unfinished', sentence: /its command died, and this machine was not reset/ },
   });
   const before = await verdictIn({ killMs: 50 });
-  t.match(judgeRun(before.steps, { ...before.facts, bootId: 'before' }), {
+  t.match(checkRun(before.steps, { ...before.facts, bootId: 'before' }), {
     outcome: 'untried',
     sentence: /because its command died while/,
   });
@@ -264,7 +264,7 @@ t.test('if the command is killed after the last pet, a later reset proves nothin
 t.test('Ctrl-C before the last pet disarms, and an earlier verdict remains', async (t) => {
   const { steps, end, facts } = await new World({ signalMs: 100 }).validate();
   t.equal(end, 'aborted');
-  t.match(judgeRun(steps, facts), { outcome: 'untried', sentence: /ended before the last pet: ended by Ctrl-C/ });
+  t.match(checkRun(steps, facts), { outcome: 'untried', sentence: /ended before the last pet: ended by Ctrl-C/ });
   t.notOk(steps.some(({ step }) => step === 'last-pet-due'));
 });
 
@@ -301,7 +301,7 @@ t.test('the boot status is evidence but decides nothing', async (t) => {
   const { steps, facts } = await new World({}).validate();
   const evidence = (bootStatus: number | null, before = 0) => {
     const with32 = steps.map((step): Step => (step.step === 'measured' ? { ...step, bootStatus: before } : step));
-    const judgement = judgeRun(with32, { ...facts, bootStatus });
+    const judgement = checkRun(with32, { ...facts, bootStatus });
     if (judgement.outcome !== 'verdict') throw new Error(judgement.outcome);
     t.equal(judgement.validation.verdict, 'resets');
     return judgement.validation.evidence.join('\n');
@@ -326,7 +326,7 @@ t.test('incomplete lines are skipped', async (t) => {
 t.test('if a short timeout fits both kappas, the larger is assumed', async (t) => {
   const { steps, facts } = await new World({ kappa: 0.45 }).validate();
   const short = steps.map((step): Step => (step.step === 'measured' ? { ...step, timeoutS: 3 } : step));
-  t.match(judgeRun(short, facts), { validation: { verdict: 'resets', kappa: 2 } });
+  t.match(checkRun(short, facts), { validation: { verdict: 'resets', kappa: 2 } });
 });
 
 /** Mostly never; otherwise mostly at times when the event can be mistaken for a reset by the watchdog. */

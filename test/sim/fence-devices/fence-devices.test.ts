@@ -3,7 +3,7 @@ import { deviceProblems } from '../../../src/core/node/fence-devices/checks.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { FenceDevice } from '../../../src/core/state/fence-devices.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
-import type { SimShot } from '../../../src/sim/world/fence-devices/bmcs.js';
+import type { SimPowerOff } from '../../../src/sim/world/fence-devices/bmcs.js';
 import type { LogLine } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
@@ -26,7 +26,7 @@ async function withDevices(seed: number, nodes = 3, tokenMs = 1_000, hasPulseDis
     tokenMs,
     consensusMs: 1.2 * tokenMs,
     hasPulseDisk,
-    observer: { shot: ({ target }: SimShot) => void shots.push(target) },
+    observer: { shot: ({ target }: SimPowerOff) => void shots.push(target) },
     log: ({ text }: LogLine) => void lines.push(text),
   });
   return { world, shots, lines };
@@ -111,7 +111,7 @@ t.test('a node that somebody hears is not switched off', async (t) => {
     await world.runFor(60_000);
     world.node(2).corosync.stop();
     await world.runFor(20_000);
-    world.node(2).corosync.goOn();
+    world.node(2).corosync.advance();
     await world.runFor(60_000);
     // The disk carries the pulses.
     world.partition([[1, 2], [3]]);

@@ -17,7 +17,7 @@ async function checked(count: number, options: Partial<WorldOptions> = {}) {
     observer: {
       committed: (entry, result) => checker.noteCommit(entry, result),
       sent: (message) => checker.noteMessage(message),
-      shot: (shot) => checker.power.noteShot(shot),
+      shot: (shot) => checker.power.notePowerOff(shot),
     },
     ...options,
   });
@@ -141,7 +141,7 @@ t.test('a working BMC has to prove a lost node dead long before the watchdog doe
 
 t.test('a node that can be heard must not be powered off', async (t) => {
   const { checker } = await checked(3, withBmcs);
-  checker.power.noteShot({ by: 'node1', target: 'node3' });
+  checker.power.notePowerOff({ by: 'node1', target: 'node3' });
   t.match(checker.verdict.violation, { rule: 'shot-alive', text: /can hear it/ });
 });
 
@@ -166,9 +166,9 @@ t.test('a node in maintenance must not be powered on', async (t) => {
 });
 
 t.test('a VM has to leave a node that has lost its storage', async (t) => {
-  for (const watchesSupplies of [true, false]) {
-    const { inject, run } = await checked(3, { watchesSupplies });
+  for (const monitorsHealth of [true, false]) {
+    const { inject, run } = await checked(3, { monitorsHealth });
     inject({ kind: 'storage', node: 3, name: '/srv/a', how: 'fails' });
-    t.equal(await run(130), watchesSupplies ? undefined : 'no-evacuation');
+    t.equal(await run(130), monitorsHealth ? undefined : 'no-evacuation');
   }
 });

@@ -14,7 +14,7 @@ import { runPlan } from '../../../src/sim/fuzz/run.js';
 import { shrink } from '../../../src/sim/fuzz/shrink.js';
 import { emptySum } from '../../../src/sim/fuzz/sum.js';
 import { swarmPlan } from '../../../src/sim/fuzz/swarm.js';
-import { breachAt, PlacementJudge, rulesInForce } from '../../../src/sim/invariants/rules/placement.js';
+import { breachAt, PlacementChecker, rulesInForce } from '../../../src/sim/invariants/rules/placement.js';
 import { scheduleLine } from '../../../src/sim/schedule.js';
 import { add, defaultSettings } from '../../fixtures/core/add-resource.js';
 
@@ -50,7 +50,7 @@ function withLyingWatchdogs(): FuzzPlan {
     { atMs: 22_500, fault: { kind: 'kill-agent', node: 1, restartMs: null } },
     { atMs: 40_000, fault: { kind: 'heal' } },
   ];
-  const nodes = plan.nodes.map((node) => ({ ...node, kappa: 2, kappaTold: 1 }) as const);
+  const nodes = plan.nodes.map((node) => ({ ...node, kappa: 2, isKappaLogged: 1 }) as const);
   return { ...plan, sids: ['vm:1'], nodes, fenceBoundMs: 15_000, network: {}, faults, faultsEndMs: 60_000 };
 }
 
@@ -283,7 +283,7 @@ t.test('strict rules forbid nodes', async (t) => {
 
 t.test('only new placements are judged', async (t) => {
   const found: string[] = [];
-  const judge = new PlacementJudge(
+  const judge = new PlacementChecker(
     (text) => found.push(text),
     () => false,
   );

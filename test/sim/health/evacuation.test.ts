@@ -10,7 +10,7 @@ import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 async function cluster(uselessNodes: ClusterOptions['uselessNodes'], nodes = 3, more: Partial<WorldOptions> = {}) {
-  const options = { watchesSupplies: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }), ...more };
+  const options = { monitorsHealth: true, resources: () => ({ migrateMs: [1_000, 1_000] as const }), ...more };
   const all = await clusterWithService({ seed: 1, nodes, options }, 1);
   const { world } = all;
   await Promise.all([world.request('node1', { type: 'options-set', changes: { uselessNodes } }), world.runFor(20_000)]);
@@ -146,13 +146,13 @@ t.test('a machine tries another node if its move to the first one fails', async 
 });
 
 t.test('the last node with a carrier is no better if it was cut off before the others', async (t) => {
-  for (const wasCutOff of [true, false]) {
+  for (const wasIsolated of [true, false]) {
     const all = await cluster('move');
-    if (wasCutOff) all.world.supplies.setUplink(3, 'mute');
+    if (wasIsolated) all.world.supplies.setUplink(3, 'mute');
     await all.world.runFor(100_000);
     for (const nodeId of [1, 2]) all.world.supplies.setUplink(nodeId, 'unplugged');
     await leaves(all, 120);
-    t.same(idsOf(all.world.where('vm:1')), [wasCutOff ? 1 : 3]);
+    t.same(idsOf(all.world.where('vm:1')), [wasIsolated ? 1 : 3]);
   }
 });
 

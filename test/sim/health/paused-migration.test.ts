@@ -6,7 +6,7 @@ const migrateMs = 4_000;
 
 /** `vm:1` runs on node2, and node1 leads. */
 async function cluster(): Promise<World> {
-  const options = { watchesSupplies: true, resources: () => ({ migrateMs: [migrateMs, migrateMs] as const }) };
+  const options = { monitorsHealth: true, resources: () => ({ migrateMs: [migrateMs, migrateMs] as const }) };
   const { world } = await clusterWithService({ seed: 1, nodes: 3, options }, 2);
   await world.runFor(20_000);
   return world;

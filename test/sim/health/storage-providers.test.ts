@@ -9,7 +9,7 @@ import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /** A cluster in which /srv/a works only on the nodes that run this resource. */
 async function clusterWith(provider: string) {
-  const world = newWorld({ seed: 1, nodes: 3, options: { watchesSupplies: true } });
+  const world = newWorld({ seed: 1, nodes: 3, options: { monitorsHealth: true } });
   const nodesOf = (sid: string): number[] => world.where(sid).map(({ nodeId }) => nodeId);
   const pass = async (seconds: number): Promise<void> => {
     for (let i = 0; i < 2 * seconds; i++) {

@@ -46,7 +46,7 @@ t.test('a disk that fails, hangs or is slow does no harm while the network works
   for (const trouble of [{ fails: true }, { hangs: true }, { writeMs: 25_000 }, { tornRate: 0.5 }]) {
     for (const nodeIds of [[3], [1, 2, 3]]) {
       const world = await clusterAtHome(1);
-      world.setPulseDisk(nodeIds, trouble);
+      world.setHeartbeatDisk(nodeIds, trouble);
       await world.runFor(60_000);
       world.node(3).killAgent(300);
       await world.runFor(120_000);
@@ -62,7 +62,7 @@ t.test('without network, only the node whose disk fails is reset', async (t) => 
     const world = await clusterAtHome(seed);
     cutAll(world);
     await world.runFor(30_000);
-    world.setPulseDisk([3], { fails: true });
+    world.setHeartbeatDisk([3], { fails: true });
     await world.runFor(200_000);
     t.strictSame(lostIn(world), [3], `seed ${seed}`);
   }
@@ -71,7 +71,7 @@ t.test('without network, only the node whose disk fails is reset', async (t) => 
 t.test('a slow disk is good enough, if a write takes up to 6 s', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);
-    world.setPulseDisk([1, 2, 3], { writeMs: 6_000 });
+    world.setHeartbeatDisk([1, 2, 3], { writeMs: 6_000 });
     cutAll(world);
     await world.runFor(300_000);
     t.strictSame(lostIn(world), [], `seed ${seed}`);

@@ -160,7 +160,7 @@ t.test('an idle node that never hears of its new resource hands over', async (t)
 
 t.test('an agent that was restarted during a network outage hands over', async (t) => {
   const world = await clusterAtHome(1);
-  await restartWhileCutOff(world);
+  await restartWhileIsolated(world);
   await world.runFor(180_000);
   t.strictSame(lostIn(world), []);
   t.notOk(isAtHome(world.node(3)));
@@ -176,7 +176,7 @@ t.test('a restarted agent self-fences if its store lacks a resource that runs th
   world.node(3).disk.full = true;
   await Promise.all([world.request('node1', { ...add('vm:9'), nodeId: 3 }), world.runFor(10_000)]);
   t.ok(world.node(3).running.has('vm:9'));
-  await restartWhileCutOff(world);
+  await restartWhileIsolated(world);
   await until(world, 'it has stopped what it knows', () => !isAtHome(world.node(3)));
   await world.runFor(5_000);
   t.match(JSON.stringify(statusOf(world.node(3)).warnings), /It stops its services now/);
@@ -187,7 +187,7 @@ t.test('a restarted agent self-fences if its store lacks a resource that runs th
 });
 
 /** The agent of node3 restarts while the switch is off. Then the other nodes get their network back. */
-async function restartWhileCutOff(world: World): Promise<void> {
+async function restartWhileIsolated(world: World): Promise<void> {
   for (const nodeId of [1, 2, 3]) world.networkOff(nodeId);
   await world.runFor(20_000);
   world.node(3).killAgent(300);

@@ -40,12 +40,12 @@ t.test('without news of another view, a node goes on until its lease ends', asyn
   const world = await clusterAtHome(1);
   let fewest = 3;
   cutAll(world);
-  world.setPulseDisk([1, 2, 3], { hangs: true });
+  world.setHeartbeatDisk([1, 2, 3], { hangs: true });
   for (let second = 0; second < 25; second++) {
     await world.runFor(1_000);
     fewest = Math.min(fewest, world.nodes.filter(isAtHome).length);
   }
-  world.setPulseDisk([1, 2, 3], null);
+  world.setHeartbeatDisk([1, 2, 3], null);
   await world.runFor(60_000);
   t.equal(fewest, 3);
   t.strictSame(lostIn(world), []);
@@ -90,7 +90,7 @@ t.test('a word that the node has withdrawn counts only for the view that it was 
   world.partition([[1, 2], [3]]);
   await world.runFor(60_000);
   // Its slot goes on saying that it runs nothing.
-  world.setPulseDisk([3], { fails: true });
+  world.setHeartbeatDisk([3], { fails: true });
   world.heal();
   await world.runFor(60_000);
   const move = { type: 'resource-move', sid: 'vm:3', kind: 'relocate', nodeId: 3 } as const;
@@ -187,9 +187,9 @@ t.test('a node that has handed over while its corosync hung starts nothing in it
   world.node(3).corosync.stop();
   t.not(await untilElsewhere(world, 3), null);
   // It hears no more of the later view.
-  world.setPulseDisk([3], { fails: true });
+  world.setHeartbeatDisk([3], { fails: true });
   await world.runFor(15_000);
-  world.node(3).corosync.goOn();
+  world.node(3).corosync.advance();
   await world.runFor(40_000);
   t.equal(world.node(3).agent?.node.cluster?.isolation.phase, 'none', 'it is back');
   t.strictSame([lostIn(world), world.where('vm:3').length, world.violations], [[], 1, []]);
@@ -228,14 +228,14 @@ t.test('a node takes back its word when a service that it has stopped runs again
   world.partition([[1, 2], [3]]);
   await world.runFor(11_000);
   // The leader hears the word later.
-  world.setPulseDisk([1], { hangs: true });
+  world.setHeartbeatDisk([1], { hangs: true });
   const phase = (): string | undefined => world.node(3).agent?.node.cluster?.isolation.phase;
   t.ok(await world.runUntil(() => phase() === 'withdrawn', world.nowMs + 20_000));
   await world.runFor(2_000);
   world.node(3).setRunning('ct:9', true);
   await world.runFor(15_000);
   t.notOk(world.node(3).running.has('ct:9'), 'it was stopped again');
-  world.setPulseDisk([1], null);
+  world.setHeartbeatDisk([1], null);
   await world.runFor(30_000);
   t.same(world.violations, []);
 });
@@ -292,11 +292,11 @@ async function kept(seed: number): Promise<World> {
 t.test('a node that is kept goes on when the disk is away for 12 s, or slow', async (t) => {
   for (const seed of seeds) {
     const world = await kept(seed);
-    world.setPulseDisk([3], { hangs: true });
+    world.setHeartbeatDisk([3], { hangs: true });
     await world.runFor(12_000);
-    world.setPulseDisk([3], null);
+    world.setHeartbeatDisk([3], null);
     await world.runFor(60_000);
-    world.setPulseDisk([1, 2, 3], { writeMs: 3_000 });
+    world.setHeartbeatDisk([1, 2, 3], { writeMs: 3_000 });
     await world.runFor(300_000);
     t.ok(isAtHome(world.node(3)), `seed ${seed}`);
   }

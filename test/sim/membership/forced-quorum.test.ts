@@ -93,7 +93,7 @@ t.test('a returning majority with a newer log starts nothing, although its ring 
   await world.runFor(15_000);
   t.strictSame([runningOn(world, 1), runningOn(world, 2)], [[], []]);
   t.match(world.node(1).agent?.node.cluster?.replica.waitingFor, /^quorum was forced while this node was away/);
-  world.node(3).corosync.goOn();
+  world.node(3).corosync.advance();
   await world.runFor(150_000);
   t.strictSame(Object.keys(world.state.services).sort(), ['vm:1', 'vm:2', 'vm:3'], 'the forced log has won');
   assertWhole(t, world);

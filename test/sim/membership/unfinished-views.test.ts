@@ -44,7 +44,7 @@ t.test('a view that a stalled corosync has held back ends no isolation from a la
   await world.runFor(2_500);
   world.networkOff(3);
   await until(world, 'vm:3 fails over', () => world.where('vm:3').some(({ nodeId }) => nodeId !== 3));
-  world.node(3).corosync.goOn();
+  world.node(3).corosync.advance();
   await world.runFor(20_000);
   t.strictSame(world.violations, []);
 });

@@ -198,7 +198,7 @@ t.test('the leader refuses what is too new, whoever asks or decides', async (t) 
 });
 
 t.test('a VM leaves a node whose storage has failed while another node is off', async (t) => {
-  const world = await clusterOfVersions([latest, latest, latest, latest, latest], { watchesSupplies: true });
+  const world = await clusterOfVersions([latest, latest, latest, latest, latest], { monitorsHealth: true });
   world.node(5).powerOff();
   await world.runFor(180_000);
   world.supplies.setStorage(1, '/srv/a', 'fails');

@@ -30,7 +30,7 @@ t.test('a quorum device gives it no lease against a partner that cannot store th
   world.request('node1', { type: 'options-set', changes: {} }).catch(() => undefined);
   await world.runFor(3_000);
   world.node(2).continueAgent();
-  world.node(2).corosync.goOn();
+  world.node(2).corosync.advance();
   await world.runFor(15_000);
   t.strictSame(world.violations, []);
 });
@@ -49,7 +49,7 @@ for (const partner of ['off', 'frozen', 'restarted'] as const)
       await world.runFor(3_000);
     }
     world.node(2).continueAgent();
-    world.node(2).corosync.goOn();
+    world.node(2).corosync.advance();
     await world.runFor(20_000);
     t.strictSame(world.violations, []);
   });
@@ -85,7 +85,7 @@ t.test('isolated=keep does not keep it once its resources wait for its fencing',
   await world.runFor(2_000);
   // Its next agent has not stored that the assignment was committed.
   world.node(2).killAgent(500);
-  world.node(2).corosync.goOn();
+  world.node(2).corosync.advance();
   await world.runFor(120_000);
   t.ok(world.node(1).running.has('vm:9'));
   t.strictSame(world.violations, []);
@@ -106,7 +106,7 @@ t.test('a run before the last stop gives it no right to a restart, with a disk a
   world.networkOff(2);
   await world.runFor(100_000);
   t.ok(world.node(1).running.has('vm:2'));
-  owner.corosync.goOn();
+  owner.corosync.advance();
   owner.continueAgent();
   await world.runFor(8_000);
   world.quorumDevice.setReach(1, false);

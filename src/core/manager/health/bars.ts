@@ -3,10 +3,10 @@
 import type { CompiledRules } from '../../placement/rules.js';
 import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState } from '../../state/cluster-state.js';
-import { supplySuspicions, supplyTroubles, wordsForLack } from './faults.js';
+import { healthFaults, recentHealthFaults, wordsForLack } from './faults.js';
 
 /** The services that must not come to one node, each with the reason. `PlacementNode` says how the two kinds differ. */
-export interface SupplyBars {
+export interface HealthBars {
   readonly barred: Map<string, string>;
   readonly lacking: Map<string, string>;
 }
@@ -14,9 +14,9 @@ export interface SupplyBars {
 type Loads = ReadonlyMap<number, NodeReport>;
 
 /** Returns the bars by node id. A node that lacks nothing is left out. */
-export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, SupplyBars> {
-  const all = new Map<number, SupplyBars>();
-  for (const { kind, name, nodeId, better, sids, lastsS, error } of supplyTroubles(loads)) {
+export function healthBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, HealthBars> {
+  const all = new Map<number, HealthBars>();
+  for (const { kind, name, nodeId, better, sids, lastsS, error } of healthFaults(loads)) {
     const isElsewhere = better.length > 0 && lastsS !== null;
     // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
     if (!isElsewhere && kind !== 'storage') continue;
@@ -39,7 +39,7 @@ export function supplyBars(loads: Loads, state: ClusterState, rules: CompiledRul
  * Returns a function that says why a service that runs should not move to a node; null if nothing speaks against that. Most such
  * moves can wait, so the node has to show first that its storage and its networks work.
  */
-export function supplyDoubts(
+export function healthDoubts(
   loads: Loads,
   state: ClusterState,
   rules: CompiledRules,
@@ -51,11 +51,11 @@ export function supplyDoubts(
     doubts.set(nodeId, ofNode);
     for (const sid of sids) for (const each of withMates(sid, state, rules)) ofNode.set(each, text);
   };
-  for (const { name, nodeId, sids } of supplySuspicions(loads)) {
+  for (const { name, nodeId, sids } of recentHealthFaults(loads)) {
     const text = `that node's connection to ${name} has failed recently: wait until that has worked for ten minutes`;
     doubt(nodeId, sids, text);
   }
-  for (const trouble of supplyTroubles(loads, 0)) {
+  for (const trouble of healthFaults(loads, 0)) {
     const isWorse = trouble.kind === 'storage' || trouble.better.length > 0;
     if (isWorse) doubt(trouble.nodeId, trouble.sids, `its ${wordsForLack(trouble)}`);
   }
@@ -70,12 +70,12 @@ export function supplyDoubts(
     return now === 'started' && running === true && hostId !== null && hostId !== nodeId && members.has(hostId);
   };
   return (nodeId, sid) => {
-    const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillLooking : null);
+    const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillProbing : null);
     return text !== null && runsElsewhere(sid, nodeId) ? text : null;
   };
 }
 
-const stillLooking = 'that node has not tried the storage and the networks of guests yet: wait a moment';
+const stillProbing = 'that node has not tried the storage and the networks of guests yet: wait a moment';
 
 /** A mate that went to a node would pull the service after it. */
 function withMates(sid: string, { services }: ClusterState, { bundles }: CompiledRules): readonly string[] {

@@ -20,7 +20,7 @@ import {
   type Round,
 } from '../round.js';
 import { isPausing, matesBeside, moveTo } from '../services/moves.js';
-import { lastingS, type SupplyTrouble, supplyTroubles, troublesToTell } from './faults.js';
+import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
 
 /** The protocol version that introduced the memo `rescue`. */
 const evacuationSince = 2;
@@ -42,7 +42,7 @@ const staysMs = 3_600_000;
 const triesPerRound = 200;
 
 /** A trouble, with what has been seen of it so far. */
-interface Lack extends SupplyTrouble {
+interface Lack extends HealthFault {
   readonly users: ReadonlySet<string>;
   /** The nodes that have been better for long enough to kill a service for it. */
   readonly surelyBetter: readonly number[];
@@ -54,16 +54,16 @@ interface Departure {
   readonly rescue: Rescue;
 }
 
-export function leaveUselessNodes(round: Round): void {
-  expireRescues(round);
+export function evacuateDegradedNodes(round: Round): void {
+  expireEvacuations(round);
   const { state, unheard, memory } = round.input;
   const { uselessNodes, maxWorkers } = state.options;
   const lacks = lacksIn(round);
   if (uselessNodes === 'tell' || state.disarm !== null || unheard.size > 0) return;
   if (lacks.length === 0 || round.input.usableVersion < evacuationSince) return;
   let moving = round.services.filter(({ state }) => state === 'migrate' || state === 'relocate').length;
-  const triedBefore = memory.triedRescues;
-  memory.triedRescues = 0;
+  const triedBefore = memory.triedEvacuations;
+  memory.triedEvacuations = 0;
   let tried = 0;
   for (const lack of lacks) {
     // The bridge may belong to a network of its own if no beacon was ever heard there.
@@ -77,15 +77,15 @@ export function leaveUselessNodes(round: Round): void {
       if (tried >= triedBefore && leave(service, group, lacks, round)) moving += group.length;
       else tried++;
       if (tried < triedBefore + triesPerRound) continue;
-      memory.triedRescues = tried;
+      memory.triedEvacuations = tried;
       return;
     }
   }
 }
 
 /** The end of the hour goes into the log, because the next leader would count it anew. */
-function expireRescues({ services, input, decided, commands }: Round): void {
-  const since = input.memory.rescuedSince;
+function expireEvacuations({ services, input, decided, commands }: Round): void {
+  const since = input.memory.evacuatedSince;
   for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
   for (const service of services) {
     if (!hasJustLeft(service) || service.state !== 'started' || decided.has(service.sid)) continue;
@@ -96,8 +96,8 @@ function expireRescues({ services, input, decided, commands }: Round): void {
 
 function lacksIn({ input }: Round): Lack[] {
   const { memory, nowMs } = input;
-  const all = supplyTroubles(presentLoads(input), 0);
-  const keyOf = ({ name, nodeId }: SupplyTrouble, betterId: number): string => `${nodeId} ${betterId} ${name}`;
+  const all = healthFaults(presentLoads(input), 0);
+  const keyOf = ({ name, nodeId }: HealthFault, betterId: number): string => `${nodeId} ${betterId} ${name}`;
   const lacking = new Set(all.flatMap((trouble) => trouble.better.map((id) => keyOf(trouble, id))));
   for (const key of memory.lacksSinceMs.keys()) if (!lacking.has(key)) memory.lacksSinceMs.delete(key);
   for (const key of lacking) if (!memory.lacksSinceMs.has(key)) memory.lacksSinceMs.set(key, nowMs);
@@ -113,7 +113,7 @@ function lacksIn({ input }: Round): Lack[] {
  * Returns the faults that have ended a moment ago. The first report of a change can hide a fault that the next one reveals: one
  * node hears beacons again, but it takes two to show that a third is cut off. With no better node, these faults only block moves.
  */
-function justEnded(current: readonly SupplyTrouble[], { memory, nowMs }: ManagerInput): SupplyTrouble[] {
+function justEnded(current: readonly HealthFault[], { memory, nowMs }: ManagerInput): HealthFault[] {
   const { recentFaults } = memory;
   for (const [key, known] of recentFaults) {
     known.endedMs ??= nowMs;
@@ -159,7 +159,7 @@ function isAtRest(service: ServiceRecord, round: Round): boolean {
  */
 function wayOut(
   service: ServiceRecord,
-  own: readonly SupplyTrouble[],
+  own: readonly HealthFault[],
   round: Round,
 ): { readonly rescue: Rescue } | { readonly stays: string } {
   if (hasJustLeft(service))
@@ -224,16 +224,16 @@ function targetOf(
 }
 
 /** Such as `node1 has lost its storage /srv/nas`. */
-function loss(here: readonly SupplyTrouble[], round: Round): string {
+function loss(here: readonly HealthFault[], round: Round): string {
   const names = here.map(({ kind, name }) => `${kind === 'storage' ? 'storage' : 'network'} ${name}`);
   return `${nameOf(round, here[0]?.nodeId ?? null)} has lost its ${names.join(' and its ')}`;
 }
 
 /** Says what its node lacks for a service that runs, and what follows from that; null if it lacks nothing. */
 export function whatItLacks(service: ServiceRecord, round: Round): string | null {
-  const troubles = troublesToTell(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
-  const troublesOf = ({ sid }: ServiceRecord): SupplyTrouble[] => troubles.filter(({ sids }) => sids.includes(sid));
-  const own = troublesOf(service);
+  const troubles = faultsToReport(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+  const faultsOf = ({ sid }: ServiceRecord): HealthFault[] => troubles.filter(({ sids }) => sids.includes(sid));
+  const own = faultsOf(service);
   if (own.length === 0 || !service.running) return null;
   const what = loss(own, round);
   const nowhere = own.find(
@@ -246,7 +246,7 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (round.input.state.options.uselessNodes === 'tell')
     return `${what}, and ${service.sid} stays there, because the option on-degraded is 'warn'`;
   for (const each of [service, ...matesBeside(service, round)]) {
-    const way = wayOut(each, troublesOf(each), round);
+    const way = wayOut(each, faultsOf(each), round);
     const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }

@@ -3,7 +3,7 @@
  * at that node. If nobody can, no other node helps its guests.
  */
 
-import type { BridgeSupply, NodeReport, StorageSupply } from '../../protocol/messages.js';
+import type { BridgeHealth, NodeReport, StorageHealth } from '../../protocol/messages.js';
 
 /** Seconds after which a trouble counts. A switch that restarts, or a cable that is changed, is back before that. */
 export const lastingS = 30;
@@ -12,7 +12,7 @@ export const lastingS = 30;
 export const readOnlyError = 'EROFS';
 
 /** Something that a node cannot use. It counts only after `lastingS`. */
-export interface SupplyTrouble {
+export interface HealthFault {
   /** `uplink`: the bridge has lost its uplink. `silence`: it has one, but no other node is heard there. */
   readonly kind: 'storage' | 'uplink' | 'silence';
   /** The `place` of the storage, or the `bridge`. */
@@ -35,7 +35,7 @@ export interface SupplyTrouble {
 }
 
 /** Something that a node can use again, but could not within the last minutes. */
-export interface SupplySuspicion {
+export interface RecentFault {
   readonly name: string;
   readonly nodeId: number;
   readonly sids: readonly string[];
@@ -50,22 +50,22 @@ interface Seen<Supply> {
 }
 
 /** Returns the troubles that have lasted for so many seconds, by name and node. */
-export function supplyTroubles(loads: Loads, forS = lastingS): SupplyTrouble[] {
+export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
   const all = [
-    ...byName(loads, storageOf).flatMap(([place, seen]) => storageTroubles(place, seen)),
-    ...byName(loads, bridgesOf).flatMap(([bridge, seen]) => bridgeTroubles(bridge, seen)),
+    ...byName(loads, storageOf).flatMap(([place, seen]) => storageFaults(place, seen)),
+    ...byName(loads, bridgesOf).flatMap(([bridge, seen]) => bridgeFaults(bridge, seen)),
   ];
   return all.filter(({ lastsS }) => lastsS === null || lastsS >= forS);
 }
 
 /** Returns the troubles that people are told about. A node hears nobody while the others are off, and its network may be fine. */
-export function troublesToTell(loads: Loads): SupplyTrouble[] {
-  return supplyTroubles(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
+export function faultsToReport(loads: Loads): HealthFault[] {
+  return healthFaults(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
 }
 
 /** Returns what may fail again soon, as far as other nodes give no cause for that. */
-export function supplySuspicions(loads: Loads): SupplySuspicion[] {
-  return [...byName<StorageSupply | BridgeSupply>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(
+export function recentHealthFaults(loads: Loads): RecentFault[] {
+  return [...byName<StorageHealth | BridgeHealth>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(
     ([name, seen]) => {
       const isProven = seen.some(({ supply }) => supply.sids.length === 0);
       return seen.flatMap(({ nodeId, supply: { isSuspect, sids } }) =>
@@ -82,7 +82,7 @@ export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: stri
 }
 
 /** Returns the cause and the remedy, to follow "its". */
-export function wordsForLack({ kind, name, error }: Pick<SupplyTrouble, 'kind' | 'name' | 'error'>): string {
+export function wordsForLack({ kind, name, error }: Pick<HealthFault, 'kind' | 'name' | 'error'>): string {
   if (kind !== 'storage') return `network ${name} is cut off: check the cable and the switch`;
   return error === readOnlyError
     ? `storage ${name} is read-only: see the kernel's log, and mount it again`
@@ -91,21 +91,21 @@ export function wordsForLack({ kind, name, error }: Pick<SupplyTrouble, 'kind' |
 
 type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];
 
-function storageOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<StorageSupply> {
+function storageOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<StorageHealth> {
   return (supplies?.storage ?? []).map((each) => [each.place, each]);
 }
 
-function bridgesOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<BridgeSupply> {
+function bridgesOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<BridgeHealth> {
   return (supplies?.bridges ?? []).map((each) => [each.bridge, each]);
 }
 
 function byName<Supply>(
   loads: Loads,
-  suppliesOf: (load: Pick<NodeReport, 'supplies'>) => Named<Supply>,
+  healthNeedsOf: (load: Pick<NodeReport, 'supplies'>) => Named<Supply>,
 ): (readonly [string, readonly Seen<Supply>[]])[] {
   const all = new Map<string, Seen<Supply>[]>();
   for (const [nodeId, load] of [...loads].sort(([a], [b]) => a - b)) {
-    for (const [name, supply] of suppliesOf(load)) {
+    for (const [name, supply] of healthNeedsOf(load)) {
       const seen = all.get(name);
       if (seen === undefined) all.set(name, [{ nodeId, supply }]);
       else seen.push({ nodeId, supply });
@@ -114,31 +114,31 @@ function byName<Supply>(
   return [...all].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-function storageTroubles(name: string, seen: readonly Seen<StorageSupply>[]): SupplyTrouble[] {
+function storageFaults(name: string, seen: readonly Seen<StorageHealth>[]): HealthFault[] {
   const better = seen.flatMap(({ nodeId, supply }) => (supply.silentS === 0 ? nodeId : []));
   const isShared = seen.length > 1;
-  return seen.flatMap(({ nodeId, supply: { silentS, error, sids, isUnused = false } }): SupplyTrouble[] =>
+  return seen.flatMap(({ nodeId, supply: { silentS, error, sids, isUnused = false } }): HealthFault[] =>
     silentS === 0 ? [] : [{ kind: 'storage', name, nodeId, lastsS: silentS, error, better, isShared, isUnused, sids }],
   );
 }
 
-function bridgeTroubles(name: string, seen: readonly Seen<BridgeSupply>[]): SupplyTrouble[] {
+function bridgeFaults(name: string, seen: readonly Seen<BridgeHealth>[]): HealthFault[] {
   const beaconing = seen.filter(({ supply }) => !supply.isCarrierOnly);
   const linked = beaconing.filter(({ supply }) => supply.downS === 0);
   const hearing = linked.filter(({ supply }) => supply.deafS === 0).map(({ nodeId }) => nodeId);
   const withCarrier = seen.flatMap(({ nodeId, supply }) => (supply.isCarrierOnly && supply.downS === 0 ? nodeId : []));
   const better = [...(hearing.length === 0 ? lastLinked(linked, beaconing) : hearing), ...withCarrier];
   // Two nodes that do not hear each other cannot tell on which side the fault is.
-  const isCutOff = hearing.length > 1;
+  const isIsolated = hearing.length > 1;
   const isAnySettling = linked.some(({ supply }) => supply.isSettling);
-  return seen.flatMap(({ nodeId, supply }): SupplyTrouble[] => {
+  return seen.flatMap(({ nodeId, supply }): HealthFault[] => {
     const { downS, deafS, sids, isSettling, isUnused = false } = supply;
     const common = { name, nodeId, error: null, isUnused, sids };
     if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better, isShared: seen.length > 1 }];
     // If no node hears beacons, and this one never has, the bridges may belong to separate networks.
     if (deafS === 0 || (deafS === null && hearing.length === 0)) return [];
-    const lastsS = (isCutOff ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
-    const others = isCutOff ? { better: hearing } : { better: [], noWorse: hearing };
+    const lastsS = (isIsolated ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
+    const others = isIsolated ? { better: hearing } : { better: [], noWorse: hearing };
     return [{ kind: 'silence', ...common, lastsS, ...others, isShared: beaconing.length > 1 }];
   });
 }
@@ -150,10 +150,10 @@ const reportSkewS = 20;
  * A single node that still has a carrier hears nobody, although its network may work. Returns its id, unless the others went on
  * hearing each other after it had stopped hearing them.
  */
-function lastLinked([last, ...more]: readonly Seen<BridgeSupply>[], seen: readonly Seen<BridgeSupply>[]): number[] {
+function lastLinked([last, ...more]: readonly Seen<BridgeHealth>[], seen: readonly Seen<BridgeHealth>[]): number[] {
   if (last === undefined || more.length > 0) return [];
   // It may have booted after the others had lost their carrier.
   const lastDeafS = last.supply.deafS ?? 0;
-  const wasCutOff = seen.some(({ supply: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
-  return wasCutOff ? [] : [last.nodeId];
+  const wasIsolated = seen.some(({ supply: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
+  return wasIsolated ? [] : [last.nodeId];
 }

@@ -18,7 +18,7 @@ export function shedLoad(round: Round): void {
     ({ nodeId, load }) => placement.reservedBytes(nodeId) > (load?.memoryBytes || Number.POSITIVE_INFINITY),
   );
   const cramped = (input.rules.bundles.size === 0 ? [] : services).flatMap(
-    (service) => crampedPart(service, round) ?? [],
+    (service) => partWithoutRoom(service, round) ?? [],
   );
   if (overfull.length + cramped.length === 0) return;
   if (services.some(({ state }) => state === 'migrate' || state === 'relocate')) return;
@@ -42,7 +42,7 @@ function isMovable(service: ServiceRecord, round: Round): boolean {
 }
 
 /** Returns a running part of the service's bundle if the service cannot join the rest for lack of memory. */
-function crampedPart(service: ServiceRecord, round: Round): ServiceRecord | undefined {
+function partWithoutRoom(service: ServiceRecord, round: Round): ServiceRecord | undefined {
   const { placement, input } = round;
   const bundle = input.rules.bundles.get(service.sid);
   if (bundle === undefined || bundle.sids.length === 1 || !isWanted(service)) return undefined;

@@ -12,16 +12,16 @@ import { type Command, limits, provedDead, type ServiceRecord } from '../../stat
 import {
   ageMs,
   asRequested,
+  evacuationOf,
   forget,
   hostOf,
   ignore,
   isToBeIgnored,
   isWanted,
-  mayRunOutOfReach,
+  mayRunUnreachable,
   nameOf,
   nodeOf,
   type Round,
-  rescueOf,
   transition,
 } from '../round.js';
 import { endsByItself } from '../unstoppable.js';
@@ -74,7 +74,7 @@ export function afterFailedStart(service: ServiceRecord, round: Round, { detail,
 
 export function whileInError(service: ServiceRecord, round: Round): Command | null {
   if (isToBeIgnored(service)) return ignore(service);
-  if (service.removing && service.stopFailed && !mayRunOutOfReach(service, round)) return forget(service, round);
+  if (service.removing && service.stopFailed && !mayRunUnreachable(service, round)) return forget(service, round);
   const isCleared = service.requested === 'disabled' || service.removing;
   const { retryErrors } = round.input.state.options;
   if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
@@ -90,7 +90,7 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;
   const reason = `${service.stopFailed ? 'the stop' : 'it'} is tried again`;
   // If it cannot be stopped although its storage is back, it is treated like any other service.
-  const rescue = endsByItself(service, round.input.loads) ? {} : rescueOf(service);
+  const rescue = endsByItself(service, round.input.loads) ? {} : evacuationOf(service);
   return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
 }
 
@@ -101,7 +101,7 @@ function afterReset(service: ServiceRecord, round: Round): Command {
   const query = { sid, preference: 'try-next', failedNodeIds } as const;
   const startsElsewhere = stopFailed && isWanted(service);
   const nextId = startsElsewhere ? (selectNode(round.placement, query).nodeId ?? nodeId) : nodeId;
-  const memo = { failedNodeIds, ...(startsElsewhere && rescueOf(service)) };
+  const memo = { failedNodeIds, ...(startsElsewhere && evacuationOf(service)) };
   return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
 }
 

@@ -1,12 +1,12 @@
 import type { LrmReport } from '../../protocol/messages.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { mayRunOutOfReach, type Round } from '../round.js';
+import { mayRunUnreachable, type Round } from '../round.js';
 
 /**
  * Has the node looked whether the service runs there, since it was added and since it was last to be started? A service manager
  * that hangs holds up only the looks at its own services.
  */
-export function hasLookedFor({ probedThrough, lookedThrough, looking }: LrmReport, service: ServiceRecord): boolean {
+export function hasProbedFor({ probedThrough, lookedThrough, looking }: LrmReport, service: ServiceRecord): boolean {
   const { sid, addedIndex, uid, state } = service;
   const isToStart = state === 'request_start';
   const isSeen = probedThrough >= addedIndex && (!isToStart || (lookedThrough ?? uid) >= uid);
@@ -24,6 +24,6 @@ export function isKnownToBeStopped(service: ServiceRecord, round: Round): boolea
   if (input.unheard.size > 0) return false;
   const isSeen =
     probedThrough >= service.addedIndex && (service.state !== 'request_start' || lookedThrough >= service.uid);
-  if (!isSeen && !reports.every((report) => hasLookedFor(report, service))) return false;
-  return !mayRunOutOfReach(service, round);
+  if (!isSeen && !reports.every((report) => hasProbedFor(report, service))) return false;
+  return !mayRunUnreachable(service, round);
 }

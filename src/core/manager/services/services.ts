@@ -15,6 +15,7 @@ import {
   answerOfTarget,
   asRequested,
   bundleOf,
+  evacuationOf,
   forget,
   hasJustLeft,
   hostOf,
@@ -25,7 +26,6 @@ import {
   nameOf,
   nodeOf,
   type Round,
-  rescueOf,
   spreadsStarts,
   transition,
 } from '../round.js';
@@ -35,7 +35,7 @@ import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, originOf, settle } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
-import { hasLookedFor, isKnownToBeStopped } from './probes.js';
+import { hasProbedFor, isKnownToBeStopped } from './probes.js';
 import { basesOf, interruptedRequirement, whyStartWaits } from './requirements.js';
 import { selectStart } from './starts.js';
 
@@ -59,7 +59,7 @@ const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Ro
 };
 
 export function nextStep(service: ServiceRecord, round: Round): Command | null {
-  return goesOn(service, round) ? null : decideInFull(service, round);
+  return keepsRunning(service, round) ? null : decideInFull(service, round);
 }
 
 export function decideInFull(service: ServiceRecord, round: Round): Command | null {
@@ -70,7 +70,7 @@ export function decideInFull(service: ServiceRecord, round: Round): Command | nu
  * True if the service runs as requested, and nothing calls for a change. That holds for most services at most times, and
  * `decideInFull` would need much longer to say the same.
  */
-export function goesOn(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
+export function keepsRunning(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
   const { sid, state, running, nodeId, bootId, order, requires, maintenanceNodeId, failedMoves } = service;
   if (state !== 'started' || !running || nodeId === null || bootId === null || calmBoots.get(nodeId) !== bootId)
     return false;
@@ -143,7 +143,7 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
 function start(service: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
   round.placement.assign(service.sid, nodeId);
   if (typeOf(service.sid) === 'vm') round.booting.add(service.sid);
-  const memo = { ...forgetOrigin(service, nodeId), ...rescueOf(service) };
+  const memo = { ...forgetOrigin(service, nodeId), ...evacuationOf(service) };
   return transition(service, 'started', nodeId, reason, { memo });
 }
 
@@ -255,7 +255,7 @@ function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
 function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
-  const memo = { ...rescueOf(service), ...vanishingOf(service, round) };
+  const memo = { ...evacuationOf(service), ...vanishingOf(service, round) };
   if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
   return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;
@@ -291,7 +291,7 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
   const hindrance = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
   if (hindrance === null) {
     if (round.input.state.disarm !== null) return null;
-    return transition(service, 'request_start', service.nodeId, asRequested(service), { memo: rescueOf(service) });
+    return transition(service, 'request_start', service.nodeId, asRequested(service), { memo: evacuationOf(service) });
   }
   const strayOn = round.strays.get(service.sid);
   if (strayOn !== undefined && round.input.state.disarm === null) {
@@ -331,7 +331,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
   const [host, target] = [nameOf(round, nodeId), nameOf(round, targetId)];
   if (isLost(service, round)) {
     const reason = `${host} was lost during the move to ${target}`;
-    return transition(service, 'fence', nodeId, reason, { targetId, memo: rescueOf(service) });
+    return transition(service, 'fence', nodeId, reason, { targetId, memo: evacuationOf(service) });
   }
   const answer = answerOfHost(round, service);
   if (answer?.outcome === 'left') {
@@ -345,7 +345,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
       memo: {
         failedMoves: 0,
         ...forgetOrigin(service, targetId),
-        ...rescueOf(service),
+        ...evacuationOf(service),
         ...resumeAtArrival(service, answer, round),
       },
     });
@@ -369,7 +369,7 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   if (answer !== undefined && answer.outcome !== 'stopped') {
     if (endsWithItsNode(service, round)) return null;
     if (answer.outcome === 'running') return stay(service, round, answer.detail);
-    return transition(service, 'error', service.nodeId, answer.detail, { memo: rescueOf(service) });
+    return transition(service, 'error', service.nodeId, answer.detail, { memo: evacuationOf(service) });
   }
   if (answer === undefined) return null;
   if (!isWanted(service)) return transition(service, 'stopped', service.targetId, asRequested(service));
@@ -383,7 +383,7 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   }
   const { targetId } = service;
   const target = targetId === null ? null : round.placement.node(targetId);
-  const memo = rescueOf(service);
+  const memo = evacuationOf(service);
   // Minutes pass after a kill, in which the target may have become useless, too.
   if (target === null || target.unavailable !== null || (hasJustLeft(service) && target.lacking.has(service.sid))) {
     const reason = `its move to ${nameOf(round, targetId)} failed: that node can no longer take it`;
@@ -422,7 +422,7 @@ function whileFencingBoth(service: ServiceRecord, round: Round, hostDead: boolea
   const onTarget = targetDead ? 'stopped' : answerOfTarget(round, service)?.outcome;
   if (onTarget === 'running' && onHost === 'stopped') {
     return resume(service, targetId, `its move to ${nameOf(round, targetId)} was complete`, {
-      memo: { ...forgetOrigin(service, targetId), ...rescueOf(service) },
+      memo: { ...forgetOrigin(service, targetId), ...evacuationOf(service) },
     });
   }
   if (onTarget !== 'stopped') return null;
@@ -464,7 +464,7 @@ const probeWaitMs = 10_000;
  * probed it long before, so an ordinary failover does not wait.
  */
 function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
-  if (reports.every((report) => hasLookedFor(report, service))) return false;
+  if (reports.every((report) => hasProbedFor(report, service))) return false;
   return ageMs(input.memory, service, input.nowMs) < probeWaitMs;
 }
 

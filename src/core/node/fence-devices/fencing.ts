@@ -3,7 +3,7 @@
  * then is it declared fenced. power-on.ts brings it back.
  */
 
-import { type Presence, presenceOf, shotLimitMs } from '../../manager/fence-devices.js';
+import { type Presence, powerFencingLimitMs, presenceOf } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
 import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
@@ -52,7 +52,7 @@ function look(
   if (record.bootId !== cycle.bootId) return { presence: 'settled', limitMs: null };
   const input = managerInput(node, cluster, nowMs);
   const isHolder = holdersOf(node.log.committed).has(record.nodeId);
-  return { presence: presenceOf(record, isHolder, input), limitMs: shotLimitMs(record, input) };
+  return { presence: presenceOf(record, isHolder, input), limitMs: powerFencingLimitMs(record, input) };
 }
 
 function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {

@@ -32,11 +32,11 @@ export function continuePowerCycles(turn: Turn): void {
   // While something is being committed, its result is not known yet.
   if (!isSettledLeader(replica)) return;
   const epoch = replica.leadership?.epoch ?? 0;
-  const isFirstLook = power.epoch !== epoch;
+  const isFirstProbe = power.epoch !== epoch;
   power.epoch = epoch;
   for (const nodeId of power.jobs.keys()) if (nodes[nodeId]?.power === undefined) power.jobs.delete(nodeId);
   const cycles = Object.values(nodes).flatMap((record) =>
-    record.power === undefined ? [] : [{ record, job: jobOf(turn, record.nodeId, record.power, isFirstLook) }],
+    record.power === undefined ? [] : [{ record, job: jobOf(turn, record.nodeId, record.power, isFirstProbe) }],
   );
   for (const { record, job } of cycles) {
     if (job.proposedMs !== null && nowMs - job.proposedMs < commitMs) continue;
@@ -50,10 +50,10 @@ export function continuePowerCycles(turn: Turn): void {
 }
 
 /** Each phase of a cycle is a new job. */
-function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isFirstLook: boolean): PowerJob {
+function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isFirstProbe: boolean): PowerJob {
   const known = cluster.power.jobs.get(nodeId);
   if (known?.cycle.bootId === cycle.bootId && known.cycle.phase === cycle.phase) return known;
-  const isInherited = isFirstLook || (known?.cycle.bootId === cycle.bootId && known.isInherited);
+  const isInherited = isFirstProbe || (known?.cycle.bootId === cycle.bootId && known.isInherited);
   const job = { cycle, sinceMs: nowMs, isInherited, proposedMs: null, precheck: null, attempts: [], tried: 0 };
   cluster.power.jobs.set(nodeId, job);
   return job;

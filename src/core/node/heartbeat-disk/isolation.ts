@@ -21,13 +21,13 @@ import {
 } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
-import { lookForAll } from '../../lrm/lrm.js';
+import { probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { notice } from '../../protocol/effects.js';
 import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
-import { hasLooked, runsNothing } from '../shutdown/shutdown.js';
+import { hasProbed, runsNothing } from '../shutdown/shutdown.js';
 
 const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> = {
   none: ['stopping'],
@@ -37,7 +37,7 @@ const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> =
 };
 
 /** The word of the leader that it has a view counts for this long. A slow disk may need some seconds. */
-const newsLifeMs = 10_000;
+const gossipLifeMs = 10_000;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
   if (transitions[isolation.phase].includes(phase)) isolation.phase = phase;
@@ -67,7 +67,7 @@ export function hearOfView(
 
 /** Returns the view that the others have without this node, if its leader has confirmed it lately. */
 export function othersView({ isolation: { others } }: ClusterPart, nowMs: number): Isolation['others'] {
-  return others !== null && nowMs - others.heardMs < newsLifeMs ? others : null;
+  return others !== null && nowMs - others.heardMs < gossipLifeMs ? others : null;
 }
 
 /** A corosync that hangs never ends the view of its node. Then only the disk shows that the others have a later one. */
@@ -89,7 +89,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     if (!mustStop(node, cluster, nowMs)) return;
     enter(isolation, 'stopping');
     // The word of this node must not rest on old looks.
-    lookForAll(lrm);
+    probeAll(lrm);
     const text = 'this node is cut off from the others, which go on without it: its services are stopped here';
     notice(effects, 'node', 'warn', text);
     return;
@@ -98,7 +98,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     const mayBeTarget = lrm.incoming.length > 0 || !cluster.acting.hasKnownAll;
     if (!isolation.areMovesOver && mayBeTarget && isolation.others?.mayArrive === false) {
       isolation.areMovesOver = true;
-      lookForAll(lrm);
+      probeAll(lrm);
     }
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
@@ -116,7 +116,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm, acting, isolation } = cluster;
   if (!(acting.hasKnownAll || isolation.areMovesOver)) return false;
-  return hasLooked(node, cluster) && allStopped(lrm, isolation.areMovesOver);
+  return hasProbed(node, cluster) && allStopped(lrm, isolation.areMovesOver);
 }
 
 /**

@@ -22,7 +22,7 @@ import { notice } from '../../protocol/effects.js';
 import { isFenced } from '../../state/cluster-state.js';
 import type { AgentEnd, ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { stallOf } from '../progress.js';
-import { hasLooked, runsNothing } from './shutdown.js';
+import { hasProbed, runsNothing } from './shutdown.js';
 
 /**
  * Committing takes milliseconds, and some seconds while the leader changes. This node keeps its lease meanwhile, so only
@@ -57,7 +57,7 @@ export function prepareEnd(turn: Turn): void {
     return;
   }
   confirm(turn, end);
-  const isRecorded = hasLooked(node, cluster) && strays(lrm).length === 0;
+  const isRecorded = hasProbed(node, cluster) && strays(lrm).length === 0;
   if (end.isConfirmed && isRecorded && isKnownUnprotected(node, cluster)) {
     end.isPrepared = true;
     leaveUnguarded(watchdog, effects);

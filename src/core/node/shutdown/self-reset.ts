@@ -15,19 +15,19 @@ import { managerInput } from '../manager-turn.js';
  * keeps the others from moving, for example if the storage of this node hangs.
  */
 const movingMs = 120_000;
-const lookGapMs = 1_000;
+const checkGapMs = 1_000;
 
 export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): void {
   const { selfId, lrm, unstoppable } = cluster;
-  const isLookDue = nowMs - unstoppable.lookedMs >= lookGapMs;
-  if (isLookDue) unstoppable.lookedMs = nowMs;
+  const isCheckDue = nowMs - unstoppable.lookedMs >= checkGapMs;
+  if (isCheckDue) unstoppable.lookedMs = nowMs;
   else if (unstoppable.due === null) return;
   const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && lrm.mine.some(asksForReset);
   if (!isStuck) {
     unstoppable.due = null;
     return;
   }
-  if (unstoppable.isResetting || !isLookDue) return;
+  if (unstoppable.isResetting || !isCheckDue) return;
   const next = newRound(managerInput(node, cluster, nowMs)).toReset;
   if (next?.nodeId !== selfId) {
     unstoppable.due = null;

@@ -217,12 +217,12 @@ function finish({ watchdog }: ClusterPart, doubt: string | null, effects: Effect
  */
 export function runsNothing(node: LocalNode): boolean {
   const { cluster } = node;
-  if (cluster === null || !cluster.acting.hasKnownAll || !hasLooked(node, cluster)) return false;
+  if (cluster === null || !cluster.acting.hasKnownAll || !hasProbed(node, cluster)) return false;
   return allStopped(cluster.lrm, cluster.isolation.areMovesOver);
 }
 
 /** Has this node looked for every resource that is committed? */
-export function hasLooked(node: LocalNode, cluster: ClusterPart): boolean {
+export function hasProbed(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm } = cluster;
   return lrm.index >= node.log.record.commitIndex && lrm.unknown.size === 0;
 }

@@ -4,7 +4,7 @@
  */
 
 import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
-import { judgeDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
+import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
 import {
   exposeNode,
   fenceNode,
@@ -36,7 +36,7 @@ import {
   setResource,
   stopResource,
 } from './resources.js';
-import { expireRescue, markRunning, moveService, noteFound, recordDisks } from './services.js';
+import { expireEvacuation, markRunning, moveService, noteFound, recordDisks } from './services.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   const result = dispatch(state, command, index);
@@ -143,7 +143,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'fence-device-remove':
       return removeDevice(state, command.id);
     case 'fence-device-judged':
-      return judgeDevices(state, command);
+      return markDevices(state, command);
     case 'service-state':
       return moveService(state, command, index);
     case 'service-order-dropped':
@@ -151,7 +151,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'service-found':
       return noteFound(state, command);
     case 'service-rescue-expired':
-      return expireRescue(state, command.sid, command.expectUid);
+      return expireEvacuation(state, command.sid, command.expectUid);
     case 'service-disks-located':
       return recordDisks(state, command);
     case 'service-running':

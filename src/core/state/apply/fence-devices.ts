@@ -82,7 +82,7 @@ function noSuchDevice(id: string): ApplyResult {
 }
 
 /** Notes what was found out about some devices. Those that were removed meanwhile are left out. */
-export function judgeDevices(state: ClusterState, command: Command & { type: 'fence-device-judged' }): ApplyResult {
+export function markDevices(state: ClusterState, command: Command & { type: 'fence-device-judged' }): ApplyResult {
   const { ids, machine, problem } = command;
   const judged = { ...state.fenceDevices };
   for (const id of ids) {
@@ -104,13 +104,14 @@ export function stepPower(state: ClusterState, { nodeId, bootId, phase, testedLe
   }
   if (power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
   if (node.bootId !== bootId) return refuse('HF_CONFLICT', `${node.name} is no longer in boot ${bootId}`);
-  const refusal = testedLevel === null ? whyNotShot(state, nodeId, bootId) : whyNotTested(state, nodeId, testedLevel);
+  const refusal =
+    testedLevel === null ? whyNotPowerFenced(state, nodeId, bootId) : whyNotTested(state, nodeId, testedLevel);
   if (refusal !== null) return refuse('HF_CONFLICT', refusal);
   state.nodes[nodeId] = { ...rest, power: { bootId, phase, testedLevel } };
   return done;
 }
 
-function whyNotShot(state: ClusterState, nodeId: number, bootId: string): string | null {
+function whyNotPowerFenced(state: ClusterState, nodeId: number, bootId: string): string | null {
   const node = state.nodes[nodeId];
   if (node?.state === 'online') return `${node.name} is online`;
   return provedDead(state, nodeId, bootId) ? `${node?.name} is already known to run nothing` : null;

@@ -174,7 +174,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   return done;
 }
 
-export function expireRescue(state: ClusterState, sid: string, uid: number): ApplyResult {
+export function expireEvacuation(state: ClusterState, sid: string, uid: number): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== uid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);

@@ -17,7 +17,7 @@ const secretsDirectory = '/etc/libvirt/secrets';
 type Coverage = { readonly names: readonly string[] } | { readonly gap: string };
 
 /** @param root prefix of /etc, /run, /dev and /sys, for tests */
-export async function suppliesOf(definition: string, requirements: Requirements, root: string): Promise<Supplies> {
+export async function healthNeedsOf(definition: string, requirements: Requirements, root: string): Promise<Supplies> {
   const { disks, nics } = await coverageOf(definition, requirements, root);
   const namesIn = (all: readonly Coverage[]) => [
     ...new Set(all.flatMap((each) => ('names' in each ? each.names : []))),

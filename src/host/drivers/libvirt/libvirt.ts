@@ -250,11 +250,11 @@ export class Libvirt {
 
   /**
    * Starts a machine that is off.
-   * @param goesOn it goes on from the memory that was saved here, if there is any; else that is discarded
+   * @param keepsRunning it goes on from the memory that was saved here, if there is any; else that is discarded
    * May be refused, see `isRefusal`.
    */
-  async start(path: string, goesOn: boolean, timeoutMs?: number): Promise<void> {
-    await this.#call(domainMethod(path, 'Create', 'u', goesOn ? 0 : forceBoot), this.#startMs(timeoutMs));
+  async start(path: string, keepsRunning: boolean, timeoutMs?: number): Promise<void> {
+    await this.#call(domainMethod(path, 'Create', 'u', keepsRunning ? 0 : forceBoot), this.#startMs(timeoutMs));
   }
 
   /** Boots a VM that is off from this XML, which holds for this run only: its definition stays as it is. May be refused. */

@@ -14,10 +14,10 @@ import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { settingDefaults } from '../../../core/state/settings.js';
 import { list } from '../../../core/text.js';
 import type {
+  DriverOutcome,
   Finding,
   Flaw,
   FoundResource,
-  Judgement,
   MoveWatch,
   OperationResult,
   ResourceDefinition,
@@ -40,7 +40,7 @@ import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { LastWrites } from './disks/last-writes.js';
 import { type Domain, readDomain } from './domain.js';
 import { isMoving, judge, orderlyEnds, vanished } from './domain-states.js';
-import { suppliesOf } from './health.js';
+import { healthNeedsOf } from './health.js';
 import {
   type DomainStatus,
   isRefusal,
@@ -84,7 +84,7 @@ export interface VmTimes {
   readonly stopMs: number;
   /** The power button is pressed again after this time: a guest that is still booting does not notice it. */
   readonly pressAgainMs: number;
-  readonly lookAgainMs: number;
+  readonly pollMs: number;
   /** See definitions/ownership.ts. */
   readonly graceMs: number;
 }
@@ -93,7 +93,7 @@ const defaultTimes: VmTimes = {
   startMs: 60_000,
   stopMs: 60_000,
   pressAgainMs: 10_000,
-  lookAgainMs: 500,
+  pollMs: 500,
   graceMs: 10_000,
 };
 const monitorIntervalMs = 10_000;
@@ -245,7 +245,7 @@ export class VmDriver implements ResourceDriver {
     // Only questions get the deadline of a monitor. A command that is abandoned early could take effect in the next operation.
     const asked = operation === 'monitor' && endMs !== null ? this.#libvirt.until(endMs) : this.#libvirt;
     let hasAnswered = false;
-    const work = async (): Promise<Judgement> => {
+    const work = async (): Promise<DriverOutcome> => {
       const machine = this.definitions.parse(resource);
       const path = await this.definitions.find(machine.domain, asked);
       hasAnswered = true;
@@ -260,7 +260,7 @@ export class VmDriver implements ResourceDriver {
       return timeoutMs === 0 ? this.#stop(machine, path, killFromMs) : this.#stopInOrder(machine, path, killFromMs);
     };
     // Starts and stops begin with a look at the machine, so they can be repeated. The next monitor operation comes anyway.
-    const patiently = async (): Promise<Judgement> => {
+    const patiently = async (): Promise<DriverOutcome> => {
       for (;;) {
         try {
           return await work();
@@ -268,23 +268,23 @@ export class VmDriver implements ResourceDriver {
           // libvirt often hangs together with the storage, and then only a reset of this node helps.
           const patienceMs = resource.isStoppedForStorage ? 0 : silentMs;
           if (!isSilence(error) || performance.now() >= (endMs ?? killFromMs + patienceMs)) throw error;
-          await sleep(this.#times.lookAgainMs);
+          await sleep(this.#times.pollMs);
         }
       }
     };
-    const unlessItRuns = async (error: unknown): Promise<Judgement> => {
+    const unlessItRuns = async (error: unknown): Promise<DriverOutcome> => {
       if (!isMissing(error) || hasAnswered || !(await this.#hasProcess(readDomain(resource.definition)))) throw error;
       return unclear('its process runs here, and only libvirt-dbus could manage it: install that package');
     };
     const looking = () => (operation === 'monitor' ? work : patiently)().catch(unlessItRuns);
     // Once libvirt has answered, a start may have begun. That libvirt-dbus has gone since then does not undo it.
-    const judgeError = (error: unknown): Judgement =>
+    const classifyError = (error: unknown): DriverOutcome =>
       hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-    return carryOut(operation, resource.sid, looking, judgeError);
+    return carryOut(operation, resource.sid, looking, classifyError);
   }
 
   async migrate(resource: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
-    const work = async (): Promise<Judgement> => {
+    const work = async (): Promise<DriverOutcome> => {
       const domain = readDomain(resource.definition);
       const { uuid } = domain;
       const path = await this.#libvirt.findByUuid(uuid);
@@ -330,8 +330,8 @@ export class VmDriver implements ResourceDriver {
     return machineUsage(readDomain(definition), this.#findControlGroup, this.#root);
   }
 
-  async suppliesOf({ definition }: ResourceDefinition): Promise<Supplies> {
-    return suppliesOf(definition, this.#requirements, this.#root);
+  async healthNeedsOf({ definition }: ResourceDefinition): Promise<Supplies> {
+    return healthNeedsOf(definition, this.#requirements, this.#root);
   }
 
   async countGuests(): Promise<number> {
@@ -347,7 +347,7 @@ export class VmDriver implements ResourceDriver {
   async #look(
     path: string,
     libvirt = this.#libvirt,
-  ): Promise<{ readonly status: DomainStatus; readonly result: Judgement }> {
+  ): Promise<{ readonly status: DomainStatus; readonly result: DriverOutcome }> {
     let unanswered: unknown = null;
     const isLeaving = await libvirt.isLeaving(path).catch((error: unknown) => {
       unanswered = error;
@@ -368,7 +368,7 @@ export class VmDriver implements ResourceDriver {
     });
     let last = '';
     while (!isOver) {
-      await Promise.race([end, sleep(this.#times.lookAgainMs)]);
+      await Promise.race([end, sleep(this.#times.pollMs)]);
       // libvirt refuses it as long as it has not begun the move, so this is repeated.
       if (cancelled.aborted) await this.#libvirt.abortJob(path).catch(() => undefined);
       const progress = await this.#libvirt.progressOf(path).catch(() => null);
@@ -378,7 +378,7 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #monitor(machine: Vm, path: string, asked: Libvirt): Promise<Judgement> {
+  async #monitor(machine: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
     const { sid, isHere, isElsewhere, isCalledBack, isToResume } = machine.resource;
     // This question comes first: memory that was saved before the machine ran is older than its disks.
     const isStale = !this.#readMs.has(sid) && (await asked.hasSavedState(path));
@@ -415,7 +415,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   /** @param endMs the end of its timeout; null if it has none */
-  async #start(given: Vm, known: string | null, endMs: number | null): Promise<Judgement> {
+  async #start(given: Vm, known: string | null, endMs: number | null): Promise<DriverOutcome> {
     const status = known === null ? null : await this.#libvirt.statusOf(known);
     if (await this.#runs.follow(given.resource, status)) return vanished(status);
     if (known !== null) {
@@ -452,8 +452,8 @@ export class VmDriver implements ResourceDriver {
    * Returns what a machine does once libvirt has started it. A start can be under way because the answer to it was lost, or
    * because an earlier agent has asked for it. It must not seem that nothing has begun.
    */
-  async #afterStart(path: string, endMs: number | null): Promise<Judgement> {
-    for (const giveUpMs = endMs ?? performance.now() + this.#times.startMs; ; await sleep(this.#times.lookAgainMs)) {
+  async #afterStart(path: string, endMs: number | null): Promise<DriverOutcome> {
+    for (const giveUpMs = endMs ?? performance.now() + this.#times.startMs; ; await sleep(this.#times.pollMs)) {
       const status = await this.#libvirt.statusOf(path);
       const judged = judge(status);
       if (status.state !== 'paused' || status.reason !== pausedBy.start) return judged;
@@ -473,7 +473,7 @@ export class VmDriver implements ResourceDriver {
     path: string,
     liveXml: string | null,
     endMs: number | null,
-  ): Promise<Judgement | null> {
+  ): Promise<DriverOutcome | null> {
     for (let isRepeated = false; ; isRepeated = true) {
       const leftMs = endMs === null ? undefined : endMs - performance.now();
       try {
@@ -499,7 +499,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   /** Another node may start it as soon as the result is known, so that carries the last edits. */
-  async #stopInOrder(machine: Vm, path: string, killFromMs: number): Promise<Judgement> {
+  async #stopInOrder(machine: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
     if (machine.resource.isElsewhere) return this.#stop(machine, path, killFromMs);
     await this.#makePersistent(machine, path);
     const result = await this.#stop(machine, path, killFromMs);
@@ -509,7 +509,7 @@ export class VmDriver implements ResourceDriver {
     return { ...stopped(result.detail), ...changeOf(vm.cluster, { xml, variables }) };
   }
 
-  async #stop(machine: Vm, path: string, killFromMs: number): Promise<Judgement> {
+  async #stop(machine: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
     let pressedMs = Number.NEGATIVE_INFINITY;
     for (;;) {
       const status = await this.#libvirt.statusOf(path);
@@ -526,11 +526,11 @@ export class VmDriver implements ResourceDriver {
         if (state === 'paused') await this.#libvirt.resume(path).catch(unlessRefused);
         await this.#libvirt.pressPowerButton(path).catch(unlessRefused);
       }
-      await sleep(Math.min(this.#times.lookAgainMs, killFromMs - nowMs));
+      await sleep(Math.min(this.#times.pollMs, killFromMs - nowMs));
     }
   }
 
-  async #cutPower(machine: Vm, path: string): Promise<Judgement> {
+  async #cutPower(machine: Vm, path: string): Promise<DriverOutcome> {
     await this.#lastWrites.expect(machine.domain.uuid);
     for (const giveUpMs = performance.now() + destroyedMs; performance.now() < giveUpMs; ) {
       await this.#libvirt.destroy(path).catch(unlessRefused);
@@ -538,15 +538,20 @@ export class VmDriver implements ResourceDriver {
       if (status.state === 'off') {
         return this.#afterEnd(machine, status, 'it did not shut down in time, so its power was cut', true);
       }
-      await sleep(this.#times.lookAgainMs);
+      await sleep(this.#times.pollMs);
     }
     return { outcome: 'error', detail: 'it does not end although its power was cut' };
   }
 
   /** Judges a VM that does not run here. @param status null if libvirt does not know it */
-  async #afterEnd(machine: Vm, status: DomainStatus | null, detail: string, wasKilled: boolean): Promise<Judgement> {
+  async #afterEnd(
+    machine: Vm,
+    status: DomainStatus | null,
+    detail: string,
+    wasKilled: boolean,
+  ): Promise<DriverOutcome> {
     const hasVanished = await this.#runs.follow(machine.resource, status);
-    const end = await this.#judgeEnd(machine, detail, wasKilled);
+    const end = await this.#classifyEnd(machine, detail, wasKilled);
     return hasVanished && end.outcome === 'stopped' ? vanished(status) : end;
   }
 
@@ -554,7 +559,7 @@ export class VmDriver implements ResourceDriver {
    * Judges a machine that is off, by what libvirt says.
    * @param wasKilled it may have ended in the middle of a write, and not long ago
    */
-  async #judgeEnd(machine: Vm, detail: string, wasKilled: boolean): Promise<Judgement> {
+  async #classifyEnd(machine: Vm, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
     const { resource, domain, cluster } = machine;
     // libvirtd forgets a machine that runs if it cannot read its own notes after a restart.
     if (await this.#hasProcess(domain)) {
@@ -627,7 +632,7 @@ function isMissing(error: unknown): error is DBusError {
 }
 
 /** A wrong definition fails on every attempt. A call that was not answered may succeed later. */
-function failure(error: unknown): Judgement {
+function failure(error: unknown): DriverOutcome {
   // Machines go on running without libvirt-dbus.
   if (isMissing(error)) return unable(`${noLibvirt}, or keep virtual machines off it with a rule`);
   if (isSilence(error)) return unclear((error as DBusError).message);

@@ -8,8 +8,8 @@ import { HoldfastError } from '../../../core/errors.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type {
   AgentDescription,
+  DriverOutcome,
   Finding,
-  Judgement,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
@@ -34,11 +34,11 @@ import { readSource, remarksOn } from './remarks.js';
 import {
   type AgentDirectories,
   baseEnvironment,
+  classifyExit,
   exitMeaning,
   findAgent,
   findFullName,
   installedAgents,
-  judgeExit,
   operationEnvironment,
 } from './resource-agent.js';
 
@@ -192,7 +192,7 @@ export class OcfDriver implements ResourceDriver {
       .catch(() => undefined);
   }
 
-  async #run(operation: ResourceOperation, definition: ResourceDefinition, givenMs?: number): Promise<Judgement> {
+  async #run(operation: ResourceOperation, definition: ResourceDefinition, givenMs?: number): Promise<DriverOutcome> {
     const name = checkDefinition(definition);
     const survivors = await this.#operations.settle(definition.sid);
     if (survivors.length > 0) {
@@ -244,11 +244,11 @@ function judge(
   end: ProcessEnd & ProcessOutput,
   timeoutMs: number,
   parameters: ResourceDefinition['parameters'],
-): Judgement {
+): DriverOutcome {
   const detail = `${operation} of ${name.full}: ${describeEnd(end, timeoutMs, parameters)}`;
   switch (end.kind) {
     case 'exit':
-      return { outcome: judgeExit(operation, end.status), detail };
+      return { outcome: classifyExit(operation, end.status), detail };
     case 'unstartable':
       return { outcome: lastingErrors.has(end.code) ? 'unable' : 'unclear', detail };
     case 'signal':
@@ -284,14 +284,14 @@ function describeLeft(survivors: readonly GroupMember[]): string {
  * The operation has not begun. Either the definition or the resource agent is at fault, or something that may be over soon,
  * for instance that systemd does not answer.
  */
-function failure(error: unknown): Judgement {
+function failure(error: unknown): DriverOutcome {
   const detail = error instanceof Error ? error.message : String(error);
   const isLasting = error instanceof HoldfastError && !(error instanceof DBusError);
   return { outcome: isLasting ? 'unable' : 'unclear', detail };
 }
 
 /** Nobody can tell what has come of an operation. A look and a stop can be repeated, but a start may have begun. */
-function lost(operation: ResourceOperation, error: unknown): Judgement {
+function lost(operation: ResourceOperation, error: unknown): DriverOutcome {
   const judged = failure(error);
   return operation === 'start' ? { outcome: 'error', detail: judged.detail } : judged;
 }

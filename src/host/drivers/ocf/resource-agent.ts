@@ -184,7 +184,7 @@ export function exitMeaning(status: number): string {
  * Says what the exit status of an operation proves. After a start that did not succeed, parts of the resource may run, so
  * it has to be stopped. After a stop that did not succeed, nothing is known.
  */
-export function judgeExit(operation: ResourceOperation, status: number): ExitOutcome {
+export function classifyExit(operation: ResourceOperation, status: number): ExitOutcome {
   const { monitor } = exitCodes.get(status) ?? unknown;
   if (operation === 'monitor' || monitor === 'unable') return monitor;
   if (operation === 'start') return status === 0 ? 'running' : 'failed';

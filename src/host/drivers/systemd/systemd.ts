@@ -37,7 +37,7 @@ interface Batch {
 
 export class Systemd {
   readonly #bus: Bus;
-  readonly #lookAgainMs: number;
+  readonly #pollMs: number;
   /** The units that the next call will ask for. */
   #batch: Batch | null = null;
   #isWatching = false;
@@ -45,10 +45,10 @@ export class Systemd {
   #changes = 0;
   readonly #wakeUps = new Set<() => void>();
 
-  /** A unit that is waited for is looked at after `lookAgainMs`, even if no signal has told of a change. */
-  constructor(bus: Bus, lookAgainMs = 1_000) {
+  /** A unit that is waited for is looked at after `pollMs`, even if no signal has told of a change. */
+  constructor(bus: Bus, pollMs = 1_000) {
     this.#bus = bus;
-    this.#lookAgainMs = lookAgainMs;
+    this.#pollMs = pollMs;
   }
 
   /** Returns the state of a unit, whether it exists or not. */
@@ -72,7 +72,7 @@ export class Systemd {
       const state = await this.look(unit);
       const leftMs = endMs - performance.now();
       if (isOver(state) || leftMs <= 0) return state;
-      if (changes === this.#changes) await this.#change(Math.min(leftMs, this.#lookAgainMs));
+      if (changes === this.#changes) await this.#change(Math.min(leftMs, this.#pollMs));
     }
   }
 

@@ -11,8 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import { problem } from '../../../core/problem.js';
 import {
+  type DriverOutcome,
   type Finding,
-  type Judgement,
   type OperationResult,
   type ResourceDefinition,
   type ResourceDriver,
@@ -202,7 +202,7 @@ export class UnitDriver implements ResourceDriver {
   /** Asks a unit that is still running to stop, for the second time or more. */
   protected async urge(_definition: ResourceDefinition): Promise<void> {}
 
-  async #run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<Judgement> {
+  async #run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
     const unit = this.unitOf(definition);
     if (!existsSync(this.#systemdDirectory)) return unable('systemd does not run on this node');
     if (operation === 'monitor') {
@@ -214,7 +214,7 @@ export class UnitDriver implements ResourceDriver {
 
   // ---- the operations ----
 
-  async #monitor(unit: string, sid: string, timeoutMs?: number): Promise<Judgement> {
+  async #monitor(unit: string, sid: string, timeoutMs?: number): Promise<DriverOutcome> {
     const endMs = performance.now() + (timeoutMs ?? monitorMs);
     const isSettled = (state: UnitState) => runs(state) || (!state.hasJob && state.active !== 'deactivating');
     const isDecided = (state: UnitState) => isSettled(state) && !this.isBeingGuarded(state);
@@ -244,7 +244,7 @@ export class UnitDriver implements ResourceDriver {
     });
   }
 
-  async #start(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<Judgement> {
+  async #start(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
     const before = await this.systemd.look(unit).catch(silent);
     if (before === null) return unclear('systemd does not answer');
     this.#follow(definition.sid, before.path);
@@ -278,7 +278,7 @@ export class UnitDriver implements ResourceDriver {
     return isLasting && (await this.#isOver(unit, state)) ? unable(detail) : { outcome: 'failed', detail };
   }
 
-  async #stop(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<Judgement> {
+  async #stop(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
     let state = await this.systemd.look(unit);
     const limitMs = timeoutMs ?? (isDown(state) ? 0 : await this.#limitMs(state, 'stopLimit'));
     const killFromMs = performance.now() + limitMs;
@@ -365,14 +365,14 @@ export class UnitDriver implements ResourceDriver {
 }
 
 /** A wrong definition fails on every attempt. systemd may answer again, and then says what has become of the unit. */
-function failure(error: unknown): Judgement {
+function failure(error: unknown): DriverOutcome {
   const detail = error instanceof Error ? error.message : String(error);
   if (error instanceof HoldfastError && !(error instanceof DBusError)) return unable(detail);
   return isSilence(error) ? unclear(detail) : { outcome: 'error', detail };
 }
 
 /** A monitor changes nothing in systemd, so it may be abandoned while a call is still pending. */
-function unlessLate(monitor: Promise<Judgement>, limitMs: number): Promise<Judgement> {
+function unlessLate(monitor: Promise<DriverOutcome>, limitMs: number): Promise<DriverOutcome> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(unclear('systemd has not answered within the monitor timeout')), limitMs);
     monitor.then(resolve, reject).finally(() => clearTimeout(timer));

@@ -3,7 +3,7 @@
 import { firstCluster, type Speed } from '../../simulator/messages.js';
 import { timeText } from '../../text/times.js';
 import type { View } from '../../view.js';
-import { beginAnew } from '../panels/simulated-run.js';
+import { restart } from '../panels/simulated-run.js';
 import type { Send } from '../simulator.js';
 
 export const speeds: readonly (readonly [Speed, string])[] = [
@@ -81,7 +81,7 @@ function PaceButtons({ pace, tell }: { pace: Pace; tell: Send }) {
           </button>
         ))}
       </fieldset>
-      <button type="button" onClick={() => beginAnew(firstCluster, tell)}>
+      <button type="button" onClick={() => restart(firstCluster, tell)}>
         New
       </button>
     </>

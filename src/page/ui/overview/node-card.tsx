@@ -1,7 +1,7 @@
 /** A node with its lease, its services, and switches that break it. */
 
 import type { Fault } from '../../../sim/faults.js';
-import { isBeingShot } from '../../text/fence-devices.js';
+import { isBeingPowerFenced } from '../../text/fence-devices.js';
 import { kindOf } from '../../text/resources.js';
 import { seconds } from '../../text/times.js';
 import type { NodeView, Part, ServiceView } from '../../view.js';
@@ -128,7 +128,7 @@ export function NodeCard({ node, services, isDense, isOld, choice, choose, list,
 
 function Lease({ node, services }: { node: NodeView; services: number }) {
   const { phase, lease } = node;
-  const takeoverInMs = phase === 'lost' && !isBeingShot(node) ? node.takeoverInMs : null;
+  const takeoverInMs = phase === 'lost' && !isBeingPowerFenced(node) ? node.takeoverInMs : null;
   if (lease !== null) {
     return (
       <div class="lease">
@@ -141,7 +141,7 @@ function Lease({ node, services }: { node: NodeView; services: number }) {
   const text = {
     idle: services === 0 ? 'Runs nothing' : 'Nothing resets it if it is lost',
     proved: 'Proved to run nothing',
-    lost: isBeingShot(node) ? 'Being switched off' : 'May still run',
+    lost: isBeingPowerFenced(node) ? 'Being switched off' : 'May still run',
     held: 'Holds a lease',
     apart: 'Holds a lease',
     ending: 'Its lease runs out',

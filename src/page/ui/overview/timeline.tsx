@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { list } from '../../../core/text.js';
-import { isBeingShot } from '../../text/fence-devices.js';
+import { isBeingPowerFenced } from '../../text/fence-devices.js';
 import { shortLabel } from '../../text/labels.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';
@@ -157,7 +157,9 @@ function Life({ span, node, scale }: { span: Span; node: NodeView | undefined; s
   }
   const resetMs = phase === 'ending' && isOpen && node !== undefined ? nowMs + endOf(node).inMs : endMs;
   const takeoverMs =
-    isOpen && node !== undefined && node.takeoverInMs !== null && !isBeingShot(node) ? nowMs + node.takeoverInMs : null;
+    isOpen && node !== undefined && node.takeoverInMs !== null && !isBeingPowerFenced(node)
+      ? nowMs + node.takeoverInMs
+      : null;
   if (phase === 'ending') {
     // The wedge is as thick as the share of the lease that is left.
     const at = (ms: number): number => half * (1 - (ms - fromMs) / Math.max(1, resetMs - fromMs));

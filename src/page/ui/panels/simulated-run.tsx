@@ -57,7 +57,7 @@ function open(input: HTMLInputElement, tell: Send): void {
 }
 
 /** Begins a new cluster, unless the person wants to keep the present one. */
-export function beginAnew(size: { readonly nodes: number; readonly machines: number }, tell: Send): void {
+export function restart(size: { readonly nodes: number; readonly machines: number }, tell: Send): void {
   if (confirm('Begin a new cluster? The present run is lost unless you have saved it.')) tell({ type: 'new', ...size });
 }
 
@@ -65,7 +65,7 @@ export function NewCluster({ tell }: { tell: Send }) {
   return (
     <form
       onSubmit={submitting((form) =>
-        beginAnew({ nodes: Number(fieldOf(form, 'nodes')), machines: Number(fieldOf(form, 'machines')) }, tell),
+        restart({ nodes: Number(fieldOf(form, 'nodes')), machines: Number(fieldOf(form, 'machines')) }, tell),
       )}
     >
       <label>

@@ -5,7 +5,7 @@
 
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../../core/state/cluster-state.js';
-import { needsSupplies, storageOf, storages } from '../../world/health.js';
+import { needsStorageAndNetwork, storageOf, storages } from '../../world/health.js';
 import { areQuorate } from '../../world/network/corosync.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -30,7 +30,7 @@ interface Move {
   readonly pleas: Pleas;
 }
 
-export class RescueChecker {
+export class EvacuationChecker {
   readonly #world: World;
   readonly #verdict: Verdict;
   /** By node and supply, the last time at which a trouble had lasted for `soonestMs`. */
@@ -76,11 +76,11 @@ export class RescueChecker {
       const bundle = [before, ...mates.flatMap((mate) => state.services[mate] ?? [])];
       // The log says `running` all through the restarts on its node.
       const hasFailedToStart = (command.memo.failedStarts ?? 0) > before.failedStarts;
-      this.#judgeTarget(move, hasFailedToStart || !bundle.every((each) => this.#couldStay(each, state)));
+      this.#checkTarget(move, hasFailedToStart || !bundle.every((each) => this.#couldStay(each, state)));
       return;
     }
     this.#verdict.exercised.add('harmful-rescue');
-    this.#judgeSupplies(move);
+    this.#checkHealth(move);
     if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
     const moving = Object.values(state.services).filter(
       (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
@@ -93,12 +93,12 @@ export class RescueChecker {
   #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
     if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
     const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
-    const goesOn = this.#world.node(nodeId).agent?.toldToEnd === null && !mayBeReset;
-    return goesOn && breachAt(state, rulesInForce(state), sid, nodeId) === null;
+    const keepsRunning = this.#world.node(nodeId).agent?.toldToEnd === null && !mayBeReset;
+    return keepsRunning && breachAt(state, rulesInForce(state), sid, nodeId) === null;
   }
 
   /** A failback or a balancing move can wait, so it must not lead to a node that has long been without a supply. */
-  #judgeTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
+  #checkTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
       this.#violate(`${what}, which has no ${name}, although it could stay`, {
@@ -115,7 +115,7 @@ export class RescueChecker {
   #isProvided(sid: string, nodeId: number, name: string): boolean {
     const { requires = [], after = [] } = this.#world.state.services[sid] ?? {};
     const mayProvide = (other: string): boolean =>
-      !needsSupplies(other) && !this.#world.node(nodeId).running.has(other);
+      !needsStorageAndNetwork(other) && !this.#world.node(nodeId).running.has(other);
     return name !== 'uplink' && [...requires, ...after].some(mayProvide);
   }
 
@@ -126,7 +126,7 @@ export class RescueChecker {
   }
 
   /** Compares the move with what its two nodes can use. */
-  #judgeSupplies({ sid, nodeId, targetId, mates, what, pleas, isLive }: Move): void {
+  #checkHealth({ sid, nodeId, targetId, mates, what, pleas, isLive }: Move): void {
     const needs = needsOf(sid);
     const here = this.#outages(nodeId);
     const there = this.#longLost(sid, targetId);
@@ -144,13 +144,13 @@ export class RescueChecker {
     const over = needs.filter((name) => !here.has(name) && this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     const isBack = (name: string): boolean =>
       !this.#outages(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
-    const isOldNews = over.length > 0 && over.every(isBack);
+    const isStale = over.length > 0 && over.every(isBack);
     // A mate may be the reason to move.
-    if (isOldNews && lost.length === 0 && mates.length === 0)
+    if (isStale && lost.length === 0 && mates.length === 0)
       this.#violate(`${what}, where ${over[0]} has only just come back, too`, pleas);
     const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);
-    const isTroubled = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
-    if (!isTroubled) this.#violate(`${what}, where nothing was wrong`, pleas);
+    const hasFault = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
+    if (!hasFault) this.#violate(`${what}, where nothing was wrong`, pleas);
     if (isLive && this.#hangsMs(nodeId, sid) >= noticedMs) {
       this.#violate(`${what} live, although its storage hangs`, pleas);
     }
@@ -195,12 +195,12 @@ export class RescueChecker {
   }
 
   #hangsMs(nodeId: number, sid: string): number {
-    if (!needsSupplies(sid)) return 0;
+    if (!needsStorageAndNetwork(sid)) return 0;
     const { state, sinceMs } = this.#world.supplies.storage(nodeId, storageOf(sid));
     return state === 'hangs' || state === 'sticks' ? this.#world.nowMs - sinceMs : 0;
   }
 }
 
 function needsOf(sid: string): string[] {
-  return needsSupplies(sid) ? [storageOf(sid), 'uplink'] : [];
+  return needsStorageAndNetwork(sid) ? [storageOf(sid), 'uplink'] : [];
 }

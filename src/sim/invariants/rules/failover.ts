@@ -6,7 +6,7 @@
 import { typeOf } from '../../../core/names.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import type { Fault } from '../../faults.js';
-import { needsSupplies, storageOf } from '../../world/health.js';
+import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, nodesHitBy } from '../conditions.js';
@@ -112,7 +112,7 @@ export class FailoverChecker {
     const { state, supplies } = this.#world;
     return freeNodes(state, rules, service)
       .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance && !this.#mayGoOff(nodeId))
-      .filter(({ nodeId }) => supplies.suppliedMs(service.sid, nodeId) > 0)
+      .filter(({ nodeId }) => supplies.healthyForMs(service.sid, nodeId) > 0)
       .map(({ name }) => name);
   }
 
@@ -178,9 +178,11 @@ export class FailoverChecker {
     const hangs = (other: ServiceRecord): boolean =>
       other.sid !== sid &&
       other.nodeId === nodeId &&
-      needsSupplies(other.sid) &&
+      needsStorageAndNetwork(other.sid) &&
       ['hangs', 'sticks'].includes(supplies.storage(nodeId, storageOf(other.sid)).state);
-    return needsSupplies(sid) && Object.values(state.services).filter(hangs).length >= state.options.maxWorkers;
+    return (
+      needsStorageAndNetwork(sid) && Object.values(state.services).filter(hangs).length >= state.options.maxWorkers
+    );
   }
 
   #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
@@ -190,7 +192,7 @@ export class FailoverChecker {
       each.startsWith('fa:') || nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
     const lackedStorage = nodes.some(({ nodeId }) => {
       const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
-      return needsSupplies(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
+      return needsStorageAndNetwork(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
     });
     const hasTried = this.#failed.heldWithin(sid, promisedMs);
     return {
@@ -203,7 +205,7 @@ export class FailoverChecker {
   /** Only the faults that the default policy always acts on: a pulled cable, and a storage error that pauses the VM. */
   #isDegraded({ sid, nodeId, state, rescue, failedMoves }: ServiceRecord, group: Group): boolean {
     const { supplies } = this.#world;
-    if (!needsSupplies(sid) || nodeId === null || !group.includes(nodeId)) return false;
+    if (!needsStorageAndNetwork(sid) || nodeId === null || !group.includes(nodeId)) return false;
     // A VM is evacuated at most once an hour.
     if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
     const { running, writesUntilMs } = this.#world.node(nodeId);
@@ -219,7 +221,7 @@ export class FailoverChecker {
       nodeId !== hostId &&
       state.nodes[nodeId]?.maintenance === false &&
       !this.#mayGoOff(nodeId) &&
-      supplies.suppliedMs(sid, nodeId) > 0;
+      supplies.healthyForMs(sid, nodeId) > 0;
     if (matesOf(sid, rules).length > 0) return [];
     return group.filter((nodeId) => isFit(nodeId) && couldTake(without(state, sid), rules, sid, nodeId));
   }
@@ -235,7 +237,7 @@ export class FailoverChecker {
     const rules = rulesInForce(state, this.#world.witnessIds);
     const [group] = this.#inOneRing(promisedMs);
     if (group === undefined || nodeId === null || !group.includes(nodeId)) return;
-    const refuge = this.#refuges(service, rules, group).find((id) => supplies.suppliedMs(sid, id) >= promisedMs);
+    const refuge = this.#refuges(service, rules, group).find((id) => supplies.healthyForMs(sid, id) >= promisedMs);
     // An agent of the first version cannot read an evacuation in the log.
     if (refuge === undefined || nodes.some(({ protocol }) => protocol < 2)) return;
     const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;

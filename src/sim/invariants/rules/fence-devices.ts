@@ -7,7 +7,7 @@ import type { Entry } from '../../../core/protocol/messages.js';
 import { provedDead } from '../../../core/state/cluster-state.js';
 import { provingLevels } from '../../../core/state/fence-devices.js';
 import type { Fault } from '../../faults.js';
-import type { SimShot } from '../../world/fence-devices/bmcs.js';
+import type { SimPowerOff } from '../../world/fence-devices/bmcs.js';
 import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, linkOf } from '../conditions.js';
@@ -210,7 +210,7 @@ export class PowerChecker {
     this.#verdict.alarm('no-power-off', `${node.name} was lost ${lostS} s ago, its BMC works, and it is not fenced`);
   }
 
-  noteShot(shot: SimShot): void {
+  notePowerOff(shot: SimPowerOff): void {
     const world = this.#world;
     const { nowMs, state } = world;
     const [by, target] = [world.node(shot.by), world.node(shot.target)];
@@ -301,7 +301,7 @@ export class PowerChecker {
     return !isVoter || (!isValidation && (wasInMaintenance || !hasDevice));
   }
 
-  notePowerOn(command: SimShot): void {
+  notePowerOn(command: SimPowerOff): void {
     const world = this.#world;
     const [by, target] = [world.node(command.by), world.node(command.target)];
     const { nodeId } = target;
@@ -316,8 +316,9 @@ export class PowerChecker {
     }
     // A node with a stale log makes one run each time its agent starts, and each time it stops seeing a quorum.
     const provenMs = this.#provenOnMs.get(nodeId);
-    const isLongCutOff = by.cutSinceMs !== null && this.#isLongBefore(Math.max(by.cutSinceMs, by.agentSinceMs), target);
-    if (provenMs !== undefined && isLongCutOff) {
+    const isLongIsolated =
+      by.cutSinceMs !== null && this.#isLongBefore(Math.max(by.cutSinceMs, by.agentSinceMs), target);
+    if (provenMs !== undefined && isLongIsolated) {
       this.#verdict.alarm('powered-on-wrongly', `${text}, which was on for minutes since its power cycle`);
     }
   }

@@ -110,7 +110,7 @@ export function isAt(service: ServiceRecord | undefined, nodeId: number): boolea
  * Judges placements when they are committed. A service that stays where it is, comes back there or is found running
  * there is not placed. So a change of the rules only matters for services that are placed after it.
  */
-export class PlacementJudge {
+export class PlacementChecker {
   readonly #violate: (text: string, sid: string) => void;
   readonly #wasFoundOn: (sid: string, nodeId: number) => boolean;
   readonly #before = new Map<string, ServiceRecord>();

@@ -37,7 +37,7 @@ const loginMs = [60, 250] as const;
 const giveUpMs = 20_000;
 
 /** The names of the machine whose power state a fence device is about to change, and of the node that has asked for it. */
-export interface SimShot {
+export interface SimPowerOff {
   readonly by: string;
   readonly target: string;
   /** What the sender had when it called the BMC. A call cannot be taken back. Absent: the same as now. */
@@ -56,7 +56,7 @@ export interface BmcSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
   readonly machineOf: (name: string) => Machine | undefined;
-  readonly onCommand: (action: 'on' | 'off', command: SimShot) => void;
+  readonly onCommand: (action: 'on' | 'off', command: SimPowerOff) => void;
 }
 
 export class SimBmcs {

@@ -35,14 +35,14 @@ export class GivenBmcs {
   give(areGiven: boolean): void {
     this.#areGiven = areGiven;
     if (this.#next !== null) this.#cluster.cancel(this.#next);
-    this.#next = this.#cluster.after(0, () => this.#goOn());
+    this.#next = this.#cluster.after(0, () => this.#advance());
   }
 
-  #goOn(): void {
+  #advance(): void {
     const { nodes, state } = this.#cluster;
     const { fenceDevices = {} } = state;
     const isDone = nodes.every(({ name }) => Object.hasOwn(fenceDevices, deviceOf(name)) === this.#areGiven);
-    this.#next = isDone ? null : this.#cluster.after(againMs, () => this.#goOn());
+    this.#next = isDone ? null : this.#cluster.after(againMs, () => this.#advance());
     const commands = this.#areGiven ? additions(state) : removals(state);
     if (commands.length > 0) this.#cluster.leader()?.agent?.decide(commands);
   }

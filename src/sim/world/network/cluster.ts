@@ -35,7 +35,7 @@ export class SimCluster implements Cluster, CorosyncClient {
   #handler: (event: ClusterEvent) => void = () => undefined;
   #connected = false;
   #closed = false;
-  #failureTold = false;
+  #isFailureLogged = false;
   /** By the configuration that the agent was told last. */
   #hasTwoNode = false;
   /** Corosync has accepted the quorum device. */
@@ -137,13 +137,13 @@ export class SimCluster implements Cluster, CorosyncClient {
       if (this.#closed || this.#connected || !isAlive()) return;
       this.#connected = true;
       if (corosync.connect(this)) {
-        this.#failureTold = false;
+        this.#isFailureLogged = false;
         return;
       }
       this.#connected = false;
       // A stopped corosync does not answer. One that is down refuses, which is reported once.
-      if (corosync.state === 'down' && !this.#failureTold) {
-        this.#failureTold = true;
+      if (corosync.state === 'down' && !this.#isFailureLogged) {
+        this.#isFailureLogged = true;
         this.event({ type: 'disconnected', reason: 'cpg_model_initialize: CS_ERR_LIBRARY' });
       } else {
         this.#connectLater(retryMs);

@@ -111,7 +111,7 @@ export class SimCorosync {
   #held: (() => void)[] = [];
   /** In the order of the ring. */
   #late: Late[] = [];
-  #ringTold = false;
+  #isRingLogged = false;
 
   constructor(world: CorosyncSurroundings) {
     this.#world = world;
@@ -194,7 +194,7 @@ export class SimCorosync {
   }
 
   /** SIGCONT. */
-  goOn(): void {
+  advance(): void {
     if (this.state !== 'stopped') return;
     this.state = 'running';
     const held = this.#held;
@@ -216,7 +216,7 @@ export class SimCorosync {
     this.#tell({ type: 'configuration', configuration: this.configuration });
     // The client hears of the ring either now or together with its own join. The real corosync does sometimes one and
     // sometimes the other.
-    this.#ringTold = false;
+    this.#isRingLogged = false;
     if (this.#world.random.chance(0.5)) this.#tellRing();
     this.#later(() => this.announceQuorum());
     this.#take({ type: 'join', nodeId: this.nodeId, pid: client.pid });
@@ -289,13 +289,13 @@ export class SimCorosync {
     if (isOwn && item.type === 'leave' && this.joinedPid === pid) this.joinedPid = null;
     if (client === null || this.joinedPid !== client.pid) return;
     this.#tellGroup();
-    if (!this.#ringTold) this.#tellRing();
+    if (!this.#isRingLogged) this.#tellRing();
   }
 
   #tellRing(): void {
     const { ring } = this;
     if (ring === null) return;
-    this.#ringTold = true;
+    this.#isRingLogged = true;
     this.#tell({ type: 'ring', ring: ring.id, members: ring.memberIds });
   }
 

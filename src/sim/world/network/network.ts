@@ -175,20 +175,20 @@ export class SimNetwork {
 
   /** True while there can be no ring, because one of the members, or a node that they reach, has a bad link. */
   #isSilent(ring: Ring): boolean {
-    return !this.#stands && ring.members.some((member) => this.#isTroubled(member));
+    return !this.#stands && ring.members.some((member) => this.#hasFault(member));
   }
 
   /**
    * Corosync expects that a node reaches all others or none. A ring cannot settle if two nodes that both reach this one
    * do not reach each other, or if one of them loses too many packets.
    */
-  #isTroubled(corosync: SimCorosync): boolean {
-    const inReach = this.#inReachOf(corosync);
-    if (inReach.length < 2) return false;
+  #hasFault(corosync: SimCorosync): boolean {
+    const reachableIds = this.#reachableFrom(corosync);
+    if (reachableIds.length < 2) return false;
     return (
-      inReach.some(({ nodeId }) => this.lossOf(nodeId) > bearableLoss) ||
-      this.#losesLarge(inReach) ||
-      inReach.some((a) => inReach.some((b) => !this.reaches(a, b)))
+      reachableIds.some(({ nodeId }) => this.lossOf(nodeId) > bearableLoss) ||
+      this.#losesLarge(reachableIds) ||
+      reachableIds.some((a) => reachableIds.some((b) => !this.reaches(a, b)))
     );
   }
 
@@ -198,7 +198,7 @@ export class SimNetwork {
   }
 
   /** All that this node reaches, directly or through others. */
-  #inReachOf(corosync: SimCorosync): SimCorosync[] {
+  #reachableFrom(corosync: SimCorosync): SimCorosync[] {
     const found = [corosync];
     for (const one of found) {
       for (const other of this.corosyncs) if (this.reaches(one, other) && !found.includes(other)) found.push(other);
@@ -253,14 +253,14 @@ export class SimNetwork {
   #groups(): SimCorosync[][] {
     const { timeline, random } = this.#world;
     let order = this.corosyncs.filter(({ state }) => state === 'running');
-    if (order.some((corosync) => this.#isTroubled(corosync))) {
+    if (order.some((corosync) => this.#hasFault(corosync))) {
       this.#flap ??= timeline.after(random.within(this.#stands ? standMs : silentMs), () => {
         this.#flap = null;
         this.#stands = !this.#stands;
         for (const ring of this.rings()) this.#judge(ring);
         this.#reform();
       });
-      if (!this.#stands) order = order.filter((corosync) => !this.#isTroubled(corosync));
+      if (!this.#stands) order = order.filter((corosync) => !this.#hasFault(corosync));
       shuffle(order, random);
     }
     const groups: SimCorosync[][] = [];

@@ -46,7 +46,7 @@ class Node {
       return isPlain ? [String(values[0]).replace('</devices>', `${this.added}</devices>`)] : values;
     };
     const options = { migrateUri: '', root: this.root, stateDirectory: this.state, nowMs: () => this.nowMs };
-    this.driver = new VmDriver(new Libvirt({ ...bus, call }), { ...options, times: { graceMs, lookAgainMs: 1 } });
+    this.driver = new VmDriver(new Libvirt({ ...bus, call }), { ...options, times: { graceMs, pollMs: 1 } });
     return this.driver;
   }
 

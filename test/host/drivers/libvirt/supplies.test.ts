@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
-import { suppliesOf, unmonitoredDevices } from '../../../../src/host/drivers/libvirt/health.js';
+import { healthNeedsOf, unmonitoredDevices } from '../../../../src/host/drivers/libvirt/health.js';
 import { networkDiskOf } from '../../../../src/host/health/network-disks.js';
 import { runChild } from '../../../../src/host/os/process.js';
 
@@ -31,7 +31,7 @@ async function look(t: Test, devices: string) {
   const definition = `<domain><name>a</name><uuid>${uuid}</uuid><devices>${devices}</devices></domain>`;
   const given = [definition, new Requirements(runChild, root), root] as const;
   const remarks = (await unmonitoredDevices(...given)).map((remark) => remark.slice(0, remark.lastIndexOf(': ')));
-  return { ...(await suppliesOf(...given)), remarks, root };
+  return { ...(await healthNeedsOf(...given)), remarks, root };
 }
 
 const disk = (type: string, content: string, dev = 'vda') =>

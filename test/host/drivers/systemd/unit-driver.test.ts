@@ -14,7 +14,7 @@ import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 /** With this, only signals can wake the driver. */
 const neverMs = 2 ** 31 - 1;
 
-async function start(t: Test, lookAgainMs = neverMs) {
+async function start(t: Test, pollMs = neverMs) {
   const server = new PrivateBus();
   await server.start();
   const fake = new FakeSystemd();
@@ -24,7 +24,7 @@ async function start(t: Test, lookAgainMs = neverMs) {
     bus.close();
     await server.remove();
   });
-  const systemd = new Systemd(bus, lookAgainMs);
+  const systemd = new Systemd(bus, pollMs);
   const options = { systemdDirectory: tmpdir(), times: { proveMs: 100, stopAgainMs: 50, killedMs: 1_000 } };
   const units = new UnitDriver(systemd, options);
   const containers = new ContainerDriver(systemd, bus, options);
@@ -44,8 +44,8 @@ const nginx = resource('unit:nginx.service');
 /** True if the driver waits for the end of a start. */
 function isWaiting(fake: FakeSystemd): boolean {
   const started = fake.calls.indexOf('StartUnit nginx.service');
-  const hasLooked = started !== -1 && fake.calls.includes('ListUnitsByNames nginx.service', started);
-  return hasLooked && fake.count('Subscribe') > 0;
+  const hasProbed = started !== -1 && fake.calls.includes('ListUnitsByNames nginx.service', started);
+  return hasProbed && fake.count('Subscribe') > 0;
 }
 
 t.test('a unit starts, runs and stops', async (t) => {

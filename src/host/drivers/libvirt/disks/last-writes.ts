@@ -8,7 +8,7 @@
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Judgement } from '../../../../ports/resource-driver.js';
+import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { stopped } from '../../outcomes.js';
 import type { DiskReads } from './disk-reads.js';
 
@@ -43,7 +43,7 @@ export class LastWrites {
    * Judges a machine that was killed, and is off.
    * @param files its disks; null stands for one that has no file, and cannot be asked
    */
-  async judge(uuid: string, files: readonly (string | null)[], detail: string): Promise<Judgement> {
+  async judge(uuid: string, files: readonly (string | null)[], detail: string): Promise<DriverOutcome> {
     const noted = await this.#noted(uuid);
     const endedMs = noted === null || Number.isNaN(noted) ? this.#now() : noted;
     if (endedMs !== noted) await this.#note(uuid, endedMs);
