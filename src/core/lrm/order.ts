@@ -79,6 +79,7 @@ function holdOf(
     if (!isPlanned && other.condition !== 'running' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
     // It was ignored until now, and the manager is about to adopt it if it runs here.
     if (dependant.state === 'request_start') return isPlanned && isPatient && other.condition !== 'stopped';
+    if (dependant.state === 'stopped' && other.condition === 'running') return isPlanned && isPatient;
     const isAsked =
       dependant.state === 'request_stop' ||
       dependant.state === 'relocate' ||
