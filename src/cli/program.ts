@@ -5,13 +5,13 @@ import { packageVersion } from '../api/version.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { parseBoolean } from '../core/state/settings.js';
-import { addClusterCommands, addInformationCommands } from './cluster-commands.js';
 import type { Finish } from './kit/command-line.js';
 import { crashFromOlderAgent, olderAgentContact } from './kit/older-agent.js';
 import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './kit/output.js';
-import { addLocalCommands } from './local-commands.js';
+import { addClusterCommands, addLocalCommands } from './layout.js';
 import { addGroupCommands, addOptionsCommand, addRuleCommands } from './placement/commands.js';
 import { addResourceCommands } from './resources/commands.js';
+import { addInformationCommands } from './status/commands.js';
 
 const exitCodeHelp = `
 Exit codes:

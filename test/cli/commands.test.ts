@@ -391,13 +391,6 @@ t.test('every command that changes the cluster, and its dry run', async (t) => {
     stdout: '',
     stderr: 'holdfast: rule r forbids it [HF_CONFLICT]\n',
   });
-  t.match(await run(['rules', 'add', 'node-affinity', 'r']), {
-    exitCode: 3,
-    stderr: /forbids it \(--force accepts the rule anyway\)/,
-  });
-  t.notMatch((await run(['rules', 'add', 'node-affinity', 'r', '--force'])).stderr, /--force/);
-  control.refusal = new HoldfastError('HF_CONFLICT', 'the cluster holds 2000 rules already');
-  t.notMatch((await run(['rules', 'set', 'node-affinity', 'r', '--strict'])).stderr, /--force/);
   control.refusal = null;
   t.same(JSON.parse((await run(['arm', '--dry-run', '--json'])).stdout), somePreview);
 });

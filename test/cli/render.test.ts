@@ -1,18 +1,13 @@
 import t from 'tap';
+import { renderOptions } from '../../src/cli/cluster/options.js';
 import { coloured, output, plain, printable, printJson } from '../../src/cli/kit/output.js';
-import {
-  renderDecision,
-  renderEvent,
-  renderExplanation,
-  renderGroup,
-  renderOptions,
-  renderPreview,
-  renderResource,
-  renderRule,
-  renderStatus,
-  renderTiming,
-  ruleLine,
-} from '../../src/cli/render.js';
+import { renderPreview } from '../../src/cli/kit/preview.js';
+import { renderGroup, renderRule, ruleLine } from '../../src/cli/placement/rules.js';
+import { renderResource } from '../../src/cli/resources/config.js';
+import { renderDecision, renderEvent } from '../../src/cli/status/decisions.js';
+import { renderExplanation } from '../../src/cli/status/explain.js';
+import { renderStatus } from '../../src/cli/status/render.js';
+import { renderTiming } from '../../src/cli/status/timing.js';
 import { defaultOptions } from '../../src/core/state/settings.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/status/report.js';
 import {

@@ -358,7 +358,8 @@ t.test('a rule is checked before it is accepted', async (t) => {
   const opposed = { ...together, id: 'q', affinity: 'negative' } as const;
   t.throws(() => planRuleAdd(cluster.context, opposed), {
     code: 'HF_CONFLICT',
-    message: /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]*$/,
+    message:
+      /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]* \(--force accepts the rule anyway\)$/,
   });
   t.ok(
     planRuleAdd(cluster.context, { ...opposed, force: true }).warnings.length > 0,

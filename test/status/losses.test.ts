@@ -1,7 +1,7 @@
 /** Warnings about the loss of a node before it happens, in simulated clusters. */
 
 import t from 'tap';
-import { renderLoss } from '../../src/cli/render.js';
+import { renderLoss } from '../../src/cli/status/explain.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
 import { textsOf } from '../../src/core/problem.js';
 import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/status/losses.js';

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { plain } from '../../src/cli/kit/output.js';
-import { renderStatus } from '../../src/cli/render.js';
+import { renderStatus } from '../../src/cli/status/render.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';

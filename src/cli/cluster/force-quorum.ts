@@ -2,8 +2,8 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
-import { type ChangeOptions, change } from '../actions.js';
 import { AgentClient } from '../kit/agent-client.js';
+import { type ChangeOptions, change } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
 

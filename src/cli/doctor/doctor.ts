@@ -16,6 +16,7 @@ import { volatileWarning } from '../../host/os/machine.js';
 import { deviceKey } from '../../host/watchdog/devices.js';
 import type { StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
+import { section } from '../kit/format.js';
 import {
   type ExitCode,
   exitCodes,
@@ -27,7 +28,6 @@ import {
   type Tone,
   withProgress,
 } from '../kit/output.js';
-import { section } from '../render.js';
 import { readWatchdogs } from '../watchdog/list.js';
 import { checks, diagnose, type Facts, type FileFacts, type Finding } from './checks.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/report.js';
-import { interruptibly } from '../actions.js';
 import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js';
+import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
 

@@ -10,8 +10,8 @@ import { deviceRefusal, storageProblems } from '../../host/heartbeat-disk/storag
 import { runProcess } from '../../host/os/process.js';
 import { packageFile } from '../../host/package-files.js';
 import { noCluster } from '../cluster/setup.js';
+import { section } from '../kit/format.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
-import { section } from '../render.js';
 
 const diskProgram = packageFile('build/Release/holdfast-disk');
 /** A disk that takes longer is of no use for pulses. */

@@ -7,6 +7,7 @@ import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
 import type { DiskCandidate, DiskReport, NodeHeartbeatDisk } from '../../status/report.js';
 import { corosyncFacts, linkAddresses } from '../doctor/corosync-facts.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import { section } from '../kit/format.js';
 import {
   type ExitCode,
   exitCodes,
@@ -18,7 +19,7 @@ import {
   warn,
   withProgress,
 } from '../kit/output.js';
-import { heartbeatDiskLine, section, verdictOnDisk } from '../render.js';
+import { heartbeatDiskLine, verdictOnDisk } from '../status/render.js';
 
 /** A candidate that this node has examined. */
 export interface ExaminedCandidate extends DiskCandidate {

@@ -3,8 +3,8 @@
 import { type Command, Option } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
 import { parseBoolean, splitList } from '../../core/state/settings.js';
-import type { ChangeOptions } from '../actions.js';
 import type { Change, CommonOptions } from './agent-client.js';
+import type { ChangeOptions } from './changes.js';
 import type { ExitCode } from './output.js';
 import type { Several, SeveralOptions } from './several.js';
 
@@ -14,9 +14,6 @@ const maxTimeoutS = 120;
 
 /** Receives the exit code of the command that ran. */
 export type Finish = (code: ExitCode) => void;
-
-/** Loads the code behind the commands, which `--help` and usage errors do not need. */
-export const load = () => import('../actions.js');
 
 /** With the name by which the program was called. */
 export interface CalledOptions extends CommonOptions {
@@ -63,7 +60,7 @@ export function withTimeout(command: Command): Command {
 
 /** Asks the agent for a change, or for a preview of it if the command line has --dry-run. */
 export async function run(command: Command, change: Change): Promise<ExitCode> {
-  return (await load()).change(change, changeOptions(command));
+  return (await import('./changes.js')).change(change, changeOptions(command));
 }
 
 export async function runSeveral(command: Command, several: Several): Promise<ExitCode> {
@@ -139,4 +136,20 @@ export function parsePairs(what: string, pairs: readonly string[]): Readonly<Rec
     values.set(name, pair.slice(at + 1));
   }
   return Object.fromEntries(values);
+}
+
+/** Adds `--config`. It has no default value, because only the default file may be missing. */
+export function withConfig(command: Command): Command {
+  return command.addOption(
+    new Option(
+      '--config <file>',
+      'the configuration of holdfastd (default: /etc/holdfast/holdfast.conf, if it exists)',
+    ).argParser((text) => parseName('--config', text)),
+  );
+}
+
+export function portOption(): Option {
+  return new Option('--port <number>', 'the port for the browser')
+    .default(0, 'any free one')
+    .argParser((text) => parseInteger('--port', text, 1, 65_535));
 }

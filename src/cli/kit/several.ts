@@ -8,9 +8,8 @@ import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
-import { type ChangeOptions, change, made } from '../actions.js';
-import { renderListPreview } from '../render.js';
 import { AgentClient, type Change } from './agent-client.js';
+import { type ChangeOptions, change, made } from './changes.js';
 import {
   type ExitCode,
   exitCodeOf,
@@ -23,6 +22,7 @@ import {
   warn,
   withProgress,
 } from './output.js';
+import { renderListPreview } from './preview.js';
 import { canAsk, isConfirmed } from './question.js';
 import { isPattern, sidsNamed, withStacks } from './service-names.js';
 

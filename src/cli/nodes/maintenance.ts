@@ -6,8 +6,8 @@ import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { type ChangeOptions, interruptibly } from '../actions.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
+import { type ChangeOptions, interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
 

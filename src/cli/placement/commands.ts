@@ -9,10 +9,11 @@ import {
   common,
   type Finish,
   flag,
-  load,
   parsePairs,
   parseUnset,
   run,
+  severally,
+  severalOptions,
   type UnsetArguments,
   withUnset,
 } from '../kit/command-line.js';
@@ -46,7 +47,7 @@ export function addGroupCommands(program: Command, finish: Finish): void {
   program
     .command('groupconfig')
     .description('show the groups of nodes')
-    .action(async (_options, command) => finish(await (await load()).groups(common(command))));
+    .action(async (_options, command) => finish(await (await import('./rules.js')).groups(common(command))));
   withGroupOptions(changing(program, 'groupadd <group>', 'add a group of nodes'), true).action(
     async (name: string, given: GroupArguments, command: Command) => {
       const body = { name, ...groupBody(given) };
@@ -116,7 +117,7 @@ export function addRuleCommands(program: Command, finish: Finish): void {
       .addOption(new Option('--type <type>', 'only rules of this type').choices(['node-affinity', 'resource-affinity']))
       .option('--resource <sid>', 'only rules about this resource')
       .action(async (id: string | undefined, filter, command: Command) => {
-        finish(await (await load()).rules({ id, ...filter }, name === 'list', common(command)));
+        finish(await (await import('./rules.js')).rules({ id, ...filter }, name === 'list', common(command)));
       });
   }
   withRuleOptions(changing(rules, 'add <type> <id>', 'add a rule: node-affinity or resource-affinity')).action(
@@ -145,11 +146,20 @@ export function addOptionsCommand(program: Command, finish: Finish): void {
     'options [name=value...]',
     'show or change the options of the cluster, named as in datacenter.cfg',
   ).action(async (pairs: readonly string[], _options, command: Command) => {
-    const commands = await load();
+    const commands = await import('../cluster/options.js');
     if (pairs.length === 0) finish(await commands.options(common(command)));
     else {
       const body = commands.optionChanges(parsePairs('option', pairs));
       finish(await run(command, { path: '/v1/options', body, done: () => 'changed the cluster options' }));
     }
   });
+}
+
+export function addBalance(program: Command, finish: Finish): void {
+  severally(program, 'balance', 'spread the services over the nodes again, for instance after one has returned')
+    .option('--interrupt', 'also move services that have to be stopped for that')
+    .action(async ({ interrupt }: { readonly interrupt?: boolean }, command: Command) => {
+      const { balance } = await import('./balance.js');
+      finish(await balance(interrupt === true, severalOptions(command)));
+    });
 }

@@ -3,8 +3,8 @@
 import { HoldfastError } from '../../core/errors.js';
 import { type PveFiles, readPveFiles } from '../../pve/directory.js';
 import type { Note } from '../../pve/sections.js';
-import type { ChangeOptions } from '../actions.js';
 import { AgentClient } from '../kit/agent-client.js';
+import type { ChangeOptions } from '../kit/changes.js';
 import {
   type ExitCode,
   exitCodeOf,

@@ -11,7 +11,6 @@ import {
   resourceSettings,
   showValue,
 } from '../../core/state/settings.js';
-import { check } from '../actions.js';
 import { type Change, type CommonOptions, resourcePath } from '../kit/agent-client.js';
 import {
   changing,
@@ -30,6 +29,7 @@ import {
 } from '../kit/command-line.js';
 import { readParameters } from '../kit/parameters.js';
 import { checkTyped, isGuest } from '../pve/ha-manager.js';
+import { check } from './check.js';
 
 /** Each setting, by its name in a request, with the flag that sets it. */
 const settingFlags = Object.entries<ResourceSetting>(resourceSettings).map(

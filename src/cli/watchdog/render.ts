@@ -4,8 +4,8 @@ import { localTime } from '../../host/os/local-time.js';
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { type Board, unknownBoard, type Validation } from '../../host/watchdog/validation-record.js';
 import type { StatusReport } from '../../status/report.js';
+import { seconds, section } from '../kit/format.js';
 import { type Paint, printable } from '../kit/output.js';
-import { seconds, section } from '../render.js';
 
 export interface WatchdogList extends Board {
   readonly watchdogs: readonly KnownWatchdog[];

@@ -5,7 +5,7 @@ import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { renderDisks } from '../../../src/cli/heartbeat-disk/show.js';
 import { plain } from '../../../src/cli/kit/output.js';
-import { renderStatus } from '../../../src/cli/render.js';
+import { renderStatus } from '../../../src/cli/status/render.js';
 import type { DiskReport, HeartbeatDiskStatus, NodeHeartbeatDisk } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast as run } from '../../fixtures/agent/run-holdfast.js';

@@ -1,7 +1,7 @@
 /** Two servers and a witness are an ordinary cluster of three, in which the witness runs nothing and is never fenced. */
 
 import t from 'tap';
-import { renderStatus } from '../../../src/cli/render.js';
+import { renderStatus } from '../../../src/cli/status/render.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
 import type { SimNodeOptions, WorldOptions } from '../../../src/sim/world/options.js';
 import { World } from '../../../src/sim/world/world.js';

@@ -1,0 +1,88 @@
+/** Sends a change to the agent, or previews it, and prints the result. */
+
+import type { ChangeAnswer } from '../../api/answers.js';
+import { HoldfastError } from '../../core/errors.js';
+import { nothingToDo } from '../pve/ha-manager.js';
+import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
+import { printAnswer, printLines } from './answers.js';
+import {
+  type ExitCode,
+  exitCodes,
+  interruption,
+  paintFor,
+  print,
+  printable,
+  printJson,
+  warn,
+  withProgress,
+} from './output.js';
+import { renderPreview } from './preview.js';
+
+export interface ChangeOptions extends CommonOptions {
+  readonly timeoutMs: number;
+  readonly dryRun: boolean;
+  /** A change that was made already is no error. */
+  readonly asHaManager?: boolean;
+}
+
+/** Asks for a change and waits until it is committed. A dry run asks for a preview instead. */
+export async function change(wanted: Change, options: ChangeOptions): Promise<ExitCode> {
+  try {
+    return await makeChange(wanted, options);
+  } catch (error) {
+    const isLenient = options.asHaManager === true && !options.json;
+    const why = isLenient ? await nothingToDo(error, wanted, options.socket) : null;
+    if (why === null) throw error;
+    await print(printable(why));
+    return exitCodes.done;
+  }
+}
+
+async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitCode> {
+  const { json, timeoutMs } = options;
+  if (options.dryRun) {
+    const client = new AgentClient(options.socket);
+    const preview = await withProgress('the preview', client.preview(wanted.path, wanted.body, timeoutMs));
+    await printAnswer(preview, json, () => renderPreview(preview, paintFor()));
+    return exitCodes.done;
+  }
+  const answer = await made(wanted, options);
+  if (json) await printJson(answer);
+  else await printChange(answer, wanted.done);
+  return exitCodes.done;
+}
+
+/** Makes a change, and prints nothing. */
+export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions): Promise<ChangeAnswer> {
+  const { path, body, make, ifUnknown } = wanted;
+  const client = new AgentClient(socket);
+  const message = 'interrupted: the change may or may not have been made; check before you repeat it';
+  const answer = make === undefined ? client.change(path, body, timeoutMs) : make(client, timeoutMs);
+  try {
+    return await interruptibly('the commit', message, answer);
+  } catch (error) {
+    if (!(error instanceof HoldfastError) || error.code !== 'HF_OUTCOME_UNKNOWN' || ifUnknown === undefined)
+      throw error;
+    throw new HoldfastError(error.code, `${error.message}; ${ifUnknown}`);
+  }
+}
+
+async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<void> {
+  const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
+  const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
+  await printLines([
+    answer.unchanged && name !== '' ? `${name} already exists with these settings: nothing has changed` : done(name),
+    ...others,
+  ]);
+  for (const warning of answer.warnings) warn(warning);
+}
+
+/** Waits for an answer. Ctrl-C and SIGTERM end the wait with the message. */
+export async function interruptibly<Answer>(what: string, message: string, answer: Promise<Answer>): Promise<Answer> {
+  const interrupted = interruption(message);
+  try {
+    return await withProgress(what, Promise.race([answer, interrupted.passed]));
+  } finally {
+    interrupted.stop();
+  }
+}

@@ -1,0 +1,47 @@
+/** The preview of one or more changes as text. */
+
+import type { ListPreview } from '../../control/changes/cluster-changes.js';
+import { sentenceOn } from '../../core/explain/blocked.js';
+import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.js';
+import { type Paint, printable } from './output.js';
+
+export function renderPreview(preview: Preview, paint: Paint): readonly string[] {
+  return [...previewLines(preview, paint), paint('faint', 'nothing was changed (dry run)')];
+}
+
+/** Shows what changes of many resources lead to together. */
+export function renderListPreview(
+  sids: readonly string[],
+  preview: ListPreview,
+  paint: Paint,
+  isDryRun: boolean,
+): readonly string[] {
+  return [
+    `${sids.length === 1 ? 'one resource' : `${sids.length} resources`}: ${printable(sids.join(', '))}`,
+    ...preview.refusals.map(({ message }) => `${paint('bad', 'REFUSED:')} ${printable(message)}`),
+    ...(isDryRun ? renderPreview(preview, paint) : previewLines(preview, paint)),
+  ];
+}
+
+function previewLines(preview: Preview, paint: Paint): readonly string[] {
+  const { before, after, moves, unplaced, staying, warnings } = preview;
+  const sids = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
+  const changed = sids.map((sid) => `  ${printable(sid)}: ${placeOf(before[sid])} -> ${placeOf(after[sid])}`);
+  return [
+    ...(moves.length === 0 ? ['no service would move'] : ['this would happen:', ...moves.map(moveLine)]),
+    ...(changed.length === 0 ? [] : ['before and after:', ...changed]),
+    ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
+    ...staying.map((each) => `${paint('bad', 'STAYS:')} ${printable(sentenceOn(each, each.node).text)}`),
+    ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
+  ];
+}
+
+function moveLine({ sid, from, to, how, reason }: PreviewedMove): string {
+  const way = from === null || to === null ? (to ?? from ?? '') : `${from} -> ${to}`;
+  return `  ${how} ${printable(sid)} ${printable(way)} (${printable(reason)})`;
+}
+
+function placeOf(at: Place | undefined): string {
+  if (at === undefined) return 'none';
+  return printable(at.node === null ? at.state : `${at.node} ${at.state}`);
+}

@@ -1,0 +1,55 @@
+/** Declares the commands that concern one node: `maintenance` and `confirm-off`. */
+
+import { type Command, Option } from 'commander';
+import { HoldfastError } from '../../core/errors.js';
+import { type Change, segment } from '../kit/agent-client.js';
+import { changeOptions, changing, type Finish, parseInteger, run } from '../kit/command-line.js';
+
+export function addMaintenance(parent: Command, finish: Finish): void {
+  for (const [action, description, enabled] of [
+    ['enable', 'move all services off a node, and start no others there', true],
+    ['disable', 'let a node run services again; those that were moved off it return', false],
+  ] as const) {
+    const declared = changing(parent, `${action} <node>`, description);
+    if (enabled) withWait(declared);
+    declared.action(async (node: string, { wait, waitTimeout }, command: Command) => {
+      const change: Change = {
+        path: `/v1/nodes/${segment(node)}/maintenance`,
+        body: { enabled },
+        done: (name) =>
+          enabled
+            ? `${name} enters maintenance mode: its services move away, and 'holdfast status' shows when it is empty`
+            : `${name} leaves maintenance mode`,
+      };
+      const options = changeOptions(command);
+      if (wait !== true || options.dryRun) return finish(await run(command, change));
+      const { emptyAndWait } = await import('./maintenance.js');
+      finish(await emptyAndWait(node, change, { ...options, waitMs: waitTimeout }));
+    });
+  }
+}
+
+function withWait(command: Command): void {
+  command
+    .option('--wait', 'wait until the node is empty, and say whether it may be switched off')
+    .addOption(
+      new Option('--wait-timeout <seconds>', 'how long --wait waits at most')
+        .default(3_600_000, '3600')
+        .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
+    );
+}
+
+export function addConfirmOff(program: Command, finish: Finish): void {
+  changing(program, 'confirm-off <node>', 'confirm that a lost node is off, so that its services can start elsewhere')
+    .option('--yes', 'I have checked that its machine is off')
+    .action(async (node: string, { yes }: { readonly yes?: boolean }, command: Command) => {
+      if (yes !== true) {
+        throw new HoldfastError(
+          'HF_ARGUMENT',
+          `if ${node} is still running, its services will run twice and damage their data: check that its machine is off, then add --yes`,
+        );
+      }
+      const path = `/v1/nodes/${segment(node)}/confirm-off`;
+      finish(await run(command, { path, body: { confirmed: true }, done: (name) => `${name} is confirmed to be off` }));
+    });
+}

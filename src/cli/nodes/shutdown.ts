@@ -1,0 +1,21 @@
+/** `holdfast shutdown`: prepares the shutdown of this node. */
+
+import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import { interruptibly } from '../kit/changes.js';
+import { type ExitCode, exitCodes, print, printJson } from '../kit/output.js';
+
+/** The agent answers within 60 s, whether the shutdown is prepared or not. */
+const shutdownAnswerMs = 90_000;
+
+/** Has the agent prepare the shutdown of this node, and returns when that is done. */
+export async function shutdown(kind: string, { socket, json }: CommonOptions): Promise<ExitCode> {
+  const message = 'interrupted: this node continues to prepare its shutdown; repeat the command to wait for it';
+  await interruptibly('the services of this node to stop or move', message, prepared(new AgentClient(socket), kind));
+  if (json) await printJson({ prepared: true });
+  else await print(`this node can ${kind === 'reboot' ? 'reboot' : 'power off'} now: no service runs here any more`);
+  return exitCodes.done;
+}
+
+async function prepared(client: AgentClient, kind: string): Promise<void> {
+  while (!(await client.act('/v1/node/shutdown', { kind }, shutdownAnswerMs)).prepared);
+}

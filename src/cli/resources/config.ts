@@ -1,0 +1,57 @@
+/** `holdfast config`: shows the settings of resources, or the definition of a VM. */
+
+import type { ShownResource } from '../../control/control.js';
+import { HoldfastError } from '../../core/errors.js';
+import { type ResourceSetting, resourceSettings, showValue } from '../../core/state/settings.js';
+import type { CommonOptions } from '../kit/agent-client.js';
+import { ask, printAnswer } from '../kit/answers.js';
+import { section, word } from '../kit/format.js';
+import { type ExitCode, exitCodes, printable } from '../kit/output.js';
+
+export async function config(
+  sid: string | undefined,
+  type: string | undefined,
+  { socket, json }: CommonOptions,
+): Promise<ExitCode> {
+  if (sid !== undefined) {
+    const resource = await ask(socket, '/v1/resources/{sid}', { name: sid });
+    await printAnswer(resource, json, () => renderResource(resource));
+    return exitCodes.done;
+  }
+  const all = await ask(socket, '/v1/resources');
+  const resources = all.resources.filter((each) => type === undefined || each.sid.startsWith(`${type}:`));
+  await printAnswer({ resources }, json, () => resources.flatMap(renderResource));
+  return exitCodes.done;
+}
+
+export async function definition(sid: string | undefined, { socket, json }: CommonOptions): Promise<ExitCode> {
+  if (sid === undefined) {
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      "--definition needs a VM: name one, as in 'holdfast config vm:web --definition'",
+    );
+  }
+  const stored = await ask(socket, '/v1/resources/{sid}/definition', { name: sid });
+  await printAnswer(stored, json, () => stored.definition.split('\n'));
+  return exitCodes.done;
+}
+
+/** Leaves out settings that have their default value. */
+export function renderResource(resource: ShownResource): readonly string[] {
+  const settings = Object.entries<ResourceSetting>(resourceSettings).map(([name, row]) => {
+    // An older agent lacks the newer settings.
+    if (!(name in resource)) return [];
+    const text = showValue(Reflect.get(resource, name));
+    return text === showValue(row.default) ? [] : [`${row.flag} ${word(text)}`];
+  });
+  return section(resource.sid, [
+    ...(resource.agent === '' ? [] : [`agent ${word(resource.agent)}`]),
+    ...Object.entries(resource.parameters).map(([name, value]) =>
+      value === null
+        ? `param ${printable(name)} (only root sees the value)`
+        : `param ${printable(name)}=${word(value)}`,
+    ),
+    `state ${resource.state}`,
+    ...settings.flat(),
+  ]);
+}

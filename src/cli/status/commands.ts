@@ -1,0 +1,148 @@
+/** Declares the commands that show the cluster and its history. */
+
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { splitList } from '../../core/state/settings.js';
+import {
+  common,
+  type Finish,
+  isHaManager,
+  namedSocket,
+  parseInteger,
+  portOption,
+  withConfig,
+} from '../kit/command-line.js';
+import { parseSince } from '../kit/since.js';
+
+/** Only `holdfast` can show a part of the services. */
+function addStatusCommand(program: Command, finish: Finish): void {
+  const isPve = isHaManager(program);
+  const command = program
+    .command(isPve ? 'status' : 'status [sid...]')
+    .description(isPve ? 'show the cluster, its nodes and its services' : 'show the cluster, or some of its services')
+    .option('--verbose', 'also show the load of the nodes and the cluster options');
+  if (!isPve) {
+    command
+      .addOption(
+        new Option('--node <node>', 'only the services on this node; may be repeated').argParser(
+          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
+        ),
+      )
+      .addOption(
+        new Option('--state <state>', 'only services in this state, such as error; may be repeated').argParser(
+          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
+        ),
+      )
+      .addOption(new Option('--sort <order>', 'the order of the services').choices(['name', 'node', 'state']));
+  }
+  command.action(async (...given: readonly unknown[]) => {
+    const { status } = await import('./status.js');
+    const { verbose, node: on, state: states, sort } = command.opts();
+    const filter = { names: isPve ? [] : (given[0] as readonly string[]), nodes: on, states, sort };
+    finish(await status(filter, { ...common(command), verbose: verbose === true }));
+  });
+}
+
+export function addInformationCommands(program: Command, finish: Finish): void {
+  addStatusCommand(program, finish);
+  program
+    .command('explain [sid]')
+    .description('explain why a service runs where it does, node by node')
+    .option('--without <node>', 'instead, show where the services of this node would start if it failed now', oneNode)
+    .action(async (sid: string | undefined, { without }: { readonly without?: string }, command: Command) => {
+      const actions = await import('./explain.js');
+      if (without !== undefined) finish(await actions.explainLoss(without, sid, common(command)));
+      else if (sid !== undefined) finish(await actions.explain(sid, common(command)));
+      else command.error("error: missing required argument 'sid'");
+    });
+  program
+    .command('incidents [id...]')
+    .description('tell what has happened since yesterday: failures with what followed, and who has changed what')
+    .addOption(since('leave out what was over before').default(dayMs, 'a day ago'))
+    .option('--ack', 'acknowledge these incidents, or all')
+    .action(async (ids: readonly string[], { since: ageMs, ack }, command: Command) => {
+      const { acknowledge, incidents } = await import('./incidents.js');
+      const options = common(command);
+      finish(
+        await (ack === true ? acknowledge(options, ids) : incidents({ ...options, ids, sinceMs: Date.now() - ageMs })),
+      );
+    });
+  program
+    .command('decisions')
+    .description('list what the manager and the users have decided, with the reasons')
+    .option('--service <sid>', 'only decisions about this service')
+    .option('--node <node>', 'only decisions about this node')
+    .option('--user <user>', 'only changes that this user has made')
+    .addOption(since('only decisions since then'))
+    .addOption(since('only decisions before that', 'until'))
+    .addOption(
+      new Option('--limit <count>', 'the number of decisions, 1 to 1000')
+        .default(30)
+        .argParser((text) => parseInteger('--limit', text, 1, 1_000)),
+    )
+    .action(async ({ limit, service, node, user, since: sinceAgeMs, until: untilAgeMs }, command) => {
+      const timeOf = (ageMs: number | undefined) => (ageMs === undefined ? undefined : Math.floor(Date.now() - ageMs));
+      const filter = { limit, service, node, user, since: timeOf(sinceAgeMs), until: timeOf(untilAgeMs) };
+      finish(await (await import('./decisions.js')).decisions(filter, common(command)));
+    });
+  program
+    .command('watch')
+    .description('print events as they happen, one per line, until Ctrl-C')
+    .action(async (_options, command) => finish(await (await import('./decisions.js')).watch(common(command))));
+  program
+    .command('config [sid]')
+    .description('show the configuration of one resource, or of all')
+    .option('--type <type>', 'only resources of this type, such as vm')
+    .addOption(new Option('--definition', 'print the XML of a VM that a failover would start').conflicts('type'))
+    .action(async (sid, { type, definition }, command) => {
+      const actions = await import('../resources/config.js');
+      finish(
+        await (definition ? actions.definition(sid, common(command)) : actions.config(sid, type, common(command))),
+      );
+    });
+  program
+    .command('timing')
+    .description('show the times behind fencing, and what would make a failover late or impossible')
+    .action(async (_options, command) => finish(await (await import('./timing.js')).timing(common(command))));
+}
+
+const dayMs = 86_400_000;
+
+/** An option whose value is a time. The command gets its age, so that the default can be one, too. */
+function since(description: string, name = 'since'): Option {
+  return new Option(`--${name} <time>`, `${description}, such as 2h, yesterday or "2026-12-24 01:00"`).argParser(
+    (text) => {
+      const nowMs = Date.now();
+      return nowMs - parseSince(text, nowMs);
+    },
+  );
+}
+
+/** Commander would silently keep the last one, and the answer would seem to hold for the loss of both. */
+function oneNode(node: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('Name one node at a time.');
+  return node;
+}
+
+export function addWhy(program: Command, finish: Finish): void {
+  withConfig(program.command('why').description('show why this node was last reset, with the evidence'))
+    .option('--all', 'show all known resets, one per line')
+    .option('--ack', 'acknowledge all resets, so that the status no longer shows them')
+    .action(async ({ all, ack, config }, command) => {
+      const { acknowledge, why } = await import('./why.js');
+      const options = { json: common(command).json, socket: namedSocket(command), config, all: all === true };
+      finish(ack === true ? await acknowledge(options) : await why(options));
+    });
+}
+
+export function addUi(program: Command, finish: Finish): void {
+  program
+    .command('ui')
+    .summary('show the cluster in a browser')
+    .description('show the cluster in a browser of this computer, with its failovers on a time line')
+    .option('--allow-changes', 'let the page also change the cluster, with the rights of this command')
+    .addOption(portOption())
+    .action(async ({ allowChanges, port }, command: Command) => {
+      const { serveLive } = await import('./ui.js');
+      finish(await serveLive({ ...common(command), port, allowChanges: allowChanges === true }));
+    });
+}

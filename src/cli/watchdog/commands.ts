@@ -1,0 +1,45 @@
+/** Declares `holdfast watchdog`. */
+
+import { Argument, type Command, Option } from 'commander';
+import { common, type Finish, namedSocket, parseInteger, parseName, withConfig } from '../kit/command-line.js';
+
+export function addWatchdogList(watchdog: Command, finish: Finish): void {
+  withConfig(watchdog.command('list'))
+    .description('list the watchdogs, what is known about each, and which one the agent uses (opens none of them)')
+    .action(async ({ config }, command: Command) => {
+      const { listWatchdogs } = await import('./list.js');
+      finish(await listWatchdogs(config, common(command)));
+    });
+}
+
+export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
+  withConfig(watchdog.command('validate'))
+    .summary('let a watchdog RESET THIS MACHINE, to test it')
+    .description(
+      'let a watchdog RESET THIS MACHINE, to prove that it works and to measure how long it takes; run the command again after the reset to see the result',
+    )
+    .addArgument(
+      new Argument('[device]', 'such as /dev/watchdog0 (default: the one that the agent uses)').argParser((text) =>
+        parseName('the device', text),
+      ),
+    )
+    .option('--yes', 'do not ask whether this machine may be reset')
+    .addOption(
+      new Option('--result', 'only show the result of the last validation').conflicts(['yes', 'again', 'timeout']),
+    )
+    .option('--again', 'reset the machine again, although it has just booted after a validation')
+    .addOption(
+      new Option(
+        '--timeout <seconds>',
+        'the watchdog timeout to test, 5 to 60; some devices need twice as long to reset the machine',
+      )
+        .default(10)
+        .argParser((text) => parseInteger('--timeout', text, 5, 60)),
+    )
+    .action(async (device: string | undefined, { config, yes, result, again, timeout }, command: Command) => {
+      const { validateWatchdog } = await import('./validate.js');
+      const how = { yes: yes === true, result: result === true, again: again === true, timeoutS: timeout };
+      const { json } = common(command);
+      finish(await validateWatchdog(device, { json, config, socket: namedSocket(command), ...how }));
+    });
+}
