@@ -1,8 +1,10 @@
-// Bundles each program into one file, without blanks and without zod's languages. holdfastd then needs 14 MB less memory.
+// Bundles each program into one file, minified and without zod's languages. holdfastd then needs 14 MB less memory.
 // The bundles are as deep in the checkout as dist/src/*, so that their relative paths to the package are the same.
+import { resolve } from 'node:path';
 import { build } from 'esbuild';
+import { packagesIn, writeNotices } from './notices.mjs';
 
-await build({
+const { metafile } = await build({
   entryPoints: [
     'src/daemon/holdfastd.ts',
     'src/cli/holdfast.ts',
@@ -11,6 +13,7 @@ await build({
   entryNames: '[name]',
   outdir: 'dist/bundle/bin',
   bundle: true,
+  metafile: true,
   platform: 'node',
   format: 'esm',
   target: 'node20',
@@ -22,3 +25,5 @@ await build({
     js: "import { createRequire as createRequireOfBundle } from 'node:module';\nconst require = createRequireOfBundle(import.meta.url);",
   },
 });
+// The addon is compiled with the headers of node-addon-api.
+writeNotices('programs', [...packagesIn(metafile), resolve('node_modules/node-addon-api')]);

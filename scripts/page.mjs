@@ -3,14 +3,18 @@ import { createHash } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { packagesIn, writeNotices } from './notices.mjs';
 
 const file = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 
+const metafiles = [];
+
 async function bundle(entry, options) {
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     entryPoints: [file(entry)],
     bundle: true,
     write: false,
+    metafile: true,
     minify: true,
     format: 'iife',
     target: 'es2022',
@@ -18,6 +22,7 @@ async function bundle(entry, options) {
     legalComments: 'none',
     ...options,
   });
+  metafiles.push(metafile);
   return outputFiles[0].text;
 }
 
@@ -44,6 +49,8 @@ const policy = [
   "base-uri 'none'",
   "form-action 'none'",
 ].join('; ');
+// The file is often passed on alone, so it carries its own notices.
+const notices = writeNotices('page', packagesIn(...metafiles)).replaceAll('--', '- -');
 const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -55,6 +62,8 @@ const page = `<!doctype html>
 <div id="app"></div>
 <script>${code}</script>
 </html>
+<!--
+${notices}-->
 `;
 await mkdir(file('dist'), { recursive: true });
 await writeFile(file('dist/holdfast-simulator.html'), page);

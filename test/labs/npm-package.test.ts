@@ -71,6 +71,32 @@ t.test('it has what it needs, and neither tests nor laboratories', async (t) => 
   );
 });
 
+t.test('it carries the licence of each library that it bundles', async (t) => {
+  const bundled = {
+    'dist/licences/programs.txt': [
+      'commander',
+      'dbus-next',
+      'long',
+      'node-addon-api',
+      'pino',
+      'smol-toml',
+      'sonic-boom',
+      'zod',
+    ],
+    'dist/licences/page.txt': ['fast-deep-equal', 'preact', 'zod'],
+    'dist/holdfast-simulator.html': ['fast-deep-equal', 'preact', 'zod'],
+  };
+  for (const [file, names] of Object.entries(bundled)) {
+    const notices = readFileSync(join(place, file), 'utf8').split(/^==== /m);
+    for (const name of names)
+      t.match(
+        notices.find((each) => each.startsWith(`${name} `)),
+        /copyright[\s\S]{500}/i,
+        `${name} in ${file}`,
+      );
+  }
+});
+
 t.test('the commands and the simulator run', async (t) => {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
   for (const name of ['holdfast', 'ha-manager']) t.equal(installed(name, '--version').stdout, `${version}\n`);
