@@ -49,21 +49,23 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
     const { code, said } = await repository(t, programs).run(...args).ended;
     return [code, said.trim().split('\n').slice(-2)];
   };
-  t.same(await outcome({}), [0, ['ok     one', '5 passed, 0 failed']]);
+  t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
+  t.match(await outcome({}), [0, [/^left out: 0 slow suites and the QEMU guests/, '4 passed, 0 failed']]);
+  t.match(await outcome({}, '--all', 'a'), [2, [/the only option is --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
   const skip = `console.log('watchdog-lab: no guests here'); process.exit(77);`;
-  t.same(await outcome({ [guests]: skip }), [
+  t.same(await outcome({ [guests]: skip }, '--all'), [
     0,
     ['SKIPPED, no guests were tested: watchdog-lab: no guests here', '4 passed, 0 failed'],
   ]);
-  t.same(await outcome({ [guests]: 'process.exit(1);' }), [1, [total, '4 passed, 1 failed']]);
+  t.same(await outcome({ [guests]: 'process.exit(1);' }, '--all'), [1, [total, '4 passed, 1 failed']]);
   const tap = { 'node_modules/.bin/tap': `#!/bin/bash\n${counted}\nexit 1\n` };
   t.same(await outcome(tap, 'a'), [1, [total, '4 passed, 1 failed']]);
 });
 
 t.test('it finds test files by the beginning of a folder or a file', async (t) => {
   const program = (name: string) => ({ [`dist/test/${name}.test.js`]: '' });
-  const files = { ...program('core/log/views'), ...program('core/fencing/lease'), ...program('host/release') };
+  const files = { ...program('core/log/views'), ...program('core/fencing/lease'), ...program('host/release.slow') };
   const tap = { 'node_modules/.bin/tap': `#!/bin/bash\nprintf '%s\\n' "$@" >files\n${counted}\n` };
   const { dir, run } = repository(t, { ...files, ...tap });
   const chosen = async (...names: readonly string[]) => {
@@ -74,6 +76,10 @@ t.test('it finds test files by the beginning of a folder or a file', async (t) =
   t.same(await chosen('core'), [0, 'core/fencing/lease.test.js', 'core/log/views.test.js']);
   t.same(await chosen('core/log'), [0, 'core/log/views.test.js']);
   t.same(await chosen('lease', 'a'), [0, 'core/fencing/lease.test.js', 'a.test.js']);
+  const quick = ['a.test.js', 'core/fencing/lease.test.js', 'core/log/views.test.js'];
+  t.same(await chosen(), [0, ...quick]);
+  t.same(await chosen('--all'), [0, 'host/release.slow.test.js', ...quick]);
+  t.same(await chosen('host'), [0, 'host/release.slow.test.js']);
   const { code, said } = await run('nothing').ended;
   t.equal(code, 1);
   t.match(said, "begins with 'nothing'");
