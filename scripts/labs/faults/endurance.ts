@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { columns, messageOf } from '../command.js';
-import { Strike, type Trouble } from './troubles.js';
+import { Strike, type Trouble } from './lasting-faults.js';
 import { causeOf, type Incident, tooManyLost } from './verdict.js';
 import { addServices, Watch } from './watch.js';
 

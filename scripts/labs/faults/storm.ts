@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/sim/world/time.js';
 import type { Lab } from '../cluster/lab.js';
 import { columns, until } from '../command.js';
-import { Strike, stormFaults, type Trouble } from './troubles.js';
+import { Strike, stormFaults, type Trouble } from './lasting-faults.js';
 import { causeOf, type Incident, isStruck, tooManyLost } from './verdict.js';
 import { addServices, isOnline, Watch } from './watch.js';
 

@@ -6,6 +6,7 @@
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Step } from '../steps.js';
+import { degradedNodes, falseAlarms } from './degraded-nodes.js';
 import { obstacles, trouble, troubles } from './faults.js';
 import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
@@ -16,7 +17,6 @@ import { removedPrograms } from './removed-programs.js';
 import { stack } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { uefi } from './uefi.js';
-import { falseAlarms, uselessNodes } from './useless-nodes.js';
 
 /** The options of the command line that are for scenarios. */
 export interface ScenarioOptions {
@@ -43,7 +43,7 @@ export const scenarios: readonly Scenario[] = [
     run: (lab: GuestLab, step: Step) => trouble(lab, step, what),
   })),
   { name: 'obstacles', run: obstacles },
-  { name: 'useless-nodes', run: uselessNodes },
+  { name: 'degraded-nodes', run: degradedNodes },
   { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
   { name: 'hung-restart', run: hungRestart },
   { name: 'removed-programs', run: removedPrograms },

@@ -8,7 +8,7 @@ import { shutdown } from '../guests/operations.js';
 import { removePrograms } from '../guests/removed-programs.js';
 import { step } from '../steps.js';
 import { fenceDevices } from './fence-devices.js';
-import { pulseDisk } from './pulse-disk.js';
+import { pulseDisk } from './heartbeat-disk.js';
 
 /** The machines have no real watchdog, and libvirt takes machines from other nodes without a password. */
 const labConf = `migrateUri = "qemu+tcp://{node}/system"

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
+import { checkReset, type SeenCase, seconds, untilMeasured, type Verdict } from './checker.js';
 import { type Case, cases, type Driver, drivers, type Prediction, predict, type Times, timesFor } from './drivers.js';
 import { agentIsThere, type Guest, isBoot, isClose, isPet, isReady, isReset, isRun, type Seen } from './guest.js';
-import { checkReset, type SeenCase, seconds, untilMeasured, type Verdict } from './judge.js';
 import type { Workshop } from './workshop.js';
 
 /** The shortest bound that leaves iTCO, which expires twice, a timeout that it can have. */

@@ -5,9 +5,9 @@ import type { ResetsReport } from '../../../src/resets/report.js';
 import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
+import { checkFiring, checkReport, checkReset, seconds, untilMeasured, type Verdict } from './checker.js';
 import { cases, type Driver, drivers, predict, timesFor } from './drivers.js';
 import { agentIsThere, type Guest, isPet, isReady, isReset, isRun, type Reset, type Witnessed } from './guest.js';
-import { checkFiring, checkReport, checkReset, seconds, untilMeasured, type Verdict } from './judge.js';
 import { Hub, type Workshop } from './workshop.js';
 
 const boundMs = 60_000;

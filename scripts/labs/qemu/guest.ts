@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
-import type { Call } from './judge.js';
+import type { Call } from './checker.js';
 import { Control, GuestClock, openLineSocket, type QemuEvent, Qmp } from './ports.js';
 
 /** Something that was seen of a guest, with the host's time. */

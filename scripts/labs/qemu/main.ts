@@ -7,10 +7,10 @@ import { appendFileSync, writeFileSync } from 'node:fs';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { UnfitMachine } from '../host.js';
 import { type Choice, type DriverResult, runDrivers } from './bench.js';
+import { rangeText, seconds } from './checker.js';
 import { type ClusterResult, runCluster } from './cluster-part.js';
 import { cases, drivers, neverResets } from './drivers.js';
 import { prepareImages } from './images.js';
-import { rangeText, seconds } from './judge.js';
 import { runValidation, type ValidationResult } from './validate-part.js';
 import { type Accelerator, chooseAccelerator, Workshop } from './workshop.js';
 

@@ -9,9 +9,9 @@ import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { Bench, boundMs, type Choice, type EndOfBoot, isChosen, patienceMs } from './bench.js';
+import { checkFiring, checkReport, seconds, type Verdict } from './checker.js';
 import { type Driver, drivers, neverResets, timesFor } from './drivers.js';
 import { type Guest, isBoot, isPet, isRun } from './guest.js';
-import { checkFiring, checkReport, seconds, type Verdict } from './judge.js';
 import { rateError } from './ports.js';
 import type { Workshop } from './workshop.js';
 

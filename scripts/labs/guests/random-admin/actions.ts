@@ -2,8 +2,8 @@
 
 import { dirname, join } from 'node:path';
 import type { Random } from '../../../../src/sim/world/time.js';
+import { type Vm, watch } from './checker.js';
 import { type Facts, factsOf, type Hosts } from './hosts.js';
-import { type Vm, watch } from './judge.js';
 
 export interface Step {
   readonly hosts: Hosts;

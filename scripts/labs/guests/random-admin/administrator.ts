@@ -3,8 +3,8 @@
 import { Random } from '../../../../src/sim/world/time.js';
 import { messageOf } from '../../command.js';
 import { commands, faults, type Step } from './actions.js';
+import { settle, type Vm } from './checker.js';
 import { diskXml, factsOf, type Hosts } from './hosts.js';
-import { settle, type Vm } from './judge.js';
 
 /** Both Debian 12 and 13 have these. libvirt 11 adds devices to the second that libvirt 9 refuses. */
 const machineTypes = ['pc-i440fx-7.2', 'pc-q35-7.2', 'pc-q35-7.2'];

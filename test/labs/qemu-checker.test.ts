@@ -1,9 +1,9 @@
 /** The verdicts of the watchdog laboratory: a late reset, a late pet and a double run must never pass. */
 
 import t from 'tap';
+import { checkFiring, checkReset, untilMeasured } from '../../scripts/labs/qemu/checker.js';
 import { doubleRuns } from '../../scripts/labs/qemu/cluster-part.js';
 import { cases, drivers, predict, timesFor } from '../../scripts/labs/qemu/drivers.js';
-import { checkFiring, checkReset, untilMeasured } from '../../scripts/labs/qemu/judge.js';
 
 const softdog = drivers.find(({ name }) => name === 'softdog');
 if (softdog === undefined) throw new Error('there is no softdog');

@@ -39,14 +39,14 @@ const staysLong = { staysMs: 190_000 } as const;
 const troubles: readonly Trouble[] = [
   { sentence: 'the storage fails on one node', storage: 'fails', uselessNodes: 'move', end: 'moves' },
   {
-    sentence: 'the same with an unflushed write, and useless-nodes=all',
+    sentence: 'the same with an unflushed write, and on-degraded=restart',
     storage: 'fails',
     isUnflushed: true,
     uselessNodes: 'all',
     end: 'restarts',
   },
   {
-    sentence: 'the same with useless-nodes=move',
+    sentence: 'the same with on-degraded=migrate',
     storage: 'fails',
     isUnflushed: true,
     uselessNodes: 'move',
@@ -56,7 +56,7 @@ const troubles: readonly Trouble[] = [
   { sentence: 'the storage is full on one node', storage: 'full', uselessNodes: 'all', end: stays },
   { sentence: 'the storage is full on all', storage: 'full', isEverywhere: true, uselessNodes: 'all', end: stays },
   { sentence: 'the storage hangs on one node', storage: 'hangs', uselessNodes: 'move', end: staysLong },
-  { sentence: 'the same with useless-nodes=all', storage: 'hangs', uselessNodes: 'all', end: 'restarts' },
+  { sentence: 'the same with on-degraded=restart', storage: 'hangs', uselessNodes: 'all', end: 'restarts' },
   {
     sentence: 'the same, and nothing ends its process',
     storage: 'sticks',
@@ -78,7 +78,7 @@ const unflushedWrite = 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backe
 /** It takes two minutes until a machine is killed, and two more until nothing of it can be written. */
 const leaveMs = 600_000;
 
-export async function uselessNodes(lab: GuestLab, step: Step): Promise<void> {
+export async function degradedNodes(lab: GuestLab, step: Step): Promise<void> {
   const supplies = new GuestNeeds(lab);
   const guest = new Guest(lab, supplies);
   try {

@@ -3,7 +3,7 @@
  * that still reaches the others in some way.
  */
 
-import type { Trouble, Verb } from './troubles.js';
+import type { Trouble, Verb } from './lasting-faults.js';
 
 const pause = (seconds: number): Verb => ['client', 'sleep', seconds];
 /** A switch that reboots: no node reaches any other. */
