@@ -29,7 +29,7 @@ function findNodeGyp() {
   try {
     return createRequire(import.meta.url).resolve('node-gyp/bin/node-gyp.js');
   } catch {
-    // npm has its own, and tells its scripts where.
+    // npm has its own, and passes the path to its scripts.
     return process.env.npm_config_node_gyp ?? fail('node-gyp is not installed: run npm ci, or this by `npm run addon`');
   }
 }

@@ -1,4 +1,4 @@
-/** The agents of a laboratory cluster, asked through their sockets as `holdfast` does. */
+/** The agents of a lab cluster, asked through their sockets as `holdfast` does. */
 
 import { request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,10 +13,10 @@ export interface Answer {
 }
 
 export abstract class Agents {
-  /** The numbers of the machines. Machine 1 is called node1. */
+  /** The node numbers. Number 1 is called node1. */
   readonly machines: readonly number[];
 
-  /** The votes of all machines and of a quorum device. */
+  /** The votes of all nodes and of a quorum device. */
   readonly #votes: number;
 
   constructor(size: number, deviceVotes = 0) {
@@ -24,7 +24,7 @@ export abstract class Agents {
     this.machines = Array.from({ length: size }, (_, i) => i + 1);
   }
 
-  /** The path of an agent's socket on this computer. */
+  /** The path of an agent's socket on this host. */
   protected abstract socketOf(node: number): string;
 
   /** Sends a request to a node's agent and resolves whatever comes of it. */
@@ -94,8 +94,8 @@ export abstract class Agents {
   }
 
   /**
-   * The number of the machine on which all agents say that a resource runs; null while they do not agree on one.
-   * @param machines those that are on
+   * The number of the node on which all agents say that a resource runs; null while they do not agree on one.
+   * @param nodes those that are on
    */
   async runsOn(sid: string, machines = this.machines): Promise<number | null> {
     const statuses = await Promise.all(machines.map((node) => this.status(node)));
@@ -108,7 +108,7 @@ export abstract class Agents {
   }
 }
 
-/** The machine's number in a node's name. */
+/** The node's number in a node's name. */
 export function numberOf(node: string): number {
   return Number(node.slice('node'.length));
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: measures the speed of the simulator and the manager on this computer, simulated recovery times, and
- * what idle agents cost. Takes about ten minutes. The agents need root, and the virtualization hosts of `npm run guests`.
+ * `npm run bench`: measures the speed of the simulator and the manager on this host, simulated recovery times, and what
+ * idle agents cost. Takes about ten minutes. The agents need root, and the virtualization hosts of `npm run guests`.
  */
 
 import { spawnSync } from 'node:child_process';

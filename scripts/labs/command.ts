@@ -1,4 +1,4 @@
-/** The parts that every laboratory's command shares: its options, its end by a signal, waiting, and tables. */
+/** The parts that every lab's command shares: its options, its end by a signal, waiting, and tables. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -70,7 +70,7 @@ export function endOnSignals(end: () => void): void {
 
 const pollIntervalMs = 50;
 
-/** Calls `look` until it returns something true, and returns that. Rejects after `limitMs` with what was waited for. */
+/** Polls `look` until it returns a truthy value, and returns that. Rejects after `limitMs` with what was waited for. */
 export async function until<T>(
   what: string,
   look: () => T | Promise<T>,

@@ -9,7 +9,7 @@ import { endOnSignals, messageOf, until } from './command.js';
 import { prepareImages } from './guests/images.js';
 import { type Stage, VirtualMachine, WebServer } from './stages.js';
 
-/** A busy computer may need this much longer for a step than the protocol does, above all to boot an emulated machine. */
+/** On a busy host, a step may take this much longer than the protocol needs, above all to boot an emulated VM. */
 const patienceMs = 240_000;
 
 const visitor = fileURLToPath(new URL('cluster/visitor.js', import.meta.url));

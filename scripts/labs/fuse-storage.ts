@@ -38,9 +38,9 @@ const rootNode = 1;
 const fileNode = 2;
 
 /**
- * `hangs`: reads and writes are not answered, but a process that waits can be killed. `sticks`: nothing is answered, and nobody who
- * waits can be killed, as with a server of NFS that is gone. `fails`: reads, writes and fsync end with an error. `full`: writes do.
- * `slow`: each read and each write takes two seconds.
+ * `hangs`: reads and writes are not answered, but a waiting process can be killed. `sticks`: nothing is answered, and a
+ * waiting process cannot be killed, as with a dead NFS server. `fails`: reads, writes and fsync return an error.
+ * `full`: only writes do. `slow`: each read and each write takes two seconds.
  */
 export type StorageMode = 'works' | 'hangs' | 'sticks' | 'fails' | 'full' | 'slow';
 
@@ -76,8 +76,8 @@ export class FuseStorage {
   }
 
   /**
-   * Mounts it at the directory in the shell's variable $storage. libvirt moves a machine live only if its disk is on a file system
-   * that it knows as shared, such as this one seems to be.
+   * Mounts it at the directory in the shell variable $storage. libvirt live-migrates a VM only if its disk is on a file
+   * system that it knows as shared, as this one appears to be.
    */
   static readonly mountCommand =
     'mount -i -t fuse.glusterfs -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other lab "$storage"';
@@ -106,7 +106,7 @@ export class FuseStorage {
   }
 
   #hasToWait(operation: number): boolean {
-    // Nobody waits when a file is closed.
+    // Closing a file does not block.
     const isClosing = operation === operations.release || operation === operations.releasedir;
     return this.#mode === 'sticks' ? !isClosing : this.#mode === 'hangs' && transfers.includes(operation);
   }
@@ -116,7 +116,7 @@ export class FuseStorage {
     try {
       for (;;) this.#take(message.subarray(0, readSync(this.descriptor, message)));
     } catch {
-      // Nobody asks now, or it is not mounted.
+      // There is no request, or it is not mounted.
     }
   }
 
@@ -139,7 +139,7 @@ export class FuseStorage {
     else this.#answer(question);
   }
 
-  /** Somebody who waits was killed. The write that was under way may still arrive. */
+  /** A waiting process was killed. The write that was under way may still arrive. */
   #letGo(id: bigint): void {
     const at = this.#waiting.findIndex((question) => question.id === id);
     const [question] = at < 0 ? [] : this.#waiting.splice(at, 1);

@@ -1,4 +1,4 @@
-/** The computer that runs the guests: its programs, its clock, and directories that belong to one process at a time. */
+/** The host that runs the guests: its programs, its clock, and directories that belong to one process at a time. */
 
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from 'node:fs';
@@ -7,20 +7,20 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from './command.js';
 
-/** Returns CLOCK_MONOTONIC in milliseconds. All instants of the laboratory are in this clock. */
+/** Returns CLOCK_MONOTONIC in milliseconds. All instants of the lab are in this clock. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
 // --- programs
 
-/** The longest time that a program may take: mmdebstrap on a busy computer with a slow mirror. */
+/** The longest time that a program may take: mmdebstrap on a busy host with a slow mirror. */
 const usualLimitMs = 900_000;
-/** A program that is told to end is killed after this time. */
+/** A program that ignores SIGTERM is killed after this time. */
 const endS = 10;
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
-/** Thrown where this computer cannot run guests, which does not mean that a test has failed. */
+/** Thrown where this host cannot run guests, which does not mean that a test has failed. */
 export class UnfitMachine extends Error {}
 
 /** Turns a failure of `work` into an UnfitMachine. */
@@ -75,7 +75,7 @@ export function run(
 // --- directories that belong to one process at a time
 
 const pollMs = 500;
-/** Another laboratory that builds everything on a busy computer needs a quarter of this time. */
+/** Another lab that builds everything on a busy host needs a quarter of this time. */
 const waitMs = 3_600_000;
 
 /**
@@ -117,7 +117,7 @@ export async function alone<T>(path: string, say: (text: string) => void, work: 
 export function ownTemporaryDirectory(prefix: string): string {
   const pattern = new RegExp(`^${prefix}[A-Za-z0-9]{6}$`);
   for (const name of readdirSync(tmpdir()).filter((each) => pattern.test(each))) removeIfUnlocked(join(tmpdir(), name));
-  // Until it is locked it has a name that no other process looks for.
+  // Until it is locked, it has a name that other processes ignore.
   const made = mkdtempSync(join(tmpdir(), `new-${prefix}`));
   if (lockDirectory(made) === null) throw new Error(`${made} cannot be locked`);
   const place = join(tmpdir(), basename(made).slice('new-'.length));

@@ -1,6 +1,6 @@
 /**
- * Builds the parts of the disks of laboratory machines: Debian's packages, its kernel, and the archives that a kernel
- * unpacks. Each part is built once and kept in a cache outside of the checkout.
+ * Builds the parts of the disk images of lab nodes: Debian's packages, its kernel, and the archives that a kernel
+ * unpacks. Each part is built once and kept in a cache outside the checkout.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -28,11 +28,11 @@ export type Say = (text: string) => void;
 // --- the cache
 
 /**
- * Does `work` while no other process uses the cache, after these packages have been installed on this computer. Rejects
- * with an UnfitMachine if this computer cannot build images.
+ * Does `work` while no other process uses the cache, after these packages have been installed on this host. Rejects
+ * with an UnfitMachine if this host cannot build images.
  */
 export async function withCache<T>(say: Say, packages: readonly string[], work: () => Promise<T>): Promise<T> {
-  if (process.arch !== 'x64') throw new UnfitMachine(`the guests are x86-64 machines, and this is ${process.arch}`);
+  if (process.arch !== 'x64') throw new UnfitMachine(`the guests are x86-64, and this host is ${process.arch}`);
   mkdirSync(cacheDirectory, { recursive: true });
   return alone(cacheDirectory, say, async () => {
     await installMissing(say, packages);

@@ -1,4 +1,4 @@
-/** The two laboratories in which the demo shows a failover, each with a service that answers a visitor. */
+/** The two labs in which the demo shows a failover, each with a service that answers a visitor. */
 
 import { readFileSync } from 'node:fs';
 import { readLiving, tickMs } from '../../src/host/os/process.js';
@@ -31,9 +31,8 @@ export interface Stage {
 
 /** A web server, on nodes that are network namespaces. */
 export class WebServer implements Stage {
-  readonly nodes =
-    `Three nodes start on this computer, each with its own corosync, Holdfast agent and emulated watchdog.
-They live in namespaces, so nothing else on this computer is affected.`;
+  readonly nodes = `Three nodes start on this host, each with its own corosync, Holdfast agent and emulated watchdog.
+They live in namespaces, so nothing else on this host is affected.`;
   readonly sid = 'ocf:web';
   readonly service = 'web server';
   /** The shortest that works; the default is 60 s. */
@@ -65,16 +64,16 @@ They live in namespaces, so nothing else on this computer is affected.`;
   }
 }
 
-/** A small virtual machine that runs a web server, on nodes with systemd and libvirt. */
+/** A small VM that runs a web server, on nodes with systemd and libvirt. */
 export class VirtualMachine implements Stage {
   readonly nodes =
-    `Three nodes start on this computer, each with its own systemd, libvirt, corosync, Holdfast agent and emulated watchdog.
-They live in containers, so nothing else on this computer is affected.`;
+    `Three nodes start on this host, each with its own systemd, libvirt, corosync, Holdfast agent and emulated watchdog.
+They live in containers, so nothing else on this host is affected.`;
   readonly sid = 'vm:web';
-  readonly service = 'virtual machine';
+  readonly service = 'VM';
   /** The default. */
   readonly boundMs = 60_000;
-  /** An emulated processor needs long for each answer if this computer is busy. */
+  /** An emulated processor needs long for each answer if this host is busy. */
   readonly visitEveryMs = 500;
   readonly next = 'start a cluster with `npm run guests -- --stay`, which says how to enter its nodes';
   readonly lab: GuestLab;

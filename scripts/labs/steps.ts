@@ -1,4 +1,4 @@
-/** Prints each step of a laboratory with its result and its time. */
+/** Prints each step of a lab with its result and its time. */
 
 export const print = (line: string) => process.stdout.write(`${line}\n`);
 

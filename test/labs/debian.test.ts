@@ -1,4 +1,4 @@
-/** The options that choose the nodes of a laboratory with systemd. */
+/** The options that choose the nodes of a lab with systemd. */
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

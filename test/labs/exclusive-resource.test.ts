@@ -11,7 +11,7 @@ import { root } from '../../scripts/labs/command.js';
 const agent = join(root, 'scripts/labs/cluster/ocf/exclusive');
 const [success, failed, configured, notRunning] = [0, 1, 6, 7];
 
-/** Two machines that share a directory. `run` returns the exit code of the resource agent on one of them. */
+/** Two nodes that share a directory. `run` returns the exit code of the resource agent on one of them. */
 function machines(t: Test) {
   const dir = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
   const shared = join(dir, 'shared');

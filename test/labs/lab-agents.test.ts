@@ -1,4 +1,4 @@
-/** `scripts/lab` restarts, holds and pauses the agent of a machine. A small program stands in for the agent. */
+/** `scripts/lab` restarts, holds and pauses the agent of a node. A small program stands in for the agent. */
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,7 +15,7 @@ const isRunning = async (lab: Lab) => (await lab.try('agent-pid', 1)).code === 0
 const starts = async (lab: Lab) => (await lab.run('log', 1)).split('\n').length;
 const state = (pid: string) => /^State:\s+(\S)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
 
-/** Ten times RESTART_MS and a start of Node, for a busy computer. */
+/** Ten times RESTART_MS and a start of Node, for a busy host. */
 const restartLimitMs = 5_000;
 
 async function restarts(t: Test, lab: Lab): Promise<void> {
@@ -35,7 +35,7 @@ async function holds(t: Test, lab: Lab): Promise<void> {
   await lab.run('agent-kill', 1);
   await sleep(1_000);
   t.notOk(await isRunning(lab), 'not restarted after three times RESTART_MS');
-  t.match((await lab.try('agent-kill', 1)).err, /^lab: no agent runs on machine 1$/);
+  t.match((await lab.try('agent-kill', 1)).err, /^lab: no agent runs on node 1$/);
   await lab.run('agent-unhold', 1);
   await until('a restart after agent-unhold', () => isRunning(lab), restartLimitMs);
   await lab.run('agent-stop', 1);
@@ -70,7 +70,7 @@ async function boots(t: Test, lab: Lab): Promise<void> {
   t.equal(emulatorLines(), before, 'and a boot does not start a new one');
 }
 
-t.test('the agent of a machine', needsRoot, async (t) => {
+t.test('the agent of a node', needsRoot, async (t) => {
   const lab = labFor(t, { NOAGENT: '', AGENT: agent, AGENT_ENV: 'GREETING=hello' });
   await lab.run('up', 1);
   const said = await until('the agent to start', async () => (await lab.try('log', 1)).out, restartLimitMs);

@@ -42,7 +42,7 @@ t.test('an up that fails half-way cleans up after itself', needsRoot, async (t) 
   const lab = labFor(t, { EXTRA_TOTEM: 'nonsense', TIMEOUT: '1' });
   const { code, err } = await lab.try('up', 1);
   t.equal(code, 1);
-  t.match(err, /^lab: machine 1 is not quorate with 1 votes after 1 s$/);
+  t.match(err, /^lab: node 1 is not quorate with 1 votes after 1 s$/);
   t.strictSame(processesOf(lab), []);
   t.notOk(existsSync(lab.dir));
 });

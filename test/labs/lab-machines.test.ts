@@ -1,4 +1,4 @@
-/** The machines of `scripts/lab`: isolation, network cuts, power, disks and signals. */
+/** The nodes of `scripts/lab`: isolation, network cuts, power, disks and signals. */
 
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,13 +32,13 @@ async function isolation(t: Test, lab: Lab): Promise<void> {
   await lab.run('in', 1, 'sh', '-c', 'echo 1 > /tmp/mark; echo 1 > /run/mark; echo 1 > /dev/shm/mark');
   for (const mark of ['/tmp/mark', '/run/mark', '/dev/shm/mark']) {
     t.not((await lab.try('in', 2, 'test', '-e', mark)).code, 0, `another machine does not see ${mark}`);
-    t.notOk(existsSync(mark), `this computer does not see ${mark}`);
+    t.notOk(existsSync(mark), `this host does not see ${mark}`);
   }
 }
 
 /**
- * Returns the pid namespace of a machine and keeps it open until the test ends. The kernel would otherwise give its
- * number to the next namespace, which may belong to a laboratory of another test.
+ * Returns the pid namespace of a node and keeps it open until the test ends. The kernel would otherwise give its number
+ * to the next namespace, which may belong to a lab of another test.
  */
 function pidNamespace(t: Test, lab: Lab, node: number): string {
   const path = `/proc/${machinePid(lab, node)}/ns/pid`;
@@ -47,10 +47,10 @@ function pidNamespace(t: Test, lab: Lab, node: number): string {
   return readlinkSync(path);
 }
 
-/** A write to any of these would reach, or even reset, the computer that the tests run on. */
+/** A write to any of these would reach, or even reset, the host that the tests run on. */
 async function masks(t: Test, lab: Lab): Promise<void> {
   const real = ['/proc/sysrq-trigger', '/proc/kcore', '/proc/kmsg'].filter((path) => existsSync(path));
-  t.ok(real.length > 0, 'this computer has something to hide');
+  t.ok(real.length > 0, 'this host has something to hide');
   for (const path of real) {
     t.equal(await lab.run('in', 1, 'stat', '-L', '-c', '%t:%T', path), '1:3', `${path} is /dev/null`);
   }
@@ -61,8 +61,8 @@ async function masks(t: Test, lab: Lab): Promise<void> {
 }
 
 async function cuts(t: Test, lab: Lab): Promise<void> {
-  // A ping needs both directions. To see each alone, count the packets that the other machine receives. Corosync sends
-  // some tens of packets a second meanwhile, so the machine has to receive most of a thousand.
+  // A ping needs both directions. To see each alone, count the packets that the other node receives. Corosync sends
+  // some tens of packets a second meanwhile, so the node has to receive most of a thousand.
   const received = async (node: number) =>
     Number(await lab.run('in', node, 'cat', '/sys/class/net/eth0/statistics/rx_packets'));
   const arrives = async (from: number, to: number) => {
@@ -134,7 +134,7 @@ async function power(t: Test, lab: Lab): Promise<void> {
   await lab.run('power-off', 3, 2);
   t.notOk(namespaces('pid').has(inside), 'no process of the machine is left');
   t.ok(await isSilent(lab, 'client', '10.77.0.100'), 'its address no longer answers');
-  t.match((await lab.try('in', 3, 'true')).err, /^lab: machine 3 is off/);
+  t.match((await lab.try('in', 3, 'true')).err, /^lab: node 3 is off/);
   t.equal((await lab.try('power-off', 3)).code, 0, 'switching it off again does nothing');
 
   await lab.run('boot', 3, 2);
@@ -160,14 +160,14 @@ async function resets(t: Test, lab: Lab): Promise<void> {
   const reset = () => process.kill(machinePid(lab, 2), 'SIGKILL'); // as the watchdog emulator does it
   reset();
   await until('a reset machine to be off', isOff, 2_000);
-  // Twice BOOT_DELAY_MS: a machine that ignored `autoboot off` would have booted by now.
+  // Twice BOOT_DELAY_MS: a node that ignored `autoboot off` would have booted by now.
   await sleep(1_000);
   t.ok(await isOff(), 'it stays off');
   await lab.run('boot', 2);
   await lab.run('autoboot', 2, 'on');
   const before = boots();
   reset();
-  // 0.5 s of delay and 0.1 s of boot, times ten for a busy computer.
+  // 0.5 s of delay and 0.1 s of boot, times ten for a busy host.
   await until('a machine with autoboot to boot again', () => boots() !== before, 6_000);
   await lab.run('boot', 2);
   await lab.run('wait', 3);
@@ -206,7 +206,7 @@ async function signals(t: Test, lab: Lab): Promise<void> {
   for (const verb of ['kill', 'stop']) {
     await lab.run(verb, 1);
     t.not((await lab.try('pid', 1)).code, 0, `${verb}: corosync has ended`);
-    t.match((await lab.try('kill', 1)).err, /^lab: no corosync runs on machine 1$/);
+    t.match((await lab.try('kill', 1)).err, /^lab: no corosync runs on node 1$/);
     await lab.run('start', 1);
     await lab.run('start', 1);
     t.not(await lab.run('pid', 1), pid, 'a new process');
@@ -230,11 +230,11 @@ async function mistakes(t: Test, lab: Lab): Promise<void> {
   await lab.run('wait', 3);
 }
 
-t.test('a lab of three machines', needsRoot, async (t) => {
+t.test('a lab of three nodes', needsRoot, async (t) => {
   const lab = labFor(t, { BOOT_DELAY_MS: '500', DISK_KB: '1024' });
   const startMs = performance.now();
   await lab.run('up', 3);
-  // It takes about 2 s. A busy computer may need four times that.
+  // It takes about 2 s. A busy host may need four times that.
   t.ok(performance.now() - startMs < 8_000, 'up and quorate in 8 s');
   t.match(await lab.run('status'), /^(node[123] {2}on {2}corosync quorate, votes 3 {2}agent none\n?){3}$/);
   const ours = new Set(machines.map((node) => pidNamespace(t, lab, node)));

@@ -1,4 +1,4 @@
-/** Orderly shutdowns and reboots of machines in a laboratory cluster with real agents. */
+/** Clean shutdowns and reboots of lab nodes with real agents. */
 
 import { readFileSync } from 'node:fs';
 import t from 'tap';
@@ -38,12 +38,12 @@ t.test('orderly shutdowns', needsRoot, async (t) => {
   // While a service runs on node1, node2 and node3 would stay on for its quorum.
   await lab.run('cli', 1, 'disable', 'ocf:bulky');
   await until('the service to stop', async () => (await service())?.state === 'stopped', limitMs);
-  // Alone, node1 has no quorum, and on a busy computer it may be reset before the others are back.
+  // Alone, node1 has no quorum, and on a busy host it may be reset before the others are back.
   await lab.run('autoboot', 1, 'on');
   t.match(await lab.run('shutdown', 2, 3), /this node can power off now/);
   t.match(await lab.run('status'), /^node1 {2}on .*\nnode2 {2}off\nnode3 {2}off$/);
-  t.match((await lab.try('shutdown', 2)).err, /^lab: machine 2 is off/);
-  t.match((await lab.try('reboot')).err, /^lab: the machine is missing/);
+  t.match((await lab.try('shutdown', 2)).err, /^lab: node 2 is off/);
+  t.match((await lab.try('reboot')).err, /^lab: the node is missing/);
   await lab.run('boot', 2, 3);
   await lab.untilWhole(2 * limitMs);
 });

@@ -1,4 +1,4 @@
-/** Resets nodes of a laboratory cluster in different ways, and checks the cause that each gives after it has booted. */
+/** Resets nodes of a lab cluster in different ways, and checks the cause that each gives after it has booted. */
 
 import { mkdirSync } from 'node:fs';
 import t, { type Test } from 'tap';
@@ -32,7 +32,7 @@ async function busyLab(t: Test): Promise<Lab> {
   return lab;
 }
 
-/** Boots the machine and returns its last reset, once that includes what the other nodes saw. */
+/** Boots the node and returns its last reset, once that includes what the other nodes saw. */
 async function whyAfterBoot(lab: Lab, node: number, known: number): Promise<ResetReport | undefined> {
   await lab.run('boot', node);
   const isComplete = async () => {
@@ -50,7 +50,7 @@ async function isShown(lab: Lab, node: number): Promise<boolean> {
   return warnings.some(({ text }) => text.startsWith('this node was reset'));
 }
 
-t.test('cut off, stopped, switched off and shut down', needsRoot, async (t) => {
+t.test('isolated, stopped, powered off and shut down', needsRoot, async (t) => {
   const lab = await busyLab(t);
 
   await lab.run('cut', 3);

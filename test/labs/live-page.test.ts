@@ -9,7 +9,7 @@ import { WebServer } from '../../scripts/labs/stages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { browserFor, headline } from '../fixtures/page/browser.js';
 
-/** For everything that a busy computer may need longer for than the protocol does. */
+/** For everything that a busy host may need longer for than the protocol does. */
 const patienceMs = 120_000;
 
 /** Longer than the lease of these agents, 7 s. */
@@ -46,7 +46,7 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   context.setDefaultTimeout(patienceMs);
   const page = await context.newPage();
   await page.goto(await nextLink());
-  // The watchdogs of the laboratory are emulated.
+  // The watchdogs of the lab are emulated.
   const calm = /^1 of 1 services run, but node1, node2 and node3 are not protected$/;
   await headline(page, calm);
 

@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
 
-/** The longest step compiles the addon in 25 s of CPU time. Only what hangs needs longer, also on a busy computer. */
+/** The longest step compiles the addon in 25 s of CPU time. Only what hangs needs longer, also on a busy host. */
 const limitMs = 200_000;
 const notSources = new Set(['node_modules', 'dist', 'build', '.git', '.tap']);
 
@@ -56,7 +56,7 @@ const { status, stderr } = run('npm', [
 ]);
 t.equal(status, 0, stderr);
 
-t.test('it has what it needs, and neither tests nor laboratories', async (t) => {
+t.test('it has what it needs, and neither tests nor labs', async (t) => {
   const files = readdirSync(place, { recursive: true, encoding: 'utf8' });
   t.same(
     files.filter((name) => /^(src|test|scripts\/labs)|^native\/emulator\/.*\.cc$|\.test\./.test(name)).sort(),

@@ -1,4 +1,4 @@
-/** The verdicts of the watchdog laboratory: a late reset, a late pet and a double run must never pass. */
+/** The verdicts of the watchdog lab: a late reset, a late pet and a double run must never pass. */
 
 import t from 'tap';
 import { checkFiring, checkReset, untilMeasured } from '../../scripts/labs/qemu/checker.js';

@@ -1,4 +1,4 @@
-/** A guest of the watchdog laboratory, with this test in the place of its QEMU. */
+/** A guest of the watchdog lab, with this test in the place of its QEMU. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -58,7 +58,7 @@ async function guestOf(t: Test, answer: (line: string) => string | null = done) 
   });
   await guest.start(() => []);
   const { lines } = ports.qmp;
-  /** The number of times that the lab told QEMU to stop the machine at its next reset. */
+  /** The number of times that the lab told QEMU to stop the guest at its next reset. */
   const catches = () => lines.filter((line) => line.includes('"shutdown"')).length;
   const keepsRunning = () =>
     until('the machine to go on', () => lines.some((line) => line.includes('"cont"')), limitMs);

@@ -1,4 +1,4 @@
-/** The watchdog laboratory builds its images once and ends cleanly. Small programs stand in for apt and the compiler. */
+/** The watchdog lab builds its images once and ends cleanly. Small programs stand in for apt and the compiler. */
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import {
@@ -119,13 +119,13 @@ t.test('everything is built once, even by two labs at the same time', async (t) 
   t.notMatch(again.said, /building /);
 });
 
-t.test('a computer that can run no guests is not a failure', async (t) => {
+t.test('a host that can run no guests is not a failure', async (t) => {
   const machine = new Machine(t);
   machine.program('dpkg-query', ':');
   machine.program('apt-get', `echo 'E: no network' >&2; exit 100`);
   const { code, said } = await machine.run();
   t.equal(code, 77, said);
-  t.match(said, /this computer can run no guests: apt-get install failed: E: no network\n$/);
+  t.match(said, /this host can run no guests: apt-get install failed: E: no network\n$/);
   machine.program('dpkg-query', programs['dpkg-query']);
   machine.program('mmdebstrap', 'exit 1');
   t.equal((await machine.run()).code, 77, 'Debian cannot be fetched');

@@ -1,4 +1,4 @@
-/** `scripts/setup` on computers where something is missing. */
+/** `scripts/setup` on hosts where something is missing. */
 
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * `main.js ADDRESS FILE` is two BMCs of one machine, one with IPMI and one with Redfish. It writes their state to FILE, and whoever
- * reads that switches the machine. It ends when its standard input does.
+ * `main.js ADDRESS FILE` simulates two BMCs of one node, one with IPMI and one with Redfish. It writes their state to
+ * FILE, whose reader powers the node on and off. It ends when its standard input does.
  */
 
 import { renameSync, writeFileSync } from 'node:fs';

@@ -18,7 +18,7 @@ const rackControl = '318.1.1.12.3.3.1.1.4.3';
 const apc = { on: 1, off: 2 };
 const trippLite = { on: 2, off: 1 };
 
-/** Every model that fence_apc_snmp tells apart. */
+/** Every model that fence_apc_snmp distinguishes. */
 export const pduModels = {
   rack: { ...apc, id: '318.1.3.4.5', state: '318.1.1.12.3.5.1.1.4.3', control: rackControl },
   firmware6: { ...apc, id: '318.1.3.4.6', state: masterSwitch, control: rackControl },

@@ -3,7 +3,7 @@
 export interface BmcState {
   readonly ipmiPort: number;
   readonly redfishPort: number;
-  /** Both let the machine be on. */
+  /** Both BMCs allow the node to be on. */
   readonly isOn: boolean;
 }
 

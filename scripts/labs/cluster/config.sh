@@ -1,4 +1,4 @@
-# The settings of scripts/lab, and the configuration files that `up` writes for each machine. Sourced by scripts/lab.
+# The settings of scripts/lab, and the configuration files that `up` writes for each node. Sourced by scripts/lab.
 settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS LOG_LEVEL'
 
 default_settings() {

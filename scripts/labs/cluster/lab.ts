@@ -1,6 +1,4 @@
-/**
- * A laboratory cluster: machines in namespaces of this computer, driven through `scripts/lab` and the agents' sockets.
- */
+/** A lab cluster: nodes in namespaces of this host, driven through `scripts/lab` and the agents' sockets. */
 
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -12,7 +10,7 @@ import { root } from '../command.js';
 const script = join(root, 'scripts', 'lab');
 const commandMs = 90_000;
 
-/** The numbers of the machines in a cluster of the usual size. Machine 1 is called node1. */
+/** The numbers of the nodes in a cluster of the usual size. Node 1 is called node1. */
 export const machines = [1, 2, 3] as const;
 
 export interface Outcome {
@@ -47,7 +45,7 @@ export class Lab extends Agents {
     this.env = { PATH: process.env.PATH, HOME: process.env.HOME, LAB: this.dir, ...settings };
   }
 
-  /** Starts the machines and waits until their agents form a cluster. */
+  /** Starts the nodes and waits until their agents form a cluster. */
   async up(): Promise<void> {
     await this.run('up', this.machines.length);
     await this.untilWhole();
@@ -69,12 +67,12 @@ export class Lab extends Agents {
     return to;
   }
 
-  /** The path of a file that belongs to a machine. */
+  /** The path of a file that belongs to a node. */
   path(node: number, name: string): string {
     return join(this.dir, `n${node}`, name);
   }
 
-  /** The path of a file in the directory that all machines see. */
+  /** The path of a file in the directory that all nodes see. */
   shared(name = ''): string {
     return join(this.dir, 'shared', name);
   }

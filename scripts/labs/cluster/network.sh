@@ -1,6 +1,6 @@
-# The network between the machines. Its bridge is in the network namespace of the hub; machine I is connected to port
-# vI, and the client to port vc. Cuts belong to a port, so they last even when the machine behind it is reset. Sourced
-# by scripts/lab, chassis and machine.
+# The network between the nodes. Its bridge is in the network namespace of the hub; node I is connected to port vI, and
+# the client to port vc. Cuts belong to a port, so they last even when the node behind it is reset. Sourced by
+# scripts/lab, chassis and node.
 subnet=10.77.0
 usual_mtu=1500
 
@@ -51,7 +51,7 @@ link set eth0 up
 BATCH
 }
 
-# The kernel removes the network namespace of a dead machine some time later. Its link must end at once.
+# The kernel removes the network namespace of a dead node some time later. Its link must end at once.
 unplug() { hub ip link del "v$1" 2>/dev/null || :; }
 
 # cut_port NODE both|in|out
@@ -83,7 +83,7 @@ partition_ports() {
   hub nft "flush set bridge lab pairs; add element bridge lab pairs { ${pairs%, } }"
 }
 
-# link_ports add|delete PAIR...: "1 3" is the link between these machines, "1>3" only what machine 1 sends to machine 3.
+# link_ports add|delete PAIR...: "1 3" is the link between these nodes, "1>3" only what node 1 sends to node 3.
 link_ports() {
   local verb=$1 pair a b rules=
   shift
@@ -97,7 +97,7 @@ link_ports() {
   hub nft "$rules"
 }
 
-# lose_at NODE PERCENT: drops this share of the packets that the machine sends, and of those that it receives. This
+# lose_at NODE PERCENT: drops this share of the packets that the node sends, and of those that it receives. This
 # replaces an earlier share.
 lose_at() {
   local side rules="flush chain bridge lab loss$1; "
@@ -107,7 +107,7 @@ lose_at() {
   hub nft "$rules"
 }
 
-# limit_port NODE BYTES: the switch drops larger packets that the machine sends, and those that it would receive. This
+# limit_port NODE BYTES: the switch drops larger packets that the node sends, and those that it would receive. This
 # replaces an earlier limit. Packets of TCP pass, because the kernel cuts them only when they reach a real card.
 limit_port() {
   local side rules="flush chain bridge lab size$1; "

@@ -31,11 +31,11 @@ noted() {
   [ "$(start_of "$pid")" = "$start" ] && echo "$pid"
 }
 
-# installed DIR PATH: prints where `scripts/lab install` has put this file of a build on the machine with the directory DIR.
-# Fails if it has not.
+# installed DIR PATH: prints where `scripts/lab install` has put this file of a build on the node with the directory
+# DIR. Fails if it has not.
 installed() { readlink -e "$1/installed/$2"; }
 
-# is_witness DIR: succeeds if the machine with the directory DIR is a witness.
+# is_witness DIR: succeeds if the node with the directory DIR is a witness.
 is_witness() { [ -e "$1/witness" ]; }
 
 # end_noted FILE: ends the noted process, if it runs, with SIGTERM, and after 10 s with SIGKILL.
@@ -45,7 +45,7 @@ end_noted() {
   until_gone "$pid" "$start" || kill -KILL "$pid"
 }
 
-# stamp: copies its input, with the seconds since this computer's boot before each line.
+# stamp: copies its input, with the seconds since this host's boot before each line.
 stamp() {
   local line up
   while IFS= read -r line; do
@@ -76,8 +76,8 @@ until_true() {
   return 1
 }
 
-# outer_pid MACHINE FILE: prints the pid that a process of a machine has outside. The process has noted itself in FILE
-# with the pid that it has inside. MACHINE is the outer pid of the machine's PID 1.
+# outer_pid MACHINE FILE: prints the pid that a process of a node has outside. The process has noted itself in FILE
+# with the pid that it has inside. MACHINE is the outer pid of the node's PID 1.
 outer_pid() {
   local inner start pid
   { read -r inner start <"$2"; } 2>/dev/null || return 1
@@ -103,7 +103,7 @@ end_members() {
       ended[$pid]=$start
       kill -KILL "$pid" 2>/dev/null || :
     done
-    # Looks twice, because a child may have been between fork and exec.
+    # Scans twice, because a child may have been between fork and exec.
     if [ -z "$found" ]; then quiet=$((quiet + 1)); else quiet=0; fi
     sleep 0.02
   done

@@ -1,6 +1,6 @@
 /**
- * The events in a laboratory cluster, read from files that no agent writes: the watchdog emulators' logs, the
- * resources' own records and the visitor's. All instants are CLOCK_BOOTTIME in milliseconds.
+ * The events in a lab cluster, read from files that no agent writes: the watchdog emulators' logs, the resources' own
+ * records and the visitor's. All instants are CLOCK_BOOTTIME in milliseconds.
  */
 
 import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from 'node:fs';
@@ -57,7 +57,7 @@ function isPet({ event, active, wasActive, error }: WatchdogEvent): boolean {
   return event === 'release-pet' || (event === 'settimeout' && error === 0);
 }
 
-/** The watchdog of one machine, by its emulator's log. */
+/** The watchdog of one node, by its emulator's log. */
 export class WatchdogRecord {
   readonly #log: LogTail<WatchdogEvent>;
 
@@ -79,7 +79,7 @@ export class WatchdogRecord {
     return this.resetTimes().filter((atMs) => atMs > fromMs && atMs < toMs).length;
   }
 
-  /** When it has reset the machine since this record began. */
+  /** When it has reset the node since this record began. */
   resetTimes(): number[] {
     const resets = this.#log.records().filter(({ event }) => event === 'killed');
     return resets.map(({ bootMs }) => bootMs);

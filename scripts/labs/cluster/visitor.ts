@@ -44,4 +44,4 @@ function ask(): void {
 
 const timer = setInterval(ask, everyMs);
 process.stdin.resume().on('end', () => clearInterval(timer)); // the last requests still finish
-process.on('SIGINT', () => undefined); // Ctrl-C is for the laboratory, which then ends this process
+process.on('SIGINT', () => undefined); // Ctrl-C is for the lab, which then ends this process

@@ -1,9 +1,9 @@
-/** Faults that last, each in a cluster of its own: only the faulty node may be lost, and all others must go on. */
+/** Lasting faults, each in a cluster of its own: only the faulty node may be lost, and all others must keep running. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { columns, messageOf } from '../command.js';
-import { Strike, type Trouble } from './lasting-faults.js';
+import { type LastingFault, Strike } from './lasting-faults.js';
 import { causeOf, type Incident, tooManyLost } from './verdict.js';
 import { addServices, Watch } from './watch.js';
 
@@ -21,7 +21,7 @@ export interface Endured {
   readonly size: number;
   readonly nodes: readonly number[];
   resets: number;
-  /** Services that were interrupted on nodes that had to go on. */
+  /** Resources that were interrupted on nodes that had to keep running. */
   interrupted: number;
   /** The lowest that the lease of such a node has been. */
   leaseMs: number;
@@ -37,19 +37,19 @@ export function sizeOf(number: number): number {
   return 3 + ((number - 1) % 3);
 }
 
-export async function endure(lab: Lab, trouble: Trouble, number: number, nowMs: () => number): Promise<Endured> {
+export async function endure(lab: Lab, lasting: LastingFault, number: number, nowMs: () => number): Promise<Endured> {
   const size = lab.machines.length;
-  const nodes = [...lab.machines].sort(() => Math.random() - 0.5).slice(0, trouble.strikes(size));
-  const strike = new Strike(lab, trouble, nodes, nowMs);
-  const result: Endured = { name: trouble.name, number, size, nodes, ...nothing, failures: [] };
+  const nodes = [...lab.machines].sort(() => Math.random() - 0.5).slice(0, lasting.strikes(size));
+  const strike = new Strike(lab, lasting, nodes, nowMs);
+  const result: Endured = { name: lasting.name, number, size, nodes, ...nothing, failures: [] };
   for (const node of lab.machines) await lab.run('autoboot', node, 'on');
   const watch = new Watch(lab, await addServices(lab, size * servicesPerNode), nowMs);
   try {
     await watch.untilAllRun(10_000);
     watch.start();
     await strike.begin();
-    await sleep(trouble.lastsMs ?? lastsMs);
-    if (trouble.isTakenOver) await watch.untilAllRun(takeoverMs - lastsMs);
+    await sleep(lasting.lastsMs ?? lastsMs);
+    if (lasting.isTakenOver) await watch.untilAllRun(takeoverMs - lastsMs);
     await strike.end();
     const endedMs = nowMs();
     await lab.untilWhole(backMs);
@@ -70,10 +70,10 @@ function judge(watch: Watch, strike: Strike, result: Endured): void {
   const interruptions = watch.interruptions();
   const isHealthy = (incident: Incident) => causeOf([strike], incident) === undefined;
   const [first] = strike.nodes;
-  const handsOver = (node: number) => strike.trouble.handsOver === true && node === first;
+  const handsOver = (node: number) => strike.lasting.handsOver === true && node === first;
   const leaseMs = (node: number) =>
     Math.min(...watch.leases.filter((each) => each.node === node).map((each) => each.leaseMs));
-  // Of each group one node may be lost: the one with the lowest lease. The others have to go on.
+  // One node of each group may be lost: the one with the shortest lease. The others have to keep running.
   const excused = strike.mayLose.map((group) => [...group].sort((a, b) => leaseMs(a) - leaseMs(b))[0]);
   const others = watch.lab.machines.filter((node) => !excused.includes(node) && !handsOver(node));
   result.resets = resets.length;
@@ -112,8 +112,8 @@ export function enduredLine({
   return [`${verdict} ${name} ${number}: ${facts}${times}`, ...failures.map((text) => `       ${text}`)].join('\n');
 }
 
-export function enduredTable(troubles: readonly Trouble[], all: readonly Endured[]): string {
-  const rows = troubles.map(({ name }) => {
+export function enduredTable(lastingFaults: readonly LastingFault[], all: readonly Endured[]): string {
+  const rows = lastingFaults.map(({ name }) => {
     const runs = all.filter((run) => run.name === name);
     const sum = (key: 'resets' | 'interrupted') => String(runs.reduce((total, run) => total + run[key], 0));
     const failed = runs.filter(({ failures }) => failures.length > 0).length;

@@ -15,7 +15,7 @@ interface Fault {
   /** Explains the fault in the table at the end. */
   readonly note: string;
   readonly course: (run: Run) => Promise<void>;
-  /** The machine that must run the resource, by the number of the run. Without it the resource stays where it is. */
+  /** The node that must run the resource, by the number of the run. Without it the resource stays where it is. */
   readonly place?: (number: number) => number;
   /** Runs this many times as often as the others, and at least once. */
   readonly timesFactor?: number;
@@ -57,7 +57,7 @@ export const faults: readonly Fault[] = [
   },
   {
     name: 'corosync-continued',
-    note: 'corosync stops, and goes on after the takeover because the watchdog failed to reset the node',
+    note: 'corosync stops, and resumes after the failover because the watchdog failed to reset the node',
     course: continuedAfterTakeover,
   },
   {
@@ -81,7 +81,7 @@ export const faults: readonly Fault[] = [
   },
   {
     name: 'agent-crashing',
-    note: 'the node is cut off, and its agent is killed every 2 s and restarted after 300 ms',
+    note: 'the node is isolated, and its agent is killed every 2 s and restarted after 300 ms',
     course: resetThoughCrashing,
   },
   {
@@ -91,7 +91,7 @@ export const faults: readonly Fault[] = [
   },
   {
     name: 'javascript-blocked',
-    note: 'an endless loop in JavaScript, while the watchdog keeper thread goes on',
+    note: 'an endless loop in JavaScript, while the watchdog keeper thread keeps running',
     course: resetAndTakeover(async (lab, node) => {
       process.kill(Number(await lab.run('agent-pid', node)), 'SIGUSR2');
     }),
@@ -167,7 +167,7 @@ async function agentRestarted(run: Run): Promise<void> {
   run.figures.petGapMs = run.watchdog(run.node).longestPetGapMs();
 }
 
-/** The death of an agent may pet the watchdog. However often it dies, that must not save a node that is cut off. */
+/** The death of an agent may pet the watchdog. However often it dies, that must not save a node that is isolated. */
 async function resetThoughCrashing(run: Run): Promise<void> {
   await run.inject(() => run.lab.run('cut', run.node));
   const crashes = crashUntil(run, run.injectedMs + run.boundMs + 1_000);
@@ -177,7 +177,7 @@ async function resetThoughCrashing(run: Run): Promise<void> {
   run.expectResets(run.node);
 }
 
-/** Kills the agent every two seconds until `endMs`, or until the machine is off. Returns how often. */
+/** Kills the agent every two seconds until `endMs`, or until the node is off. Returns how often. */
 async function crashUntil(run: Run, endMs: number): Promise<number> {
   for (let deaths = 0; ; deaths++) {
     await sleep(2_000);
@@ -186,9 +186,9 @@ async function crashUntil(run: Run, endMs: number): Promise<number> {
 }
 
 /**
- * A watchdog that fails to reset: the node lives on with its corosync stopped. The lab kills the resource when the
- * watchdog fires, as a reset would have done. When corosync goes on after the takeover, the node has to find out that
- * it was declared fenced, and ask for its reset.
+ * A watchdog that fails to reset: the node stays up with its corosync stopped. The lab kills the resource when the
+ * watchdog fires, as a reset would have done. When corosync resumes after the failover, the node has to find out that
+ * it was declared fenced, and request its reset.
  */
 async function continuedAfterTakeover(run: Run): Promise<void> {
   const { lab, node } = run;

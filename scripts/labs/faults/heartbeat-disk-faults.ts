@@ -1,9 +1,9 @@
 /**
- * Faults of the network in clusters whose nodes share a pulse disk, and faults of that disk. Whatever fails, no node is reset
- * that still reaches the others in some way.
+ * Faults of the network in clusters whose nodes share a heartbeat disk, and faults of that disk. Whatever fails, no
+ * node is reset that still reaches the others in some way.
  */
 
-import type { Trouble, Verb } from './lasting-faults.js';
+import type { LastingFault, Verb } from './lasting-faults.js';
 
 const pause = (seconds: number): Verb => ['client', 'sleep', seconds];
 /** A switch that reboots: no node reaches any other. */
@@ -45,7 +45,7 @@ export const diskFaults = [
     lastsMs: 90_000,
     mayLose: (nodes) => [nodes.slice(0, 1)],
     begin: (nodes) => [cutAll(nodes), pause(30), ['power-off', nodes[0] ?? 0]],
-    // The others take over its services as soon as they reach each other, and not because it is back.
+    // The others take over its resources as soon as they can reach each other, and not because it is back.
     end: (nodes) => [...workAgain(nodes.slice(1)), pause(20), ['boot', nodes[0] ?? 0]],
   },
   {
@@ -95,4 +95,4 @@ export const diskFaults = [
     begin: (nodes) => [...behave(nodes.slice(0, 2), 'hangs'), cutOff(nodes)],
     isTakenOver: true,
   },
-] as const satisfies readonly Trouble[];
+] as const satisfies readonly LastingFault[];

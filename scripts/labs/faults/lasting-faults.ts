@@ -1,6 +1,6 @@
 /**
- * Faults that last for a while: most concern the network or corosync, and a cluster has to live with them. To add one,
- * add a row to `troubles`.
+ * Faults that last for a while, mostly of the network or of corosync, which a cluster has to ride out. To add one, add
+ * a row to `lastingFaults`.
  */
 
 import { join } from 'node:path';
@@ -11,13 +11,13 @@ import type { Episode } from './verdict.js';
 
 export type Verb = readonly [string, ...(string | number)[]];
 
-export interface Trouble {
+export interface LastingFault {
   readonly name: string;
   /** Explains the fault in the table at the end. */
   readonly note: string;
-  /** The number of machines that it strikes in a cluster of this size. */
+  /** The number of nodes that it strikes in a cluster of this size. */
   readonly strikes: (size: number) => number;
-  /** The machines that may be lost: at most one of each group. By default the first that was struck. */
+  /** The nodes that may be lost: at most one of each group. By default the first that was struck. */
   readonly mayLose?: (nodes: readonly number[]) => readonly (readonly number[])[];
   /** The verbs of `scripts/lab` that cause it, and those that end it. */
   readonly begin: (nodes: readonly number[]) => readonly Verb[];
@@ -26,9 +26,9 @@ export interface Trouble {
   readonly repeats?: { readonly onMs: number; readonly offMs: number };
   /** The services of the lost node run elsewhere before the fault ends. */
   readonly isTakenOver?: true;
-  /** The first machine stops its services, which run elsewhere then. It is not reset. */
+  /** The first node stops its services, which run elsewhere then. It is not reset. */
   readonly handsOver?: true;
-  /** The machines share a pulse disk. */
+  /** The nodes share a heartbeat disk. */
   readonly hasPulseDisk?: true;
   /** Default 85 s, which is twice the lease. */
   readonly lastsMs?: number;
@@ -62,7 +62,7 @@ function mtuFault(
     begin: (nodes) => [...before(nodes), pause(35), ...change(nodes), pause(20), ['power-off', nodes[0] ?? 0]],
     end: (nodes) => [['heal'], ...cards(nodes.slice(1), 1_500), ['boot', nodes[0] ?? 0]],
     isTakenOver: true,
-  } as const satisfies Trouble;
+  } as const satisfies LastingFault;
 }
 
 const mtuFaults = [
@@ -92,11 +92,11 @@ const mtuFaults = [
   ),
 ];
 
-/** Faults with which all nodes but the faulty one must go on, each tried in clusters of three to five nodes. */
-export const troubles = [
+/** Faults that all nodes but the faulty one must survive, each tried in clusters of three to five nodes. */
+export const lastingFaults = [
   {
     name: 'missing-link',
-    note: 'two nodes do not reach each other',
+    note: 'two nodes cannot reach each other',
     strikes: () => 2,
     mayLose: (nodes) => [nodes],
     begin: (nodes) => [['unlink', ...linksOf(nodes)]],
@@ -157,14 +157,14 @@ export const troubles = [
     end: () => [],
   },
   ...mtuFaults,
-] as const satisfies readonly Trouble[];
+] as const satisfies readonly LastingFault[];
 
 /** Strikes all nodes, so that there is no room for another fault. */
-const concernsAll = (trouble: Trouble): boolean => trouble.strikes(5) === 5;
+const concernsAll = (lasting: LastingFault): boolean => lasting.strikes(5) === 5;
 
 /** Further faults for a storm. They have longer tests of their own in `faults.ts`. */
 export const stormFaults = [
-  ...troubles.filter((trouble) => !concernsAll(trouble)),
+  ...lastingFaults.filter((lasting) => !concernsAll(lasting)),
   {
     name: 'power-off',
     note: 'the node loses its power',
@@ -246,7 +246,7 @@ export const stormFaults = [
     end: ([node = 0]) => [['emulator', node, 'resume']],
     repeats: { onMs: 2_000, offMs: 6_000 },
   },
-] as const satisfies readonly Trouble[];
+] as const satisfies readonly LastingFault[];
 
 /** Three nodes: the links of the first to the others. Two or four nodes: the links between neighbours in the list. */
 function linksOf([a = 0, b = 0, c, d]: readonly number[]): string[] {
@@ -255,7 +255,7 @@ function linksOf([a = 0, b = 0, c, d]: readonly number[]): string[] {
   return [first, d === undefined ? `${a} ${c}` : `${c} ${d}`];
 }
 
-/** One case of a trouble. */
+/** One case of a fault. */
 export class Strike implements Episode {
   readonly mayLose: Episode['mayLose'];
   fromMs = Number.POSITIVE_INFINITY;
@@ -265,21 +265,21 @@ export class Strike implements Episode {
 
   constructor(
     readonly lab: Lab,
-    readonly trouble: Trouble,
+    readonly lasting: LastingFault,
     readonly nodes: readonly number[],
     readonly nowMs: () => number,
   ) {
-    this.mayLose = trouble.mayLose?.(nodes) ?? [nodes.slice(0, 1)];
+    this.mayLose = lasting.mayLose?.(nodes) ?? [nodes.slice(0, 1)];
   }
 
   get title(): string {
-    return `${this.trouble.name} ${this.nodes.map((node) => `node${node}`).join(' ')}`;
+    return `${this.lasting.name} ${this.nodes.map((node) => `node${node}`).join(' ')}`;
   }
 
   async begin(): Promise<void> {
     this.fromMs = this.nowMs();
-    for (const verb of this.trouble.begin(this.nodes)) await this.lab.run(...verb);
-    const { repeats } = this.trouble;
+    for (const verb of this.lasting.begin(this.nodes)) await this.lab.run(...verb);
+    const { repeats } = this.lasting;
     if (repeats !== undefined) this.#done = this.#repeat(repeats);
   }
 
@@ -289,12 +289,12 @@ export class Strike implements Episode {
     await this.#run('end');
   }
 
-  /** Verbs may fail now, because the machine may be off, or may have booted since the fault began. */
+  /** Verbs may fail now, because the node may be off, or may have booted since the fault began. */
   async #run(part: 'begin' | 'end'): Promise<void> {
-    for (const verb of this.trouble[part](this.nodes)) await this.lab.try(...verb);
+    for (const verb of this.lasting[part](this.nodes)) await this.lab.try(...verb);
   }
 
-  async #repeat({ onMs, offMs }: NonNullable<Trouble['repeats']>): Promise<void> {
+  async #repeat({ onMs, offMs }: NonNullable<LastingFault['repeats']>): Promise<void> {
     for (;;) {
       await this.#pause(onMs);
       if (this.#isEnding) return;

@@ -8,7 +8,7 @@ import { until } from '../command.js';
 import type { Run } from './run.js';
 
 const lateMs = 600_000;
-/** Nobody types a command, and the service runs by then. The longest pause between two attempts is three minutes. */
+/** Without any command, the resource runs by then. The longest pause between two attempts is three minutes. */
 const backMs = 300_000;
 
 export async function lateStorage(run: Run): Promise<void> {

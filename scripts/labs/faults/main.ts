@@ -1,6 +1,6 @@
 /**
- * `npm run faults`: injects every fault that Holdfast must survive into laboratory clusters, again and again, and
- * measures from outside what follows.
+ * `npm run faults`: injects every fault that Holdfast must survive into lab clusters, again and again, and measures
+ * from outside what follows.
  */
 
 import { writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber
 import { type Endured, endure, enduredLine, enduredTable, sizeOf } from './endurance.js';
 import { faults } from './faults.js';
 import { diskFaults } from './heartbeat-disk-faults.js';
-import { type Trouble, troubles } from './lasting-faults.js';
+import { type LastingFault, lastingFaults } from './lasting-faults.js';
 import { addBmcs, type PowerFault, powerFaults, strikePower } from './power-faults.js';
 import { addProbe, type Figure, heal, placeOn, Run } from './run.js';
 import { Storm, stormSize } from './storm.js';
@@ -20,23 +20,23 @@ import { type Setup, setups } from './two-node-run.js';
 import { clusterOf, strikeTwoNodes, type TwoNodeResult, twoNodeLine, twoNodeTable } from './two-nodes.js';
 import { defaultTimes } from './watch.js';
 
-const lastingFaults: readonly Trouble[] = [...troubles, ...diskFaults];
-const names = [...faults, ...powerFaults, ...lastingFaults].map(({ name }) => name);
+const allLasting: readonly LastingFault[] = [...lastingFaults, ...diskFaults];
+const names = [...faults, ...powerFaults, ...allLasting].map(({ name }) => name);
 const twoNodeNames = twoNodeFaults.map(({ name }) => name);
 const usage = `usage: npm run faults -- [--only NAME[,NAME...]] [--times N] [--bound MS] [--size N] [--labs N] [--bmc] [--json FILE]
        npm run faults -- --storm MINUTES [--seed N]
        npm run faults -- --two-nodes witness|device|witness,device [--only NAME[,NAME...]] [--times N] [--labs N] [--json FILE]
 
-Injects faults into clusters of three machines, which live in namespaces of this computer with real corosync and an
-emulated watchdog each, and measures from outside. Needs root and takes about 40 minutes.
+Injects faults into clusters of three nodes, which live in namespaces of this host with real corosync and an
+emulated watchdog each, and measures from outside. Needs root and takes about 70 minutes.
   --only NAME   injects only these faults
   --times N     runs of each fault, 1 to 1000 (5); power-loss runs four times as often
   --bound MS    the fence bound, 18000 to 600000 (18000)
-  --size N      machines in the clusters of faults that last, 3 to 5 (in turn)
+  --size N      nodes in the clusters of faults that last, 3 to 5 (in turn)
   --labs N      clusters at the same time, 1 to 8 (2)
-  --bmc         faults that last: each machine has a BMC, and no healthy one may be switched off
+  --bmc         faults that last: each node has a BMC, and no healthy one may be switched off
   --json FILE   writes the figures of every run to FILE
-  --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} machines
+  --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} nodes
   --seed N      decides the faults of the storm (random)
   --two-nodes SETUP  instead: two servers with a witness or a quorum device, with corosync's default times and a
                 bound of 60 s; each fault runs once, in 6 clusters at the same time
@@ -44,7 +44,7 @@ Exits with 0 only if every expectation held.
 
 The faults: ${names.join(', ')}
 
-The last ${lastingFaults.length} last for a while, in clusters of 3 to 5 machines with corosync's default times and a bound of 60 s.
+The last ${allLasting.length} last for a while, in clusters of 3 to 5 nodes with corosync's default times and a bound of 60 s.
 
 The faults of --two-nodes: ${twoNodeNames.join(', ')}`;
 
@@ -169,21 +169,21 @@ async function runOnce(lab: Lab, job: Job): Promise<Result> {
 /** Nearly all of their time is spent on waiting, so this many clusters more can run at the same time. */
 const enduringLabs = 3;
 
-async function endureAll(wanted: readonly Trouble[]): Promise<Endured[]> {
+async function endureAll(wanted: readonly LastingFault[]): Promise<Endured[]> {
   const all: Endured[] = [];
   const queue = Array.from({ length: options.times }, (_, i) =>
-    wanted.map((trouble) => ({ trouble, number: i + 1 })),
+    wanted.map((lasting) => ({ lasting, number: i + 1 })),
   ).flat();
   const work = async () => {
     for (let job = queue.shift(); job !== undefined && !isEnding; job = queue.shift()) {
       const settings = {
         ...defaultTimes,
-        PULSE_DISK: job.trouble.hasPulseDisk ? '1' : '',
+        PULSE_DISK: job.lasting.hasPulseDisk ? '1' : '',
         BMC: options.hasBmcs ? '1' : '',
       };
       const lab = await newLab(settings, options.size ?? sizeOf(job.number));
       if (options.hasBmcs) await addBmcs(lab);
-      const result = await endure(lab, job.trouble, job.number, boottimeMs);
+      const result = await endure(lab, job.lasting, job.number, boottimeMs);
       if (isEnding) return;
       all.push(result);
       const logs = result.failures.length > 0 ? `\n       logs: ${lab.saveLogs()}` : '';
@@ -210,7 +210,7 @@ async function shoot(wanted: readonly PowerFault[]): Promise<string[][]> {
         try {
           const tookMs = await strikePower(lab, fault, boottimeMs);
           if (tookMs !== null) row.tookMs.push(tookMs);
-          const fact = tookMs === null ? 'goes on' : `runs elsewhere after ${Math.round(tookMs)} ms`;
+          const fact = tookMs === null ? 'keeps running' : `runs elsewhere after ${Math.round(tookMs)} ms`;
           process.stdout.write(`ok     ${fault.name} ${number}: ${fact}\n`);
         } catch (error) {
           row.failed++;
@@ -383,7 +383,7 @@ async function injectAll(): Promise<void> {
     );
     if (rows.some(([, , failed]) => failed !== '0')) process.exitCode = 1;
   }
-  const lasting = lastingFaults.filter(({ name }) => options.only.includes(name));
+  const lasting = allLasting.filter(({ name }) => options.only.includes(name));
   if (lasting.length === 0) return;
   const endured = await endureAll(lasting);
   process.stdout.write(`\n${enduredTable(lasting, endured)}\n`);

@@ -1,6 +1,6 @@
 /**
- * Losses of a node in clusters whose machines have a BMC each. A real fence agent switches them by way of ipmi_sim. The services of
- * the node have to run elsewhere within seconds, or after a minute if its BMC does not help.
+ * Node failures in clusters where each node has a BMC. A real fence agent controls them through ipmi_sim. The node's
+ * resources have to fail over within seconds, or after a minute if its BMC does not help.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,9 +20,9 @@ export interface PowerFault {
   readonly settings: Readonly<Record<string, string>>;
   /** The behaviour of the node's BMC, as `scripts/lab bmc` names it. */
   readonly bmc: readonly (string | number)[];
-  /** The BMC is validated again as it behaves now. That has to fail, so that nobody believes it afterwards. */
+  /** The BMC is validated again as it behaves now. That has to fail, so that it is untrusted afterwards. */
   readonly isFoundOut?: boolean;
-  /** The services run elsewhere within this time, seconds. Null: the node goes on with them. */
+  /** The resources run elsewhere within this time, in seconds. Null: they keep running on the node. */
   readonly withinS: number | null;
   readonly strike: (lab: Lab, node: number) => Promise<unknown>;
 }
@@ -34,7 +34,7 @@ const waitedS = 67;
 export const powerFaults: readonly PowerFault[] = [
   {
     name: 'bmc-fast',
-    note: 'a node is cut off, with a token of 1 s',
+    note: 'a node is isolated, with a token of 1 s',
     settings: fast,
     bmc: ['works'],
     withinS: 10,
@@ -58,7 +58,7 @@ export const powerFaults: readonly PowerFault[] = [
   },
   {
     name: 'bmc-slow',
-    note: 'the BMC switches the machine off 5 s after the command',
+    note: 'the BMC powers the node off 5 s after the command',
     settings: usual,
     bmc: ['slow', 5],
     withinS: 22,
@@ -66,7 +66,7 @@ export const powerFaults: readonly PowerFault[] = [
   },
   {
     name: 'bmc-lies',
-    note: 'the BMC says that the machine is off, and does nothing; its validation fails',
+    note: 'the BMC says that the node is off, and does nothing; its validation fails',
     settings: usual,
     bmc: ['lies'],
     isFoundOut: true,
@@ -75,7 +75,7 @@ export const powerFaults: readonly PowerFault[] = [
   },
   {
     name: 'bmc-wrong',
-    note: 'the BMC switches the machine of another node; its validation fails',
+    note: 'the BMC controls another node; its validation fails',
     settings: usual,
     bmc: ['wrong', 2],
     isFoundOut: true,
@@ -90,7 +90,7 @@ export const powerFaults: readonly PowerFault[] = [
     withinS: waitedS,
     strike: async (lab, node) => {
       await cut(lab, node);
-      await until('the shot', async () => !(await isOn(lab, node)), 20_000);
+      await until('the power fencing', async () => !(await isOn(lab, node)), 20_000);
       await lab.run('power-off', 1);
       // Otherwise, the last node would have no quorum for ever.
       await lab.run('heal');
@@ -98,7 +98,7 @@ export const powerFaults: readonly PowerFault[] = [
   },
   {
     name: 'bmc-short-cut',
-    note: 'a node is cut off for 3 s; nobody shoots',
+    note: 'a node is isolated for 3 s, and is not powered off',
     settings: usual,
     bmc: ['works'],
     withinS: null,
@@ -114,7 +114,7 @@ async function isOn(lab: Lab, node: number): Promise<boolean> {
   return !(await lab.run('status')).includes(`node${node}  off`);
 }
 
-/** Adds the BMC of a machine as its fence device. */
+/** Adds the BMC of a node as its fence device. */
 export function addBmc(lab: Lab, node: number): Promise<void> {
   const parameters = {
     ip: '10.77.0.250',
@@ -126,7 +126,7 @@ export function addBmc(lab: Lab, node: number): Promise<void> {
   return lab.change(1, '/v1/fence-devices', { node: `node${node}`, agent: 'fence_ipmilan', parameters });
 }
 
-/** Adds the BMCs of all machines, and validates them. */
+/** Adds the BMCs of all nodes, and validates them. */
 export async function addBmcs(lab: Lab): Promise<void> {
   for (const node of lab.machines) await addBmc(lab, node);
   for (const node of lab.machines) await validate(lab, node, true);
@@ -135,11 +135,13 @@ export async function addBmcs(lab: Lab): Promise<void> {
 async function validate(lab: Lab, node: number, isGood: boolean): Promise<void> {
   const { code, out, err } = await lab.try('cli', node === 1 ? 2 : 1, 'fence', 'validate', `node${node}`, '--yes');
   if ((code === 0) !== isGood) throw new Error(`the validation of node${node} ended with ${code}: ${out} ${err}`);
-  // A BMC that has switched the wrong machine off also switches it on again, and is watched for a minute after that.
+  // A BMC that has powered off the wrong node also powers it on again, and is watched for a minute after that.
   await lab.untilWhole(150_000);
 }
 
-/** Returns the time until the probe ran elsewhere, milliseconds; null if it went on. Rejects if something else happened. */
+/**
+ * Returns the milliseconds until the probe ran elsewhere; null if it kept running. Rejects if something else happened.
+ */
 export async function strikePower(lab: Lab, fault: PowerFault, nowMs: () => number): Promise<number | null> {
   const node = 3;
   await heal(lab);
@@ -159,7 +161,7 @@ export async function strikePower(lab: Lab, fault: PowerFault, nowMs: () => numb
   await fault.strike(lab, node);
   if (fault.withinS === null) {
     await sleep(20_000);
-    if ((await bootsOf(lab)).join(' ') !== boots.join(' ')) throw new Error('a healthy node was switched off');
+    if ((await bootsOf(lab)).join(' ') !== boots.join(' ')) throw new Error('a healthy node was powered off');
     if (record.instances().at(-1)?.instance !== before?.instance) throw new Error(`${probe} was started again`);
     return null;
   }
@@ -169,15 +171,15 @@ export async function strikePower(lab: Lab, fault: PowerFault, nowMs: () => numb
   if (doubles.length > 0) throw new Error(doubles.join('; '));
   await lab.run('bmc', node, 'works');
   if (fault.isFoundOut === true) {
-    // Nobody switches the machine on again with a BMC that is not believed. Its watchdog has reset it by now.
+    // An untrusted BMC is not used to power the node on again. Its watchdog has reset it by now.
     await heal(lab);
     await validate(lab, node, true);
   }
-  await until('the machine to be on again', () => isOn(lab, node), 90_000);
+  await until('the node to be on again', () => isOn(lab, node), 90_000);
   return next.fromMs - struckMs;
 }
 
-/** Returns the number of boots of each machine. */
+/** Returns the number of boots of each node. */
 async function bootsOf(lab: Lab): Promise<readonly string[]> {
   return Promise.all(lab.machines.map((node) => lab.run('in', node, 'cat', lab.path(node, 'boots'))));
 }

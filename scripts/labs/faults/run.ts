@@ -1,4 +1,4 @@
-/** One run of a fault: puts the cluster into order, injects the fault, watches from outside, and judges. */
+/** One run of a fault: restores the cluster, injects the fault, observes from outside, and checks the result. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { numberOf } from '../agents.js';
@@ -73,7 +73,7 @@ export class Run {
     return this.#before;
   }
 
-  /** The machine that ran the resource before the fault. */
+  /** The node that ran the resource before the fault. */
   get node(): number {
     return numberOf(this.before.node);
   }
@@ -98,7 +98,7 @@ export class Run {
 
   watchdog(node: number): WatchdogRecord {
     const watchdog = this.#watchdogs[node - 1];
-    if (watchdog === undefined) throw new Error(`there is no machine ${node}`);
+    if (watchdog === undefined) throw new Error(`there is no node ${node}`);
     return watchdog;
   }
 
@@ -172,12 +172,12 @@ export class Run {
 
 // --- between runs
 
-/** Brings the cluster into the state in which every run begins: all machines on and connected, the resource running. */
+/** Brings the cluster into the state in which every run begins: all nodes on and connected, the resource running. */
 export async function heal(lab: Lab): Promise<void> {
   await lab.run('heal');
   const off = [...(await lab.run('status')).matchAll(/^node(\d+) {2}off/gm)].map(([, node]) => Number(node));
   if (off.length > 0) await lab.run('boot', ...off);
-  // After a shot, a machine may be looked after for a minute.
+  // After power fencing, the cluster may keep watching the node's power for a minute.
   await lab.untilWhole(120_000);
   const record = new ResourceRecord(lab.shared(probeLog));
   // The agents may still report the state from before the last boot. The resource's own record does not.
@@ -194,7 +194,7 @@ export function addProbe(lab: Lab): Promise<void> {
   return lab.change(1, '/v1/resources', { sid: probe, agent: 'ocf:holdfast:exclusive', parameters });
 }
 
-/** Moves the resource to this machine, unless it runs there. */
+/** Moves the resource to this node, unless it runs there. */
 export async function placeOn(lab: Lab, node: number): Promise<void> {
   const isThere = async () => {
     if ((await lab.runsOn(probe)) === node) return true;

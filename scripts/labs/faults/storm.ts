@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/sim/world/time.js';
 import type { Lab } from '../cluster/lab.js';
 import { columns, until } from '../command.js';
-import { Strike, stormFaults, type Trouble } from './lasting-faults.js';
+import { type LastingFault, Strike, stormFaults } from './lasting-faults.js';
 import { causeOf, type Incident, isStruck, tooManyLost } from './verdict.js';
 import { addServices, isOnline, Watch } from './watch.js';
 
@@ -74,9 +74,9 @@ export class Storm {
     const free = shuffled(random, lab.machines).filter((node) => !struck.includes(node));
     const room = Math.floor((size - 1) / 2) - active.reduce((sum, strike) => sum + losses(strike), 0);
     const lastsMs = lasts.leastMs + random.next() * (lasts.mostMs - lasts.leastMs);
-    for (const trouble of shuffled<Trouble>(random, stormFaults)) {
-      const count = trouble.strikes(size);
-      const strike = new Strike(lab, trouble, free.slice(0, count), this.nowMs);
+    for (const lasting of shuffled<LastingFault>(random, stormFaults)) {
+      const count = lasting.strikes(size);
+      const strike = new Strike(lab, lasting, free.slice(0, count), this.nowMs);
       if (free.length < count || losses(strike) > room) continue;
       this.#strikes.push(strike);
       return this.#expect(this.#course(strike, lastsMs));
@@ -99,7 +99,7 @@ export class Storm {
     say(': all are online');
   }
 
-  // --- the judgement
+  // --- the verdict
 
   #judge(watch: Watch): StormResult {
     const strikes = this.#strikes;
@@ -136,9 +136,9 @@ export class Storm {
   }
 
   #counts(resets: readonly Incident[]): string[][] {
-    const names = resets.map((reset) => causeOf(this.#strikes, reset)?.trouble.name);
+    const names = resets.map((reset) => causeOf(this.#strikes, reset)?.lasting.name);
     return stormFaults.map(({ name }) => {
-      const times = this.#strikes.filter(({ trouble }) => trouble.name === name).length;
+      const times = this.#strikes.filter(({ lasting }) => lasting.name === name).length;
       return [name, String(times), String(names.filter((each) => each === name).length)];
     });
   }

@@ -48,7 +48,7 @@ async function expectNoHarm(run: TwoNodeRun): Promise<void> {
   await run.lab.change(1, '/v1/resources', { sid: 'ocf:later', agent: 'ocf:heartbeat:Dummy', state: 'disabled' });
 }
 
-/** Edits corosync.conf on the machines that are on while node2 is off, and reloads it. */
+/** Edits corosync.conf on the nodes that are on while node2 is off, and reloads it. */
 async function reconfigure(run: TwoNodeRun, edit: (text: string) => string): Promise<void> {
   for (const node of run.lab.machines.filter((each) => each !== 2)) {
     const path = run.lab.path(node, 'corosync.conf');
@@ -84,7 +84,7 @@ function powerLoss(node: Server): TwoNodeFault {
 function cutWithDisk(node: Server): TwoNodeFault {
   return {
     name: `disk-cut-${node}`,
-    note: `with a heartbeat disk, node${node} runs the resource and is cut off; it hands over without a reset`,
+    note: `with a heartbeat disk, node${node} runs the resource and is isolated; it hands over without a reset`,
     busy: node,
     settings: { PULSE_DISK: '1' },
     course: async (run) => {
@@ -98,7 +98,7 @@ function cutWithDisk(node: Server): TwoNodeFault {
 export const twoNodeFaults: readonly TwoNodeFault[] = [
   {
     name: 'all-off-one-on',
-    note: 'all machines lose power and node1 boots; nothing starts until force-quorum, then the others rejoin',
+    note: 'all nodes lose power and node1 boots; nothing starts until force-quorum, then the others rejoin',
     busy: 2,
     course: async (run) => {
       const { lab } = run;
@@ -118,7 +118,7 @@ export const twoNodeFaults: readonly TwoNodeFault[] = [
   },
   {
     name: 'bmc-cut',
-    note: 'the BMC of node2 is validated; then node2 runs the resource, is cut off and is powered off',
+    note: 'the BMC of node2 is validated; then node2 runs the resource, is isolated and is powered off',
     busy: 1,
     settings: { BMC: '1' },
     // With a quorum device, its lease ends before node1 may use the BMC.
@@ -256,7 +256,7 @@ export const twoNodeFaults: readonly TwoNodeFault[] = [
   },
   {
     name: 'all-off-all-on',
-    note: 'all machines lose power and boot; times count from the boot',
+    note: 'all nodes lose power and boot; times count from the boot',
     busy: 2,
     course: async (run) => {
       await run.inject('power-off', ...run.lab.machines);

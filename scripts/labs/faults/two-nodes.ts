@@ -24,7 +24,7 @@ export interface TwoNodeResult {
 
 const measures = ['runs', 'changes', 'quorate'] as const satisfies readonly Measure[];
 
-/** Returns the settings of `scripts/lab` and the number of machines. */
+/** Returns the settings of `scripts/lab` and the number of nodes. */
 export function clusterOf({ setup, fault }: TwoNodeJob): [Readonly<Record<string, string>>, number] {
   const settings = { ...defaultTimes, ...fault.settings };
   return setup === 'witness' ? [{ ...settings, WITNESS: '1' }, 3] : [{ ...settings, QDEVICE: '1' }, 2];

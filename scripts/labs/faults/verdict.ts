@@ -1,4 +1,4 @@
-/** Judges who may be lost because of a fault. */
+/** Decides which nodes may be lost because of a fault. */
 
 /** A fault from its beginning until all nodes that it struck are online again. All times are CLOCK_BOOTTIME. */
 export interface Episode {

@@ -8,10 +8,10 @@ import { ResourceRecord, WatchdogRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Incident } from './verdict.js';
 
-/** Corosync's default times, and the default bound. Lost machines boot again after a while, as real ones do. */
+/** Corosync's default times, and the default bound. Lost nodes boot again after a while, as real ones do. */
 export const defaultTimes = { TOKEN: '3000', COEF: '650', PING: '0', BOUND: '60000', BOOT_DELAY_MS: '10000' };
 const sampleMs = 1_000;
-/** On a busy machine, a process may give its last sign of life this long before it is killed. */
+/** On a busy host, a process may give its last sign of life this long before it is killed. */
 const lastSignMs = 500;
 
 export class Watch {

@@ -1,6 +1,6 @@
 /**
- * Nodes that live but are of no use to a virtual machine: its storage fails, hangs or is full, or its network is gone, on its node
- * or on all. The machine writes every second and answers a visitor, which shows for how long it stands still.
+ * Degraded nodes: a VM's storage fails, hangs or is full, or its network is gone, on its node or on all. The VM writes
+ * every second and answers a client, which shows how long it is unavailable.
  */
 
 import { spawn } from 'node:child_process';
@@ -16,27 +16,27 @@ import { patienceMs } from './guests.js';
 import { type GuestLab, serialFile } from './lab.js';
 import { bridge, disk, GuestNeeds, guestAddress, type Uplink } from './supplies.js';
 
-interface Trouble {
+interface Fault {
   readonly sentence: string;
   readonly storage?: StorageMode;
   /** The VM has a write that is not flushed, as a busy one nearly always does. The small VM flushes each of its own at once. */
   readonly isUnflushed?: true;
   readonly uplink?: Uplink;
-  /** All nodes have it, and not only that of the machine. */
+  /** All nodes have the fault, not only the VM's. */
   readonly isEverywhere?: true;
   readonly uselessNodes: ClusterOptions['uselessNodes'];
-  /** The machine moves live, starts elsewhere, or stays for as long as the trouble lasts. */
+  /** The VM is live-migrated, restarted elsewhere, or stays for as long as the fault lasts. */
   readonly end: 'moves' | 'restarts' | { readonly staysMs: number };
-  /** Its node has to be reset, because the machine cannot be killed. */
+  /** Its node has to be reset, because the VM cannot be killed. */
   readonly resets?: true;
 }
 
-/** Longer than Holdfast waits before it moves a machine. */
+/** Longer than Holdfast waits before it moves a VM. */
 const stays = { staysMs: 100_000 } as const;
 /** Longer than it waits before it kills one. */
 const staysLong = { staysMs: 190_000 } as const;
 
-const troubles: readonly Trouble[] = [
+const faults: readonly Fault[] = [
   { sentence: 'the storage fails on one node', storage: 'fails', uselessNodes: 'move', end: 'moves' },
   {
     sentence: 'the same with an unflushed write, and on-degraded=restart',
@@ -75,18 +75,18 @@ const host = 1;
 const visits = 'guest-visits.log';
 /** QEMU has to flush after a write even if that has failed. */
 const unflushedWrite = 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "write 8192 4096"';
-/** It takes two minutes until a machine is killed, and two more until nothing of it can be written. */
+/** It takes two minutes until a VM is killed, and two more until none of its writes can arrive. */
 const leaveMs = 600_000;
 
 export async function degradedNodes(lab: GuestLab, step: Step): Promise<void> {
   const supplies = new GuestNeeds(lab);
   const guest = new Guest(lab, supplies);
   try {
-    await step('a virtual machine starts, with its disk on a shared storage and its card on a bridge', () =>
+    await step('a VM starts, with its disk on shared storage and its NIC on a bridge', () =>
       start(lab, supplies, guest),
     );
-    for (const trouble of troubles) {
-      const result = await step(trouble.sentence, () => suffer(lab, supplies, guest, trouble));
+    for (const fault of faults) {
+      const result = await step(fault.sentence, () => suffer(lab, supplies, guest, fault));
       print(`${' '.repeat(18)}${result}`);
     }
     await step('it is removed', () => remove(lab));
@@ -96,8 +96,8 @@ export async function degradedNodes(lab: GuestLab, step: Step): Promise<void> {
 }
 
 /**
- * Every read and write takes two seconds, and programs want three times as much of the processors as there is. No node is useless
- * because of that, so nothing may move.
+ * Every read and write takes two seconds, and the CPUs are overloaded threefold. That does not make a node degraded, so
+ * nothing may move.
  */
 export async function falseAlarms(lab: GuestLab, step: Step, minutes: number): Promise<void> {
   const supplies = new GuestNeeds(lab);
@@ -110,10 +110,10 @@ export async function falseAlarms(lab: GuestLab, step: Step, minutes: number): P
     await lab.change(1, '/v1/options', { uselessNodes: 'all' }, patienceMs);
     supplies.storage('slow', lab.machines);
     const before = guest.last();
-    await step(`for ${minutes} min, the storage is slow and the computer is busy, and nothing moves`, async () => {
+    await step(`for ${minutes} min, the storage is slow and the host is busy, and nothing moves`, async () => {
       for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; await sleep(5_000)) {
         const { boot, node } = guest.last();
-        if (boot !== before.boot || node !== before.node) throw new Error(`the machine went to node${node}`);
+        if (boot !== before.boot || node !== before.node) throw new Error(`the VM went to node${node}`);
         const lost = (await lab.status(1))?.lostSupplies ?? [];
         if (lost[0] !== undefined) throw new Error(`a false alarm: ${lost[0].text}`);
       }
@@ -138,12 +138,12 @@ async function remove(lab: GuestLab): Promise<void> {
   await until('it to be gone', async () => (await lab.status(1))?.services.length === 0, patienceMs);
 }
 
-async function suffer(lab: GuestLab, supplies: GuestNeeds, guest: Guest, trouble: Trouble): Promise<string> {
-  const { storage, uplink, isEverywhere, end, resets } = trouble;
-  await lab.change(1, '/v1/options', { uselessNodes: trouble.uselessNodes });
+async function suffer(lab: GuestLab, supplies: GuestNeeds, guest: Guest, fault: Fault): Promise<string> {
+  const { storage, uplink, isEverywhere, end, resets } = fault;
+  await lab.change(1, '/v1/options', { uselessNodes: fault.uselessNodes });
   // Otherwise, its host would still seem to be of no use.
   const isOver = async () => (await lab.status(1))?.lostSupplies.length === 0;
-  await until('the last trouble to be over', isOver, patienceMs);
+  await until('the last fault to be over', isOver, patienceMs);
   if (guest.last().node !== host) await lab.change(1, `/v1/resources/${sid}/migrate`, { node: `node${host}` });
   const isAtHome = async () => (await lab.runsOn(sid)) === host && guest.last().node === host && guest.isWell();
   await until(`it to run on node${host}`, isAtHome, patienceMs);
@@ -151,7 +151,7 @@ async function suffer(lab: GuestLab, supplies: GuestNeeds, guest: Guest, trouble
   await guest.untilFlushed();
   const before = guest.begin();
   if (storage !== undefined) supplies.storage(storage, nodes);
-  if (trouble.isUnflushed) await lab.run(host, 'virsh', 'qemu-monitor-command', '--hmp', 'nas', unflushedWrite);
+  if (fault.isUnflushed) await lab.run(host, 'virsh', 'qemu-monitor-command', '--hmp', 'nas', unflushedWrite);
   if (uplink !== undefined) await supplies.uplink(uplink, nodes);
   if (resets) await until('its node to be reset', () => supplies.hasEnded(host), leaveMs);
   if (typeof end === 'object') await sleep(end.staysMs);
@@ -176,7 +176,7 @@ async function suffer(lab: GuestLab, supplies: GuestNeeds, guest: Guest, trouble
   return `it ${where}; no write for ${writeS} s, no answer for ${answerS} s, ${guest.errors()} failed writes`;
 }
 
-/** The virtual machine, as the disk and the visitor see it. */
+/** The VM, as the disk and the visitor see it. */
 class Guest {
   readonly #lab: GuestLab;
   readonly #supplies: GuestNeeds;

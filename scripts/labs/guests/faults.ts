@@ -15,19 +15,19 @@ const signal = (name: string, service: string) => `systemctl kill --kill-who=mai
 /** libvirt has 20 s to answer a call. */
 const hungMs = 25_000;
 
-interface Trouble {
+interface Fault {
   readonly sentence: string;
   /** Commands on the node. With `end`, units and containers have to start and stop between the two. */
   readonly begin: string;
   readonly end?: string;
   /** The nodes that have it during a move. */
   readonly places: readonly number[];
-  /** A very busy computer does not start the agent again within the 6 s of its watchdog. */
+  /** A very busy host does not start the agent again within the 6 s of its watchdog. */
   readonly mayReset?: true;
 }
 
 /** By the name of the scenario. */
-export const troubles: Readonly<Record<string, Trouble>> = {
+export const faults: Readonly<Record<string, Fault>> = {
   'agent-killed': {
     sentence: 'the agent is killed',
     begin: signal('KILL', 'holdfast'),
@@ -44,24 +44,21 @@ export const troubles: Readonly<Record<string, Trouble>> = {
   'dbus-restarted': { sentence: 'dbus-daemon is restarted', begin: 'systemctl restart dbus', places: [host] },
 };
 
-/** Has a virtual machine move, stop and start, each time with the trouble in the middle. */
-export async function trouble(lab: GuestLab, step: Step, { sentence, places, ...what }: Trouble): Promise<void> {
+/** Migrates, stops and starts a VM, each time with the fault in the middle. */
+export async function fault(lab: GuestLab, step: Step, { sentence, places, ...what }: Fault): Promise<void> {
   await Guests.use(lab, async (guests) => {
     for (const place of places) {
-      await step(
-        `${sentence} on node${place} while a virtual machine moves from node${host} to node${target}`,
-        async () => {
-          await guests.gather(host);
-          const { name } = guests.place(vm);
-          await guests.move(vm, 'migrate', target);
-          const arrives = () => lab.run(target, 'pgrep', '--full', 'guest=beat').catch(() => '');
-          await until('the machine to arrive', arrives, patienceMs);
-          await disturb(guests, what, place);
-          await guests.untilRunning(sids);
-          if (guests.place(vm).name !== name) throw new Error(`${vm} was restarted`);
-          guests.judge();
-        },
-      );
+      await step(`${sentence} on node${place} while a VM moves from node${host} to node${target}`, async () => {
+        await guests.gather(host);
+        const { name } = guests.place(vm);
+        await guests.move(vm, 'migrate', target);
+        const arrives = () => lab.run(target, 'pgrep', '--full', 'guest=beat').catch(() => '');
+        await until('the VM to arrive', arrives, patienceMs);
+        await disturb(guests, what, place);
+        await guests.untilRunning(sids);
+        if (guests.place(vm).name !== name) throw new Error(`${vm} was restarted`);
+        guests.judge();
+      });
     }
     await step(`${sentence} while it stops`, async () => {
       await guests.gather(host);
@@ -79,7 +76,7 @@ export async function trouble(lab: GuestLab, step: Step, { sentence, places, ...
   });
 }
 
-async function disturb(guests: Guests, { begin, end }: Pick<Trouble, 'begin' | 'end'>, node: number): Promise<void> {
+async function disturb(guests: Guests, { begin, end }: Pick<Fault, 'begin' | 'end'>, node: number): Promise<void> {
   await guests.lab.run(node, 'sh', '-c', begin);
   if (end === undefined) return;
   const hung = sleep(hungMs);
@@ -91,12 +88,12 @@ async function disturb(guests: Guests, { begin, end }: Pick<Trouble, 'begin' | '
   await guests.lab.run(node, 'sh', '-c', end);
 }
 
-/** Nodes that cannot start a guest, for reasons that the status has to tell. */
+/** Nodes that cannot start a guest, for reasons that the status has to show. */
 export async function obstacles(lab: GuestLab, step: Step): Promise<void> {
   await Guests.use(lab, async (guests) => {
-    await step('a unit that fails everywhere says why, and starts when it is mended', () => failingUnit(guests));
-    await step('a unit that is missing on a node goes on elsewhere', () => missingUnit(guests));
-    await step('a virtual machine starts elsewhere if the disk of its node is full', () => fullDisk(guests));
+    await step('a unit that fails everywhere says why, and starts when it is fixed', () => failingUnit(guests));
+    await step('a unit that is missing on a node runs elsewhere', () => missingUnit(guests));
+    await step('a VM starts elsewhere if the disk of its node is full', () => fullDisk(guests));
   });
 }
 
@@ -142,7 +139,7 @@ async function missingUnit(guests: Guests): Promise<void> {
 
 async function fullDisk(guests: Guests): Promise<void> {
   const { lab } = guests;
-  // libvirt keeps a directory here for each machine that runs.
+  // libvirt keeps a directory here for each VM that runs.
   const directory = '/var/lib/libvirt/qemu';
   await guests.gather(host);
   await guests.request(vm, 'disable');

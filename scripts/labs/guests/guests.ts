@@ -5,7 +5,7 @@ import { until } from '../command.js';
 import { type GuestLab, serialFile } from './lab.js';
 import { GuestWatch } from './watch.js';
 
-/** A busy computer may need this long for what usually takes some seconds. */
+/** A busy host may need this long for what usually takes some seconds. */
 export const patienceMs = 240_000;
 /** Agents renew their leases every few seconds. Below half of a lease, one more hitch could end it. */
 const lowestLease = 0.5;
@@ -59,7 +59,7 @@ export class Guests {
     for (const node of lab.machines) await lab.run(node, 'sh', '-c', `${remove} || :`);
   }
 
-  /** Asks for a change as `holdfast` does. To start that program takes ten seconds on a busy computer. */
+  /** Asks for a change as `holdfast` does. To start that program takes ten seconds on a busy host. */
   async request(sid: Sid, verb: string, body: object = {}): Promise<void> {
     await this.lab.change(1, `/v1/resources/${sid}/${verb}`, body, patienceMs);
   }

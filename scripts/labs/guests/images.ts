@@ -1,6 +1,6 @@
 /**
- * The disks of the laboratory: the root that all nodes share, with Debian as a virtualization host, and a small
- * virtual machine and a small container to run on them.
+ * The disks of the lab: the root that all nodes share, with Debian as a virtualization host, and a small VM and a small
+ * container to run on them.
  */
 
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -22,7 +22,7 @@ import {
   withCache,
 } from '../images.js';
 
-/** The directory with the scripts and units of this laboratory. */
+/** The directory with the scripts and units of this lab. */
 export const sources = join(root, 'scripts', 'labs', 'guests');
 
 /** The read-only layers under the disk of a node. */
@@ -87,7 +87,7 @@ const recipe = debianWith(
   ['/usr/share/i18n/*', '/usr/share/locale/*/LC_MESSAGES/libvirt.mo'],
 );
 /**
- * Runs in the root. Timers and consoles would only take time from the nodes. Virtual machines migrate over TCP without
+ * Runs in the root. Timers and consoles would only take time from the nodes. VMs migrate over TCP without
  * authentication, which only the nodes can reach. PostgreSQL runs only as a resource.
  */
 const setup = `
@@ -123,7 +123,7 @@ async function buildLanguage(directory: string, nodeRoot: string, lang: string):
 
 const vmInit = join(sources, 'vm-init');
 const containerInit = join(sources, 'container-init');
-/** The modules of the virtual machine: its ACPI button, its network card and its disk. */
+/** The modules of the VM: its ACPI button, its NIC and its disk. */
 const modules = ['button', 'evdev', 'virtio_pci', 'virtio_net', 'virtio_blk'];
 
 async function buildGuests(directory: string, kernel: Kernel): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * A laboratory cluster whose nodes are virtualization hosts: containers of systemd-nspawn with a real systemd, D-Bus
- * and libvirt in them. Each runs the agent as a service, with an emulated watchdog.
+ * A lab cluster whose nodes are virtualization hosts: containers of systemd-nspawn with a real systemd, D-Bus and
+ * libvirt in them. Each runs the agent as a service, with an emulated watchdog.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -13,7 +13,7 @@ import { root, until } from '../command.js';
 import { run } from '../host.js';
 import { type Images, sources, systemOf } from './images.js';
 
-/** A busy computer may need this long to boot a node, or to end one. */
+/** A busy host may need this long to boot a node, or to end one. */
 const bootMs = 180_000;
 const endMs = 30_000;
 const commandMs = 120_000;
@@ -22,7 +22,7 @@ const quickBoundMs = 20_000;
 const emulator = join(root, 'build', 'Release', 'watchdog-emulator');
 const units = '/etc/systemd/system';
 const searchPath = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-/** A block device that all nodes have, if this computer has loop devices. */
+/** A block device that all nodes have, if this host has loop devices. */
 export const sharedDisk = '/dev/shared-disk';
 /** EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, see linux/ext4.h: nothing more is written, not even the journal. */
 const dropWrites = 'open(F, "<", shift) && ioctl(F, 0x8004587d, $flags = pack("L", 2)) or die "$!\\n"';
@@ -104,7 +104,7 @@ export class GuestLab extends Agents {
 
   // --- nodes
 
-  /** Switches nodes on and waits until systemd has started everything. A node boots again after a reset by itself. */
+  /** Powers nodes on and waits until systemd has started everything. A node boots again after a reset by itself. */
   async boot(...nodes: readonly number[]): Promise<void> {
     for (const node of nodes) if (!this.#hasPower(node)) this.#powerOn(node);
     for (const node of nodes) await until(`node${node} to boot`, () => this.#isUp(node), bootMs);
@@ -154,9 +154,9 @@ export class GuestLab extends Agents {
 
   /** Everything that writes to /storage hangs from now on, until `thaw`. */
   async freeze(): Promise<void> {
-    // Without a file system of its own, this would freeze that of the computer.
+    // Without a file system of its own, this would freeze that of the host.
     const freeze =
-      'mountpoint -q "$0" || { echo "/storage cannot hang: this computer has no loop devices" >&2; exit 1; }; fsfreeze --freeze "$0"';
+      'mountpoint -q "$0" || { echo "/storage cannot hang: this host has no loop devices" >&2; exit 1; }; fsfreeze --freeze "$0"';
     await this.inHub('sh', '-c', freeze, join(this.dir, 'storage'));
   }
 
@@ -175,7 +175,7 @@ export class GuestLab extends Agents {
     });
   }
 
-  /** The pid of a node's systemd on this computer. */
+  /** The pid of a node's systemd on this host. */
   pid(node: number): number {
     const file = this.path(node, 'machine.pid');
     const pid = existsSync(file) ? Number(readFileSync(file, 'utf8')) : 0;
@@ -188,7 +188,7 @@ export class GuestLab extends Agents {
     return join(rootOf(this.pid(node)), file);
   }
 
-  /** The path of a node's system bus on this computer. */
+  /** The path of a node's system bus on this host. */
   busSocket(node: number): string {
     return this.inside(node, '/run/dbus/system_bus_socket');
   }
@@ -197,7 +197,7 @@ export class GuestLab extends Agents {
     try {
       return this.inside(node, '/run/holdfast/holdfast.sock');
     } catch {
-      return this.path(node, 'off'); // nobody answers there
+      return this.path(node, 'off'); // it does not answer
     }
   }
 
@@ -232,13 +232,13 @@ export class GuestLab extends Agents {
 
   // --- guests
 
-  /** Defines the small virtual machine on all nodes, so that it can start on each and migrate between them. */
+  /** Defines the small VM on all nodes, so that it can start on each and migrate between them. */
   async addVm(name: string, devices: VmDevices = {}): Promise<void> {
     writeFileSync(this.shared(`${name}.xml`), domainXml(name, devices));
     for (const node of this.machines) await this.run(node, 'virsh', 'define', `/shared/${name}.xml`);
   }
 
-  /** Returns the text that a virtual machine has written to its serial port. */
+  /** Returns the text that a VM has written to its serial port. */
   serialOutput(node: number, name: string): string {
     return readFileSync(this.inside(node, serialFile(name)), 'utf8');
   }
@@ -251,7 +251,7 @@ export class GuestLab extends Agents {
     }
   }
 
-  /** Puts the small container on all nodes, as a machine of systemd-nspawn. */
+  /** Installs the small systemd-nspawn container on all nodes. */
   async addContainer(name: string): Promise<void> {
     const copy = ['cp', '--archive', '/srv/guests/container', `/var/lib/machines/${name}`];
     for (const node of this.machines) await this.run(node, ...copy);
@@ -260,7 +260,7 @@ export class GuestLab extends Agents {
   // --- the hub
 
   /**
-   * Starts a program of Node in the network of the nodes, on a computer that is none of them. It has to end when its
+   * Starts a program of Node in the network of the nodes, on a host that is none of them. It has to end when its
    * standard input does. Returns a function that ends it before the lab ends.
    */
   async client(program: string, ...args: readonly string[]): Promise<() => void> {
@@ -356,7 +356,7 @@ export class GuestLab extends Agents {
     // Node is not in the checkout.
     write(`${units}/holdfast.service`, service.replace('/usr/lib/holdfast/bin/node', '/usr/local/bin/node'));
     write(`${units}/holdfast.service.d/share.conf`, agentShare);
-    // Those that the agent has look at the storage and the networks of guests.
+    // Those with which the agent monitors VM storage and networks.
     const helpers = ['holdfast-probe', 'holdfast-beacon'];
     const helperUnits = helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`]);
     for (const name of [...helperUnits, 'holdfast-disk.socket', 'holdfast-disk.service']) {
@@ -373,7 +373,7 @@ export class GuestLab extends Agents {
   }
 }
 
-/** The file system that a process sees, as a path on this computer. */
+/** The file system that a process sees, as a path on this host. */
 function rootOf(pid: number | undefined): string {
   return join('/proc', String(pid), 'root');
 }
@@ -384,15 +384,15 @@ export function address(node: number): string {
 
 const bootIdFile = '/proc/sys/kernel/random/boot_id';
 /**
- * The sandbox of the agent has a /proc of its own. In a container, systemd 252 lets that show the boot id of this
- * computer. systemd 257 takes the node's boot id over, and can mount nothing else there.
+ * The sandbox of the agent has a /proc of its own. In a container, systemd 252 lets that show the boot id of this host.
+ * systemd 257 takes the node's boot id over, and can mount nothing else there.
  */
 const bootIdCopy = '/run/boot_id';
 
 /**
- * libvirt has systemd create a scope for each VM only if it finds a cgroup controller. The lab cannot delegate any without
- * changing the cgroups of this computer, so the nodes list one that neither libvirt nor systemd uses. The scopes and their
- * ordering are real; they limit nothing.
+ * libvirt has systemd create a scope for each VM only if it finds a cgroup controller. The lab cannot delegate any
+ * without changing the cgroups of this host, so the nodes list one that neither libvirt nor systemd uses. The scopes
+ * and their ordering are real; they limit nothing.
  */
 const controllersService = `[Unit]
 Before=libvirtd.service
@@ -411,7 +411,7 @@ Nice=-10
 ExecStartPost=-+sh -c 'echo -10 >/proc/$MAINPID/autogroup'
 `;
 
-/** The interface host0 is a bridge, so that virtual machines can be in the network of the nodes. */
+/** The interface host0 is a bridge, so that VMs can be in the network of the nodes. */
 function networkService(node: number): string {
   return `[Unit]
 Before=network.target network-online.target
@@ -427,22 +427,22 @@ ExecStart=cp ${bootIdFile} ${bootIdCopy}
 `;
 }
 
-/** The place where a virtual machine writes on its node. */
+/** The place where a VM writes on its node. */
 export function serialFile(name: string): string {
   return `/var/log/libvirt/qemu/${name}-serial.log`;
 }
 
-/** The virtual machine has only the devices that are named. Without a disk, nothing keeps it from running twice. */
+/** The VM has only the devices that are named. Without a disk, nothing keeps it from running twice. */
 export interface VmDevices {
   /** Its address, where it has a web server: see vm-init. */
   readonly ip?: string;
-  /** The bridge of its network card. Default: that of the nodes. */
+  /** The bridge of its NIC. Default: that of the nodes. */
   readonly bridge?: string;
   /** The file on the nodes to which it writes. */
   readonly disk?: string;
 }
 
-/** Without `no_timer_check`, the kernel panics if a busy computer delays the emulated timer. */
+/** Without `no_timer_check`, the kernel panics if a busy host delays the emulated timer. */
 function domainXml(name: string, { ip, bridge = 'host0', disk }: VmDevices): string {
   const parameters = [ip === undefined ? '' : ` address=${ip}`, disk === undefined ? '' : ' disk=vda'].join('');
   const drive = `

@@ -1,4 +1,4 @@
-/** `npm run guests`: a cluster of virtualization hosts, on which virtual machines, containers and services run. */
+/** `npm run guests`: a cluster of virtualization hosts, on which VMs, containers and services run. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { chosenNames, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
@@ -13,7 +13,7 @@ const names = scenarios.map(({ name }) => name);
 const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N] [--quick]
                          [--minutes N] [--seed N] [--steps N] [--debian VERSION] [--lang LOCALE]
 
-Starts a cluster of virtualization hosts on this computer, with systemd, D-Bus and libvirt in containers of their own,
+Starts a cluster of virtualization hosts on this host, with systemd, D-Bus and libvirt in containers of their own,
 and shows what runs on it. Needs root and Debian on x86-64. The first run builds the disks, which takes some minutes.
   --only NAME   runs only these scenarios: ${names.join(', ')}
   --stay        runs none, prints how to enter the nodes, and leaves them running until Ctrl-C

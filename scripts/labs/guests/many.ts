@@ -10,7 +10,7 @@ import type { GuestLab } from './lab.js';
 
 const count = 500;
 const node = 1;
-/** They take one or two minutes on an idle computer. */
+/** They take one or two minutes on an idle host. */
 const limitMs = 1_200_000;
 /** The last monitor operations after the starts are over by then. */
 const settleMs = 60_000;

@@ -11,7 +11,7 @@ export async function operations(lab: GuestLab, step: Step): Promise<void> {
   const others = (node: number) => lab.machines.filter((each) => each !== node);
   await Guests.use(lab, async (guests) => {
     for (const verb of ['relocate', 'migrate']) {
-      await step(`a unit, a container and a virtual machine move with '${verb}'`, async () => {
+      await step(`a unit, a container and a VM move with '${verb}'`, async () => {
         const { name } = guests.place(vm);
         for (const sid of sids) {
           const [target = 0] = others(guests.place(sid).node);
@@ -19,7 +19,7 @@ export async function operations(lab: GuestLab, step: Step): Promise<void> {
           await guests.untilRunning([sid], [target]);
         }
         const isSame = guests.place(vm).name === name;
-        if (isSame !== (verb === 'migrate')) throw new Error(`${vm} ${isSame ? 'went on running' : 'was restarted'}`);
+        if (isSame !== (verb === 'migrate')) throw new Error(`${vm} ${isSame ? 'kept running' : 'was restarted'}`);
       });
     }
     await step('a migration shows how far it is, and can be cancelled', async () => {

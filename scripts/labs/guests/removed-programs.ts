@@ -15,7 +15,7 @@ const parameters = [
   'binfile=/usr/lib/ocf/resource.d/holdfast/exclusive',
   'cmdline_options=hold /shared kept /run/kept.pid',
 ];
-/** A request that nobody can answer fails after two minutes. What runs has to go on after that, too. */
+/** An unanswered request fails after two minutes. Running resources must keep running after that, too. */
 const removedMs = 150_000;
 
 export async function removedPrograms(lab: GuestLab, step: Step): Promise<void> {
@@ -43,7 +43,7 @@ export async function removePrograms(guests: Guests, step: Step): Promise<void> 
       const services = (await lab.status(1))?.services.filter(({ sid }) => sid === ocf || sid === 'vm:beat') ?? [];
       return services.length === 2 && services.every(({ state, detail }) => state === 'started' && detail !== null);
     };
-    await until('the status to say that nobody can tell whether they run', isTold, patienceMs);
+    await until('the status to say that it is unknown whether they run', isTold, patienceMs);
     await onVictim('tar -xf /root/removed.tar -C /; systemctl daemon-reload; systemctl reload dbus');
     await guests.untilRunning(sids, [victim]);
     await until(`${ocf} to be seen again`, isThere, patienceMs);

@@ -7,7 +7,7 @@ import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Step } from '../steps.js';
 import { degradedNodes, falseAlarms } from './degraded-nodes.js';
-import { obstacles, trouble, troubles } from './faults.js';
+import { fault, faults, obstacles } from './faults.js';
 import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
@@ -38,9 +38,9 @@ export const scenarios: readonly Scenario[] = [
   { name: 'uefi', run: uefi },
   { name: 'operations', run: operations },
   { name: 'shutdown', run: shutdown },
-  ...Object.entries(troubles).map(([name, what]) => ({
+  ...Object.entries(faults).map(([name, what]) => ({
     name,
-    run: (lab: GuestLab, step: Step) => trouble(lab, step, what),
+    run: (lab: GuestLab, step: Step) => fault(lab, step, what),
   })),
   { name: 'obstacles', run: obstacles },
   { name: 'degraded-nodes', run: degradedNodes },
@@ -53,7 +53,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];
 
-/** A busy computer may need this long for what usually takes some seconds. */
+/** A busy host may need this long for what usually takes some seconds. */
 const patienceMs = 60_000;
 /** The others may take over only after the fence bound, which is 60 s by default. */
 const takeoverMs = 60_000 + patienceMs;
@@ -143,7 +143,7 @@ async function failover(lab: GuestLab, step: Step): Promise<void> {
 async function vm(lab: GuestLab, step: Step): Promise<void> {
   const stateOn = async (node: number) => (await lab.run(node, 'virsh', 'domstate', 'small', '--reason')).trim();
   await lab.addVm('small');
-  await step('a virtual machine of libvirt boots', async () => {
+  await step('a VM of libvirt boots', async () => {
     await lab.run(1, 'virsh', 'start', 'small');
     await until('its system to run', () => lab.serialOutput(1, 'small').includes('LAB up'), patienceMs);
   });

@@ -1,6 +1,6 @@
 /**
- * Gives the nodes of a laboratory what a virtual machine needs: shared storage at /nas, and a bridge of its own with an uplink to a
- * switch. Each node can lose either. All writes are recorded, so that one that comes too late is found.
+ * Gives the nodes of a lab what a VM needs: shared storage at /nas, and a bridge of its own with an uplink to a switch.
+ * Each node can lose either. All writes are recorded, so that one that comes too late is found.
  */
 
 import { spawn } from 'node:child_process';
@@ -40,7 +40,7 @@ export class GuestNeeds {
     this.#lab = lab;
   }
 
-  /** Connects all nodes, and sends somebody who asks the guest for its page again and again. */
+  /** Connects all nodes, and starts a client that keeps requesting the guest's page. */
   async begin(log: string): Promise<void> {
     await this.#lab.inHub('sh', '-ec', `${makeSwitch}; ip address replace ${hubAddress}/24 dev "$0"`, bridge);
     for (const node of this.#lab.machines) await this.connect(node);
@@ -88,7 +88,7 @@ export class GuestNeeds {
     }
   }
 
-  /** A machine that was reset has ended everything, and so must what waits for this storage. */
+  /** A reset kills everything on a node, including what waits for this storage. */
   hasEnded(node: number): boolean {
     if (existsSync(this.#lab.inside(node, '/run'))) return false;
     this.#storages.get(node)?.close();

@@ -1,4 +1,4 @@
-/** A virtual machine with UEFI keeps its variables when its node is lost, though libvirt stores them on that node. */
+/** A VM with UEFI keeps its variables when its node is lost, though libvirt stores them on that node. */
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -27,14 +27,14 @@ export async function uefi(lab: GuestLab, step: Step): Promise<void> {
       cpSync(directory, lab.inside(node, directory), { recursive: true, verbatimSymlinks: true });
     }
   }
-  await step('a machine with UEFI has variables on one node', async () => {
+  await step('a VM with UEFI has variables on one node', async () => {
     writeFileSync(lab.shared('uefi.xml'), domainXml);
     await lab.run(1, 'virsh', 'define', '/shared/uefi.xml');
     await lab.run(1, 'virsh', 'start', 'uefi');
     await lab.run(1, 'virsh', 'destroy', 'uefi');
     writeFileSync(lab.inside(1, file), withVariable(readFileSync(lab.inside(1, file)), mark));
   });
-  /** Resolves with the one of these nodes that runs the machine. */
+  /** Resolves with the one of these nodes that runs the VM. */
   const untilRunning = async (nodes: readonly number[]): Promise<number> => {
     let node = 0;
     const runs = async (): Promise<boolean> => {
@@ -42,7 +42,7 @@ export async function uefi(lab: GuestLab, step: Step): Promise<void> {
       return nodes.includes(node);
     };
     await until(`${sid} to run`, runs, patienceMs);
-    if (!hasMark(node)) throw new Error(`node${node} runs the machine without its variables`);
+    if (!hasMark(node)) throw new Error(`node${node} runs the VM without its variables`);
     return node;
   };
   const first = await step('it is added, and has them where it runs', async () => {
@@ -62,7 +62,7 @@ export async function uefi(lab: GuestLab, step: Step): Promise<void> {
   });
 }
 
-/** The machine needs no system: its firmware is enough, and does not answer the power button. */
+/** The VM needs no system: its firmware is enough, and does not answer the power button. */
 const domainXml = `<domain type='qemu'>
   <name>uefi</name>
   <uuid>${randomUUID()}</uuid>

@@ -6,7 +6,7 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { GuestLab } from './lab.js';
 
-/** One run of a guest on one node. A virtual machine keeps its name when it moves while it runs. */
+/** One run of a guest on one node. A VM keeps its name across a live migration. */
 interface Run {
   readonly name: string;
   readonly node: number;
@@ -15,7 +15,7 @@ interface Run {
 }
 
 const pollIntervalMs = 250;
-/** A busy computer delays the lines of an emulated machine by this time. */
+/** A busy host delays the lines of an emulated VM by this time. */
 const lateMs = 4_000;
 const line = /^beat ([0-9a-f-]{36})\r?$/gm;
 
@@ -37,7 +37,7 @@ export class GuestWatch {
     clearInterval(this.#timer);
   }
 
-  /** The runs that go on now. */
+  /** The current runs. */
   now(): Run[] {
     return this.runs.filter(({ toMs }) => performance.now() - toMs < lateMs);
   }
@@ -64,7 +64,7 @@ export class GuestWatch {
     }
   }
 
-  /** Returns what the file has got since the last look. libvirt begins a new one at each start. */
+  /** Returns what was appended to the file since the last poll. libvirt begins a new one at each start. */
   #news(node: number): string {
     const path = this.#lab.path(node, `disk${this.#file}`);
     if (!existsSync(path)) return '';

@@ -1,6 +1,6 @@
 /**
- * Puts load on this computer until it is killed. `load.js cpu` keeps one core busy. `load.js memory MEGABYTES`
- * allocates and frees up to so much again and again.
+ * Puts load on this host until it is killed. `load.js cpu` keeps one core busy. `load.js memory MEGABYTES` allocates
+ * and frees up to so much again and again.
  */
 const [kind, megabytes] = process.argv.slice(2);
 const blockBytes = 16 * 1024 * 1024;

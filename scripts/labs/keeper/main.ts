@@ -1,6 +1,6 @@
 /**
- * `npm run bench:keeper`: measures how late the watchdog keeper pets while this computer is under load, how much CPU
- * time it takes, and that it allocates no memory.
+ * `npm run bench:keeper`: measures how late the watchdog keeper pets while this host is under load, how much CPU time
+ * it takes, and that it allocates no memory.
  */
 
 import { type ChildProcess, fork, spawn, spawnSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-// `witness CPU PERIOD_MS` measures how late this computer wakes a thread that does nothing else. It begins at the first
+// `witness CPU PERIOD_MS` measures how late this host wakes a thread that does nothing else. It begins at the first
 // byte on its standard input and ends with the input, and then prints the longest delay in milliseconds. Such delays
 // come from a hypervisor, the firmware or the kernel, and the keeper cannot avoid them.
 #include <poll.h>

@@ -1,4 +1,4 @@
-/** Debian's fence agents, called by the agent of the installed unit, inside its sandbox. They switch a machine off and on. */
+/** Debian's fence agents, called by the agent of the installed unit, inside its sandbox. They power-cycle a node. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -35,7 +35,7 @@ export async function fenceDevices(lab: GuestLab): Promise<void> {
   for (const level of ['1', '2']) await lab.run(1, 'holdfast', 'fence', 'remove', `${name}/${level}`);
 }
 
-/** Switches the machine as its BMCs say. */
+/** Powers the node on and off as its BMCs say. */
 async function obey(
   lab: GuestLab,
   node: number,

@@ -1,4 +1,4 @@
-/** The installed units with a pulse disk, on storage that all nodes share and that hangs on command. */
+/** The installed units with a heartbeat disk, on storage that all nodes share and that hangs on command. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../command.js';
@@ -9,10 +9,10 @@ import type { Step } from '../steps.js';
 
 /** Longer than any lease lasts. */
 const outageMs = 75_000;
-/** systemd waits for 200 ms, and Node needs some tenths of a second to start. A busy computer may be slower. */
+/** systemd waits for 200 ms, and Node needs some tenths of a second to start. A busy host may be slower. */
 const restartMs = 5_000;
 
-/** @param isolated does a step, and then judges whether anything has run twice or was reset */
+/** @param isolated runs a step, and then checks whether anything has run twice or was reset */
 export async function pulseDisk(
   guests: Guests,
   isolated: (what: string, work: () => Promise<void>) => Promise<void>,
@@ -20,7 +20,7 @@ export async function pulseDisk(
 ): Promise<void> {
   const { lab } = guests;
   const [one = 1, two = 2] = lab.machines;
-  await isolated('all nodes get a pulse disk', () => addHeartbeatDisk(lab));
+  await isolated('all nodes get a heartbeat disk', () => addHeartbeatDisk(lab));
   await isolated('no node reaches any other: all resources run on, also beside agents that are restarted', async () => {
     const before = sids.map((sid) => guests.place(sid).name);
     for (const node of lab.machines) await lab.cut(node);
@@ -51,7 +51,7 @@ export async function pulseDisk(
     await lab.thaw();
     await untilHeartbeatDiskWorks(lab);
   });
-  await step('a node is cut off: it stops its resources, they start elsewhere, and nothing is reset', async () => {
+  await step('a node is isolated: it stops its resources, they start elsewhere, and nothing is reset', async () => {
     const { node } = guests.place('vm:beat');
     const rest = lab.machines.filter((each) => each !== node);
     await lab.cut(node);
@@ -61,7 +61,7 @@ export async function pulseDisk(
     // Its lease may come near its end, because it stops its resources only when it has waited for the network.
     if (guests.judge(true)) throw new Error('a watchdog has reset its node');
   });
-  await isolated('the nodes give up their pulse disk', async () => {
+  await isolated('the nodes give up their heartbeat disk', async () => {
     await removeHeartbeatDisk(lab);
     const hasEnded = async () => (await pidOf(lab, one, 'holdfast-disk')) === '0';
     await until('holdfast-disk to end', hasEnded, patienceMs);

@@ -10,7 +10,7 @@ import { step } from '../steps.js';
 import { fenceDevices } from './fence-devices.js';
 import { pulseDisk } from './heartbeat-disk.js';
 
-/** The machines have no real watchdog, and libvirt takes machines from other nodes without a password. */
+/** The nodes have no real watchdog, and libvirt accepts VMs from other nodes without a password. */
 const labConf = `migrateUri = "qemu+tcp://{node}/system"
 [watchdog]
 emulator = "/lab/watchdog.sock"
@@ -20,7 +20,7 @@ const ocf = 'ocf:db';
 export async function life(lab: GuestLab, first: string, second: string): Promise<void> {
   const [one = 1, ...others] = lab.machines;
   const names = lab.machines.map((node) => `node${node}=${address(node)}`);
-  await step('three machines boot', () => lab.up());
+  await step('three nodes boot', () => lab.up());
 
   await step('apt installs the package on each', async () => {
     for (const node of lab.machines) {
@@ -67,7 +67,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
       await lab.run(one, 'systemctl', 'restart', 'holdfast');
       await lab.untilWhole(patienceMs);
       const { warnings = [] } = (await lab.status(one)) ?? {};
-      if (!warnings.some(({ text }) => text.includes('"verbose"'))) throw new Error('the status does not tell of it');
+      if (!warnings.some(({ text }) => text.includes('"verbose"'))) throw new Error('the status does not show it');
       await lab.run(one, 'sh', '-c', `mv ${file}.good ${file}; systemctl restart holdfast`);
     });
     await isolated('an agent that hangs is started again before its lease ends', async () => {
@@ -85,7 +85,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
     });
     await removePrograms(guests, step);
     await isolated(
-      'a node is cut off: what it ran starts elsewhere',
+      'a node is isolated: what it ran starts elsewhere',
       async () => {
         const { node } = guests.place('vm:beat');
         await lab.cut(node);
@@ -104,7 +104,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
     });
     await lab.run(one, 'holdfast', 'remove', ocf);
   });
-  await step('fence agents switch a machine off and on, called from inside the sandbox', () => fenceDevices(lab));
+  await step('fence agents power-cycle a node, called from inside the sandbox', () => fenceDevices(lab));
   await shutdown(lab, step);
 
   const last = lab.machines.at(-1) ?? 3;
@@ -131,7 +131,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
     ).trim();
     if (left !== '') throw new Error(`this is left: ${left.replaceAll('\n', ', ')}`);
     await until(
-      'the others to go on',
+      'the others to keep running',
       async () => {
         const statuses = await Promise.all(rest.map((node) => lab.status(node)));
         return statuses.every((status) => status?.cluster.quorate === true && status.nodes.length === rest.length);

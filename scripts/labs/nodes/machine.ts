@@ -1,4 +1,4 @@
-/** Tests the package on a virtual machine with systemd and a watchdog that is hardware to it. */
+/** Tests the package on a VM with systemd and a watchdog that is hardware to it. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { prepareImages as prepareLoader } from '../qemu/images.js';
 import { print } from '../steps.js';
 
 const kernelWords = 'console=ttyS0 panic=-1 mitigations=off tsc=unstable systemd.journald.forward_to_console=1';
-/** Without KVM, and on a busy computer, the machine needs this long for everything. */
+/** Without KVM, and on a busy host, the VM needs this long for everything. */
 const limitMs = 3_600_000;
 const memoryMb = 1_536;
 
@@ -32,7 +32,7 @@ async function diskImage(say: Say, { systems: [{ debian, root: nodeRoot }] }: No
   });
 }
 
-/** Runs the script `trial` on the machine. Rejects unless its agent resets the machine at the end, by sysrq. */
+/** Runs the script `trial` on the VM. Rejects unless its agent resets the VM at the end, by sysrq. */
 export async function tryMachine(say: Say, images: NodeImages, first: string, second: string): Promise<void> {
   const { vmlinux, loader } = await prepareLoader(say, images.systems[0].debian);
   const disk = await diskImage(say, images);
@@ -42,7 +42,7 @@ export async function tryMachine(say: Say, images: NodeImages, first: string, se
     writeInitrd(initrd, loader, machineFiles(first, second));
     const args = [
       ...['-nodefaults', '-no-user-config', '-display', 'none', '-M', 'pc', '-m', String(memoryMb), '-no-reboot'],
-      // The clocks advance with the instructions, so the machine is never too slow for its own time limits.
+      // The clocks advance with the instructions, so the VM is never too slow for its own time limits.
       ...['-accel', 'tcg,thread=single', '-cpu', 'max', '-icount', 'shift=0,sleep=on'],
       ...['-kernel', vmlinux, '-initrd', initrd, '-append', kernelWords],
       ...['-drive', `file=${disk},if=none,id=root,format=raw,readonly=on`, '-device', 'virtio-blk-pci,drive=root'],
@@ -55,7 +55,7 @@ export async function tryMachine(say: Say, images: NodeImages, first: string, se
     if (/sysrq: Resetting/.test(end)) return;
     const log = `${directory}.log`;
     writeFileSync(log, said);
-    throw new Error(`the machine has ended after '${lines.at(-1) ?? 'nothing'}': see ${log}`);
+    throw new Error(`the VM has ended after '${lines.at(-1) ?? 'nothing'}': see ${log}`);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

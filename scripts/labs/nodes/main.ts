@@ -1,4 +1,4 @@
-/** `npm run nodes`: installs the package on three new machines with systemd, and on one with a watchdog. */
+/** `npm run nodes`: installs the package on three new nodes with systemd, and on one with a watchdog. */
 
 import { endOnSignals, messageOf, readOptions, root } from '../command.js';
 import { prepareImages } from '../guests/images.js';
@@ -11,10 +11,10 @@ import { tryMachine } from './machine.js';
 
 const usage = `usage: npm run nodes -- [--debian VERSION]
 
-Builds the Debian package, installs it on three machines with systemd, and makes a cluster of them. Then it shows
+Builds the Debian package, installs it on three nodes with systemd, and makes a cluster of them. Then it shows
 failover, upgrades, shutdowns, power cuts, and the removal of a node. At the end, the agent is killed and upgraded on a
-virtual machine whose watchdog is hardware to it. Needs root and Debian on x86-64.
-  --debian VERSION   the Debian of the machines, 12 or 13 (12)
+VM whose watchdog is hardware to it. Needs root and Debian on x86-64.
+  --debian VERSION   the Debian of the nodes, 12 or 13 (12)
 Exits with 0 only if everything held.`;
 
 const buildMs = 600_000;

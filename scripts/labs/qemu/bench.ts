@@ -14,12 +14,12 @@ export const boundMs = 36_000;
 const readyMs = 240_000;
 /** A reset that is later than this after its time will not come any more. */
 export const patienceMs = 45_000;
-/** The guest's init lets the agent reset the machine itself if this directory exists. */
+/** The guest's init lets the agent reset the guest itself if this directory exists. */
 const ownResetFlag = '/var/lib/lab/own-reset';
 
 /** The reset that ended a boot, with what came before it. */
 export type EndOfBoot = Pick<SeenCase, 'firedMs' | 'announced' | 'pets' | 'closes'> & {
-  /** The time at which the machine stood still. If the hardware reports that it fires, that comes a moment earlier. */
+  /** The time at which the guest stood still. If the hardware reports that it fires, that comes a moment earlier. */
   readonly resetMs: number;
 };
 
@@ -93,7 +93,7 @@ export class Bench {
     this.guest.reset();
   }
 
-  /** Allows the agent to reset the machine itself, or forbids it. That takes effect at a boot. */
+  /** Allows the agent to reset the guest itself, or forbids it. That takes effect at a boot. */
   async #allowOwnReset(allowed: boolean): Promise<void> {
     await this.answering();
     const isAllowed = (await this.guest.sh(`[ -e ${ownResetFlag} ] && echo yes || echo no`)) === 'yes';
@@ -147,7 +147,7 @@ export class Bench {
 
   // --- cases
 
-  /** Carries out a case and judges what followed. */
+  /** Runs a case and checks the result. */
   run(kase: Case) {
     return this.attempt(() => this.#run(kase));
   }
@@ -218,7 +218,7 @@ export class Bench {
 
 // --- the part `drivers`
 
-/** With --short: the driver that every computer can emulate, and the cases that differ most. */
+/** With --short: the driver that every host can emulate, and the cases that differ most. */
 const shortDriver = 'i6300esb';
 const shortCases = ['agent-killed', 'keeper-stalled', 'agent-restarted'];
 

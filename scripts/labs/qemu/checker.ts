@@ -21,7 +21,7 @@ export interface Call {
 
 /** A reset with the pets before it. */
 export interface SeenReset {
-  /** The time at which the watchdog fired: by its own report, or else when the machine stood still. */
+  /** The time at which the watchdog fired: by its own report, or else when the guest stood still. */
   readonly firedMs: number;
   /** Whether QEMU reported that the watchdog has fired. */
   readonly announced: boolean;
@@ -46,7 +46,7 @@ export interface Verdict {
 }
 
 /**
- * Judges a reset that a case had to lead to. `effectiveMs`: the longest time from a pet to the reset in the agent's
+ * Checks a reset that a case had to lead to. `effectiveMs`: the longest time from a pet to the reset in the agent's
  * budget.
  */
 export function checkReset(seen: SeenCase, predicted: Prediction, effectiveMs: number): Verdict {
@@ -85,7 +85,7 @@ export function checkReset(seen: SeenCase, predicted: Prediction, effectiveMs: n
   return { ...figures, ...withAccuracy(last, failures) };
 }
 
-/** Judges a reset that nothing but the watchdog can have caused. */
+/** Checks a reset that nothing but the watchdog can have caused. */
 export function checkFiring(seen: SeenReset, driver: Driver, timeoutS: number): Verdict {
   const failures = checkReport(seen.announced, driver.announced);
   const last = lastPet(seen);
@@ -117,7 +117,7 @@ function lastPet({ pets, firedMs }: SeenReset): Call | undefined {
 
 function withAccuracy({ errorMs }: Call, failures: readonly string[]): Pick<Verdict, 'failures' | 'again'> {
   if (errorMs <= accuracyMs) return { failures, again: false };
-  const reason = `not measured: this computer is too busy, and knows the last pet only to ${seconds(errorMs)}`;
+  const reason = `not measured: this host is too busy, and knows the last pet only to ${seconds(errorMs)}`;
   return { failures: [reason, ...failures], again: true };
 }
 
@@ -140,7 +140,7 @@ export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(3)} s`;
 }
 
-/** After so many attempts this computer is too busy to measure on. */
+/** After so many attempts this host is too busy to measure on. */
 const maxAttempts = 4;
 
 /**

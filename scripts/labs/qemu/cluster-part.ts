@@ -1,4 +1,4 @@
-/** The part `cluster`: three guests form a cluster, and the one that runs the resource is cut off, panics or hangs. */
+/** The part `cluster`: three guests form a cluster, and the one that runs the resource is isolated, panics or hangs. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ResetsReport } from '../../../src/resets/report.js';
@@ -33,7 +33,7 @@ interface Member {
 
 class Cluster {
   members: readonly Member[] = [];
-  /** Everything before this time was judged already. */
+  /** Everything before this time was checked already. */
   checkedMs = 0;
   readonly #hub: Hub;
   readonly #workshop: Workshop;
@@ -150,8 +150,8 @@ interface Span {
 }
 
 /**
- * Returns one sentence for each time that the resource ran on two nodes at once. The witness counts from its start on.
- * So as long as the count goes on it is the same run, however long the silence in between.
+ * Returns one sentence for each time that the resource ran on two nodes at once. The witness counts from its start. So
+ * as long as the count keeps rising it is the same run, however long the silence in between.
  */
 export function doubleRuns(heard: Readonly<Record<string, readonly Pick<Witnessed, 'atMs' | 'count'>[]>>): string[] {
   const spans: Span[] = [];
@@ -250,7 +250,7 @@ export async function runCluster(
 
 async function runRound(cluster: Cluster, victim: Member, { inject, resetBy }: Fault) {
   const { guest, driver } = victim;
-  // A round is judged from the end of the round before, so that every reset is judged.
+  // A round is checked from the end of the previous one, so that no reset is missed.
   const sinceMs = cluster.checkedMs;
   await cluster.bring(victim);
   const startMs = monotonicMs();
@@ -277,7 +277,7 @@ async function runRound(cluster: Cluster, victim: Member, { inject, resetBy }: F
   return { round, ...verdict, failures: isCut ? [...failures, ...(await checkWhy(victim))] : failures };
 }
 
-/** Judges whether a node that was cut off says why it was reset. */
+/** Checks whether a node that was isolated says why it was reset. */
 async function checkWhy({ guest }: Member): Promise<string[]> {
   const { resets }: ResetsReport = JSON.parse(await guest.sh('holdfast why --json 2>/dev/null'));
   const summary = resets[0]?.summary ?? 'nothing';
@@ -299,7 +299,7 @@ function checkCluster(cluster: Cluster, victim: Member, { faultToResetMs }: Roun
   return failures;
 }
 
-/** Judges whether the right thing reset the victim, and when. */
+/** Checks whether the right thing reset the victim, and when. */
 function checkVictim(
   { guest, driver, ownReset }: Member,
   { atMs, reportedMs }: Reset,
@@ -311,7 +311,7 @@ function checkVictim(
   if (resetBy === 'kernel') return { failures: checkReport(announced, false) };
   const seen = { firedMs: reportedMs ?? atMs, announced, pets: guest.find(0, isPet) };
   if (resetBy === 'watchdog') return checkFiring(seen, driver, times.timeoutS);
-  // To the keeper, a node that is cut off is like one whose JavaScript is blocked: nothing extends the lease.
+  // To the keeper, a node that is isolated is like one whose JavaScript is blocked: nothing extends the lease.
   const kase = cases.find(({ name }) => name === (ownReset ? 'own-reset' : 'javascript-blocked'));
   const predicted = kase === undefined ? null : predict(driver, kase, times);
   if (predicted === null) throw new Error('the end of a lease must predict a reset');

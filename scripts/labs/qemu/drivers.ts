@@ -4,7 +4,7 @@ import { type Budget, deriveBudget } from '../../../src/core/fencing/budget.js';
 
 export interface Driver {
   readonly name: string;
-  /** QEMU's type of machine, and further arguments. */
+  /** QEMU's machine type, and further arguments. */
   readonly machine: string;
   readonly devices: readonly string[];
   readonly modules: readonly string[];
@@ -123,14 +123,14 @@ export interface Range {
   readonly toMs: number;
 }
 
-/** An act takes effect within this time, even in an emulated processor on a busy computer. */
+/** An act takes effect within this time, even in an emulated processor on a busy host. */
 const actMs = 1_500;
 /** The age that the newest grant can have: a heartbeat every second, its way, and one that was just missed. */
 const grantAgeMs = 2_500;
 
 /**
- * Blocks the agent's JavaScript, so that nothing extends the lease. A node that is alone loses its lease in no other way,
- * because nobody could take over from it. The part `cluster` has nodes that lose their quorum.
+ * Blocks the agent's JavaScript, so that nothing extends the lease. A single node loses its lease in no other way,
+ * because no other could take over. The part `cluster` has nodes that lose their quorum.
  */
 const blockJavaScript = 'kill -USR2 $agent';
 
@@ -145,7 +145,7 @@ const untilLeaseEnds = ({ leaseMs, petIntervalMs }: Times) => {
 const atOnce = () => ({ fromMs: 0, toMs: actMs });
 const before = ({ petIntervalMs }: Times) => ({ fromMs: -petIntervalMs - actMs, toMs: actMs });
 
-/** In all cases but own-reset the agent cannot reset the machine itself, so the watchdog has to do it. */
+/** In all cases but own-reset the agent cannot reset the guest itself, so the watchdog has to do it. */
 export interface Case {
   readonly name: string;
   /** Shell commands in the guest, where $agent is the agent's pid. */
@@ -176,14 +176,14 @@ export const cases: readonly Case[] = [
   },
   // SIGSTOP also stops the keeper.
   { name: 'agent-stopped', act: 'kill -STOP $agent', lastPet: before },
-  // The keeper's thread goes on until the lease has run out, and then stops petting.
+  // The keeper's thread keeps running until the lease has run out, and then stops petting.
   { name: 'javascript-blocked', act: blockJavaScript, lastPet: untilLeaseEnds },
   {
     name: 'keeper-stalled',
     act: `stall-thread $agent hf-keeper >/run/lab/stall.log 2>&1 & ${untilTrue('grep -q stalled /run/lab/stall.log')}`,
     lastPet: before,
   },
-  // On a busy computer an emulated agent takes longer to restart than a watchdog allows.
+  // On a busy host an emulated agent takes longer to restart than a watchdog allows.
   { name: 'agent-restarted', act: 'kill -KILL $agent', lastPet: null, afterwards: 'pets-go-on', ownTime: true },
   // Another process has the device open too, so the death of the agent does not close it.
   {

@@ -1,4 +1,4 @@
-/** The files that the laboratory puts into a guest, and the archives that carry them there. */
+/** The files that the lab puts into a guest, and the archives that carry them there. */
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ export interface NodeSettings {
   /** The kappa in the agent's configuration; null to leave it out. By default that of the driver. */
   readonly kappa?: number | null;
   readonly allowUnvalidated?: boolean;
-  /** Whether the agent can reset the machine itself. */
+  /** Whether the agent can reset the guest itself. */
   readonly ownReset?: boolean;
 }
 

@@ -22,7 +22,7 @@ export type Seen =
   /** Any other event of QEMU. */
   | { readonly kind: 'event'; readonly atMs: number; readonly name: string; readonly data: object };
 
-/** The machine stands still and is about to be reset. */
+/** The guest stands still and is about to be reset. */
 export interface Reset {
   readonly kind: 'reset';
   readonly atMs: number;
@@ -219,7 +219,7 @@ export class Guest extends EventEmitter<{ readonly seen: [Seen]; readonly over: 
   }
 
   /**
-   * QEMU was told to stop the machine instead of resetting it. So the event has the time of the reset, and not a time a
+   * QEMU was told to stop the guest instead of resetting it. So the event has the time of the reset, and not a time a
    * second later, when QEMU has loaded the memory again.
    */
   #onReset(by: Reset['by'], atMs: number): void {

@@ -1,6 +1,6 @@
 /**
- * The parts of a guest: Debian's kernel, a root file system with Debian and this computer's Node, the loader that
- * mounts it, and the programs that test Holdfast. All of it is built once and kept in a cache outside of the checkout.
+ * The parts of a guest: Debian's kernel, a root file system with Debian and this host's Node, the loader that mounts
+ * it, and the programs that test Holdfast. All of it is built once and kept in a cache outside of the checkout.
  */
 
 import { readdirSync, rmSync } from 'node:fs';
@@ -40,8 +40,7 @@ export interface Images {
 }
 
 /**
- * Returns the parts, built now or taken from the cache. Rejects with an UnfitMachine if this computer can run no
- * guests.
+ * Returns the parts, built now or taken from the cache. Rejects with an UnfitMachine if this host can run no guests.
  */
 export function prepareImages(say: Say, debian?: Debian): Promise<Images> {
   return withCache(say, neededPackages, async () => {

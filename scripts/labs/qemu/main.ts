@@ -33,7 +33,7 @@ and root in /var/cache/holdfast-labs (or $HOLDFAST_LABS_CACHE); remove that dire
   --accel NAME  auto: KVM if it boots the guests' kernel, else TCG, which emulates the processor (auto)
   --json FILE   writes every figure to FILE
   --keep-logs   keeps the guests' logs even if every expectation held
-Exits with 0 only if every expectation held, and with 77 if this computer can run no guests, so that nothing was tested.
+Exits with 0 only if every expectation held, and with 77 if this host can run no guests, so that nothing was tested.
 
 Drivers: ${driverNames.join(', ')}
 Cases: ${caseNames.join(', ')}`;
@@ -140,7 +140,7 @@ async function measure(): Promise<void> {
 
 /** Reports everything that was measured, and ends this process. `error`: why the lab did not come to its end. */
 function end(error: unknown): never {
-  if (error instanceof UnfitMachine) fail(`this computer can run no guests: ${error.message}`, skipped);
+  if (error instanceof UnfitMachine) fail(`this host can run no guests: ${error.message}`, skipped);
   if (results.drivers.length > 0) print(`\n${driverTable(results.drivers)}\n\n${accuracyText(results.drivers)}`);
   if (results.validate.length > 0) print(`\n${validationTable(results.validate)}`);
   if (results.cluster.length > 0) print(`\n${clusterTable(results.cluster)}`);

@@ -1,4 +1,4 @@
-/** The lines through which the laboratory talks to a guest and to its QEMU, and the guest's clock. */
+/** The lines through which the lab talks to a guest and to its QEMU, and the guest's clock. */
 
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -128,7 +128,7 @@ interface QemuAnswer {
   readonly return?: unknown;
 }
 
-/** QEMU's own protocol, QMP: commands to the machine, and events with the time at which each happened. */
+/** QEMU's own protocol, QMP: commands to the guest, and events with the time at which each happened. */
 export class Qmp {
   #socket: Socket | null = null;
   readonly #pending = new Map<number, (answer: QemuAnswer) => void>();

@@ -1,6 +1,6 @@
 /**
- * The part `validate`: the commands that tell an operator about the watchdog. `watchdog validate` runs on every driver,
- * to its end and interrupted at every step, and `why` has to explain every way in which a machine ends.
+ * The part `validate`: the commands that inform an operator about the watchdog. `watchdog validate` runs on every
+ * driver, to its end and interrupted at every step, and `why` has to explain every way in which a node goes down.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -161,7 +161,7 @@ async function validate(bench: Bench): Promise<Outcome> {
   const startMs = await beginValidation(bench);
   const seen = await bench.awaitReset(startMs, validationMs);
   const record = await lastRecord(bench);
-  if (record === null) throw new Error('the machine was reset, but there is no record of the validation');
+  if (record === null) throw new Error('the guest was reset, but there is no record of the validation');
   return checkRecord(record, seen, bench.driver);
 }
 
@@ -170,7 +170,7 @@ export function checkRecord(record: Validation, seen: EndOfBoot, driver: Driver)
   const { verdict, kappa, sentence } = record;
   const fired = checkFiring(seen, driver, record.timeoutS ?? record.timeoutAskedS);
   if (verdict === 'unfinished') {
-    // The computer was too busy for the validation's own measurement. If it was for ours too, one sentence is enough.
+    // The host was too busy for the validation's own measurement. If it was for ours too, one sentence is enough.
     const others = fired.failures.slice(fired.again ? 1 : 0);
     return { told: sentence, again: true, failures: [`the verdict is '${verdict}': ${sentence}`, ...others] };
   }
@@ -178,7 +178,7 @@ export function checkRecord(record: Validation, seen: EndOfBoot, driver: Driver)
   if (verdict !== 'resets') failures.push(`the verdict is '${verdict}': ${sentence}`);
   if (kappa !== driver.kappa) failures.push(`it says kappa ${kappa}, but it is ${driver.kappa}`);
   const time = timeOf(record);
-  // The record counts until the machine stands still.
+  // The record counts until the guest stands still.
   const outsideMs = seen.resetMs - seen.firedMs + (fired.measuredMs ?? Number.NaN);
   const figures = time === null ? sentence : `${seconds(time.measuredMs)} ± ${seconds(time.uncertaintyMs)}`;
   const told = `${verdict}, kappa ${kappa}, ${figures} (seen ${seconds(outsideMs)})`;
@@ -340,7 +340,7 @@ const points: readonly Point[] = [
     verdict: 'unfinished',
   },
   {
-    // A watchdog that expires only once has reset the machine by then.
+    // A watchdog that expires only once has reset the guest by then.
     name: 'after the first expiry',
     reached: ({ guest }) => guest.sh(`${untilStep('last-pet')}; sleep ${1.3 * timeoutS}`),
     verdict: 'unfinished',
@@ -356,7 +356,7 @@ interface Interruption {
 
 const waysToInterrupt: readonly Interruption[] = [
   { name: 'power loss', act: (bench) => bench.cutPower(), machine: 'is off' },
-  // The kernel closes the device, which is a pet, and the watchdog goes on counting.
+  // The kernel closes the device, which is a pet, and the watchdog keeps counting.
   { name: 'SIGKILL', act: ({ guest }, pid) => guest.sh(`kill -KILL ${pid}`), machine: 'is reset' },
   { name: 'SIGTERM', act: ({ guest }, pid) => guest.sh(`kill -TERM ${pid}`), machine: 'keeps running' },
   { name: 'SIGINT', act: ({ guest }, pid) => guest.sh(`kill -INT ${pid}`), machine: 'keeps running' },
@@ -383,10 +383,10 @@ async function interrupt(bench: Bench, point: Point, { act, machine }: Interrupt
   const verdict = own?.verdict ?? 'none';
   if (verdict !== point.verdict) failures.push(`the verdict is '${verdict}', not '${point.verdict}'`);
   const isTooLate = point.verdict === 'none' && verdict === 'unfinished';
-  return { told: `the machine ${machine}; ${own?.sentence ?? 'no verdict'}`, again: isTooLate, failures };
+  return { told: `the guest ${machine}; ${own?.sentence ?? 'no verdict'}`, again: isTooLate, failures };
 }
 
-/** Returns what did not become of the machine as expected. Afterwards the machine boots. */
+/** Returns how the node's fate differs from the expected one. Afterwards the node boots. */
 async function checkMachine(bench: Bench, machine: Interruption['machine'], sinceMs: number): Promise<string[]> {
   if (machine === 'is off') return [];
   const resetMs = bench.driver.resetMs(timeoutS);

@@ -16,13 +16,13 @@ import type { Images } from './images.js';
 
 // --- the accelerator
 
-/** With KVM the kernel boots in less than a second. A busy computer gets some more. */
+/** With KVM the kernel boots in less than a second. A busy host gets some more. */
 const trialMs = 8_000;
 
 export type Accelerator = 'kvm' | 'tcg';
 
 /**
- * Chooses KVM or TCG (emulation), and says why. On some computers /dev/kvm exists but never boots a kernel, so KVM is
+ * Chooses KVM or TCG (emulation), and says why. On some hosts /dev/kvm exists but never boots a kernel, so KVM is
  * only chosen if it has just booted one.
  */
 export async function chooseAccelerator(
@@ -106,7 +106,7 @@ function qemuArguments(machine: Machine, sockets: Sockets): string[] {
   ];
 }
 
-/** The agent knows a machine by this id. It has to be the same in every boot, and another one for each guest. */
+/** The agent knows a guest by this id. It has to be the same in every boot, and another one for each guest. */
 function hardwareId(disk: string): string {
   const digest = createHash('sha256').update(disk).digest('hex');
   return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
@@ -135,7 +135,7 @@ const lengthBytes = 4;
 
 /**
  * Connects guests as a network hub does. QEMU's `-netdev stream` sends each Ethernet frame after its length in four
- * bytes. It needs no privilege, and a guest can be cut off without noticing that its link is down.
+ * bytes. It needs no privilege, and a guest can be isolated without noticing that its link is down.
  */
 export class Hub {
   readonly #path: string;

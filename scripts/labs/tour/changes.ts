@@ -109,7 +109,7 @@ async function disarm(tour: Tour, mode: 'freeze' | 'ignore'): Promise<void> {
 
 async function arm(tour: Tour): Promise<void> {
   await tour.holdfast(3, 'arm');
-  await tour.expectSettled('the manager looks after everything again');
+  await tour.expectSettled('everything is managed again');
   await tour.expect('the watchdog of every node that runs something is active', async () => {
     const states = await watchdogStates(tour);
     return machines.every((node) => tour.on(node).length === 0 || states[node - 1] === 'active');

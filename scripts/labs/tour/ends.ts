@@ -189,7 +189,7 @@ const recoveryMs = 15_000;
 export const deathOfMember = (tour: Tour) => death(tour, 2, 'batch');
 export const deathOfLeader = (tour: Tour) => death(tour, 1, 'web');
 
-/** A node is cut off with resources that depend on each other. Checks what is recovered, and in which order. */
+/** A node is isolated with resources that depend on each other. Checks what is recovered, and in which order. */
 async function death(tour: Tour, victim: number, rival: Resource): Promise<void> {
   const stack = ['db', 'app', 'report', rival] as const;
   await gather(tour, victim, stack);

@@ -1,6 +1,6 @@
 /**
- * `npm run tour`: leads a laboratory cluster through everything that an operator does with one, and checks after each
- * step what really runs where.
+ * `npm run tour`: leads a lab cluster through everything that an operator does with one, and checks after each step
+ * what really runs where.
  */
 
 import { fileURLToPath } from 'node:url';
@@ -48,7 +48,7 @@ const names = steps.map(({ name }) => name);
 
 const usage = `usage: npm run tour -- [--json] [--bound MS] [--only STEP[,STEP...]] [--keep-logs]
 
-Leads a cluster of three machines in namespaces through rules, moves, maintenance, disarming, shutdowns under every
+Leads a cluster of three nodes in namespaces through rules, moves, maintenance, disarming, shutdowns under every
 policy, a rolling reboot, the death of a node, the shutdown of the whole cluster, and a night in which much goes wrong.
 After each step it checks what really runs where, without asking an agent. Needs root and takes about 5 minutes.
   --json        prints one JSON object at the end, and everything else on standard error

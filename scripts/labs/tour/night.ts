@@ -1,11 +1,11 @@
-/** The last step: a night in which much goes wrong, and what the nodes tell about it in the morning. */
+/** The last step: a night in which much goes wrong, and what the nodes report in the morning. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Reads } from '../../../src/api/answers.js';
 import { machines } from '../cluster/lab.js';
 import { soonMs, type Tour } from './tour.js';
 
-/** A full disk is a matter for people only after a while. */
+/** A full disk is reported only after a while. */
 const diskMs = 25_000;
 /** All nodes know the same after the next reports of all. */
 const sharedMs = 60_000;
@@ -27,7 +27,7 @@ export async function night(tour: Tour): Promise<void> {
   await tour.expectSettled('node3 is back', {}, 2 * soonMs);
 
   await tour.run('disk', 2, 'full');
-  // Nobody knows of it before something has to be written.
+  // It goes unnoticed until something has to be written.
   await tour.holdfast(3, 'set', 'ocf:web', '--comment', 'a quiet night');
   await sleep(diskMs);
   await tour.run('disk', 2, 'free');
@@ -51,7 +51,7 @@ export async function night(tour: Tour): Promise<void> {
     return incidents.filter(({ beganMs }) => beganMs >= began);
   };
   await tour.expect(
-    'all nodes tell the same',
+    'all nodes report the same',
     async () => {
       const [first, ...others] = await Promise.all(machines.map(told));
       return first !== undefined && others.every((other) => JSON.stringify(other) === JSON.stringify(first));
@@ -72,5 +72,5 @@ export async function night(tour: Tour): Promise<void> {
   ];
   const places = expected.map((pattern) => inShort.findIndex((line) => pattern.test(line)));
   const isInOrder = places.every((place, i) => place >= 0 && place > (places[i - 1] ?? -1));
-  tour.check(isInOrder, 'one list tells it all, in order', inShort.join('; '));
+  tour.check(isInOrder, 'one list has it all, in order', inShort.join('; '));
 }

@@ -17,7 +17,7 @@ type Places = Readonly<Record<Resource, string | null>>;
 
 /** While the leader changes the cluster refuses changes. A command is tried again for this long. */
 const retryMs = 15_000;
-/** A healthy cluster needs a second or two for a change. A busy computer may take ten times that. */
+/** A healthy cluster needs a second or two for a change. A busy host may take ten times that. */
 export const soonMs = 20_000;
 
 export const sidOf = (name: Resource) => `ocf:${name}`;
@@ -151,7 +151,7 @@ export class Tour {
 
   watchdog(node: number): WatchdogRecord {
     const watchdog = this.#watchdogs[node - 1];
-    if (watchdog === undefined) throw new Error(`there is no machine ${node}`);
+    if (watchdog === undefined) throw new Error(`there is no node ${node}`);
     return watchdog;
   }
 

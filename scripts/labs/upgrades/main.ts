@@ -38,7 +38,9 @@ const { only, from, jobs } = readOptions(
   }),
 );
 
-/** Short times that still hold on a busy computer: a lease of 10 s, and 9 s for a restarted agent to take over the watchdog. */
+/**
+ * Short times that still hold on a busy host: a lease of 10 s, and 9 s for a restarted agent to take over the watchdog.
+ */
 const times = { TOKEN: '2000', BOUND: '24000' };
 
 interface Job {

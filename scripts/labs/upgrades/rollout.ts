@@ -42,7 +42,7 @@ export class Rollout {
   #disturbances = 0;
 
   /**
-   * @param builds the directories of the two builds; the laboratory is up with the old one
+   * @param builds the directories of the two builds; the lab is up with the old one
    * @param nowMs reads CLOCK_BOOTTIME, the clock of all records
    */
   constructor(

@@ -1,4 +1,4 @@
-/** Judges an upgrade by what the laboratory has recorded. Instants are milliseconds of CLOCK_BOOTTIME. */
+/** Checks an upgrade by what the lab has recorded. Instants are milliseconds of CLOCK_BOOTTIME. */
 
 import type { Instance } from '../cluster/records.js';
 
@@ -39,7 +39,7 @@ export interface Evidence {
   readonly disturbances: number;
 }
 
-/** Corosync needs 4.4 s to drop a node, and an agent up to 6 s to restart on a busy computer. A view follows within 3 s. */
+/** Corosync needs 4.4 s to drop a node, and an agent up to 6 s to restart on a busy host. A view follows within 3 s. */
 export const gapLimitMs = 12_000;
 /** A restart is one view without the agent and one with it. Either may need a second attempt. */
 const viewsPerDisturbance = 4;

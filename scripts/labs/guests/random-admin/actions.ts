@@ -13,7 +13,7 @@ export interface Step {
   readonly vm: Vm;
   /** A node that did not own the VM before this step. */
   readonly other: number;
-  /** A fault strikes in the same step, so nobody knows who owns the VM. */
+  /** A fault strikes in the same step, so the owner of the VM is unknown. */
   readonly isDisturbed: boolean;
 }
 

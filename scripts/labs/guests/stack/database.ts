@@ -31,7 +31,7 @@ export function hasOneVersion(lab: GuestLab): boolean {
 /** Formats the shared disk and creates the database on it. PostgreSQL cannot start without the service address. */
 export async function createDatabase(lab: GuestLab): Promise<void> {
   if (!existsSync(lab.inside(1, sharedDisk))) {
-    throw new UnfitMachine('the nodes have no shared disk, because this computer has no loop devices');
+    throw new UnfitMachine('the nodes have no shared disk, because this host has no loop devices');
   }
   for (const node of lab.machines) await lab.run(node, 'mkdir', '-p', mountPoint);
   const programs = programsOf(lab, 1);

@@ -1,6 +1,6 @@
 /**
  * What happened to the stack, found out without asking Holdfast: from each node's mount table and addresses, and from
- * PostgreSQL's log. All instants are wall-clock time, which the nodes share with this computer.
+ * PostgreSQL's log. All instants are wall-clock time, which the nodes share with this host.
  */
 
 import { existsSync, readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// `observer PORT TRACE` answers the lab's questions about the time of this machine, and sends it every line of the
+// `observer PORT TRACE` answers the lab's questions about the time of this guest, and sends it every line of the
 // kernel's trace. Each has its own thread, so that neither has to wait for the other.
 #include <fcntl.h>
 #include <sched.h>

@@ -1,5 +1,5 @@
-// `stall-thread PID NAME` stops the thread of that name while this program runs. The other threads of the process go
-// on.
+// `stall-thread PID NAME` stops the thread of that name while this program runs. The other threads of the process keep
+// running.
 #include <dirent.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
