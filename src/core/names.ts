@@ -1,12 +1,12 @@
 /**
- * The syntax of names, and how names are compared and listed. The log, the messages, the status socket and the readers
- * of files all check names here.
+ * The syntax of names, and how names are compared and listed. The log, the messages, the status socket and the file
+ * readers all validate names here.
  */
 
 /** A resource: its type, a colon, and its own name. */
 export const sidPattern = /^[a-z][a-z0-9]*:[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 
-/** Says what `sidPattern` wants. Follows the name of a field, or the wrong name. */
+/** Describes `sidPattern`. It follows the name of a field, or the invalid name. */
 export const sidRule =
   'must be written TYPE:NAME, such as ocf:web, with up to 64 letters, digits, "_", "." and "-" in the name';
 
@@ -22,8 +22,8 @@ export function typeOf(sid: string): string {
 export const parameterNamePattern = /^[A-Za-z_][A-Za-z0-9_-]{0,63}$/;
 
 /**
- * A node, as corosync.conf names it: any text without blanks. A node without a name there is called by its address, such as
- * `fd77::2`. A node that is no longer there is called `node id 3`.
+ * A node, as corosync.conf names it: any text without whitespace. A node without a name there is called by its address,
+ * such as `fd77::2`. A node that is no longer listed is called `node id 3`.
  */
 export const nodeNamePattern = /^(?:node id \d{1,10}|[^\p{C}\p{Z}/{}]{1,256})$/u;
 
@@ -33,12 +33,12 @@ export const nodeNamePattern = /^(?:node id \d{1,10}|[^\p{C}\p{Z}/{}]{1,256})$/u
  */
 export const loggedNodeNamePattern = /^[A-Za-z0-9](?:[A-Za-z0-9_.-]{0,254}[A-Za-z0-9])?$/;
 
-/** Returns the name of a node for the log. If it has other characters, they are escaped: `x_fd77_3A_3A2_x` is `fd77::2`. */
+/** Returns a node's name for the log, with other characters escaped: `x_fd77_3A_3A2_x` is `fd77::2`. */
 export function loggedNodeName(name: string): string {
   return loggedNodeNamePattern.test(name) ? name : escaped(name);
 }
 
-/** The opposite of `loggedNodeName`. */
+/** The inverse of `loggedNodeName`. */
 export function nodeNameInLog(logged: string): string {
   const [, text] = /^x_(.+)_x$/.exec(logged) ?? [];
   if (text === undefined) return logged;
@@ -58,12 +58,12 @@ function escaped(name: string): string {
 
 const identifierPattern = /^[A-Za-z][A-Za-z0-9_.-]{0,63}$/;
 
-/** Says what `isIdentifier` wants. */
+/** Describes what `isIdentifier` accepts. */
 export const identifierRule = 'must consist of up to 64 letters, digits, "_", "." and "-", and begin with a letter';
 
 /**
  * Checks the name of a group or a rule. Groups and rules are keys of plain objects, so names that every object
- * inherits, such as `constructor`, are not allowed: a lookup would find them although nobody has defined them.
+ * inherits, such as `constructor`, are not allowed: a lookup would find them although they were never defined.
  */
 export function isIdentifier(name: string): boolean {
   return identifierPattern.test(name) && !(name in {});
@@ -71,7 +71,7 @@ export function isIdentifier(name: string): boolean {
 
 /** Longer names are not compared. */
 const maxComparedLength = 128;
-/** More edits than this are no typing mistake. The limit also keeps the search among thousands of names short. */
+/** More edits than this are not a typo. The limit also keeps the search among thousands of names short. */
 const maxEdits = 4;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * A problem for an operator: a warning, a finding or the message of an error. Code never takes a sentence apart, so any of them
- * can be reworded. What code needs to know about a problem is a field of its own.
+ * A problem for an operator: a warning, a finding or an error message. Code never parses a sentence, so any of them can
+ * be reworded. What code needs to know about a problem is a field of its own.
  */
 
 export interface Problem {

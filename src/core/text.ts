@@ -1,4 +1,4 @@
-/** The forms of lists, numbers and durations in all messages. */
+/** Formats lists, numbers and durations for all messages. */
 
 import { maxListed } from './names.js';
 

@@ -56,7 +56,7 @@ t.test('a long name with more than four mistakes is not recognized', async (t) =
   t.equal(nearestName(`#####${long.slice(5)}`, [long]), undefined, 'comparing it in full would take too long');
 });
 
-t.test('the log can name every node, and in a way that every agent reads', async (t) => {
+t.test('the log can name every node, in a form that every agent can read', async (t) => {
   const names = ['node1', 'a.b-c_d', 'fd77::2', 'fe80::1%eth0', 'db2_', '_', 'Köln', "it's", 'x_fd77_x', 'x__x'];
   for (const name of names) {
     t.match(name, nodeNamePattern);

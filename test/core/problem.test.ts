@@ -11,7 +11,7 @@ t.test('cause and remedy stay apart, whatever colons they contain', async (t) =>
   t.equal(found.remedy, "run 'holdfast check vm:db': it says why");
 });
 
-t.test('what follows a colon is not taken for a remedy', async (t) => {
+t.test('what follows a colon is not mistaken for a remedy', async (t) => {
   const found = prefixed('node1: ', problem('cannot read /srv: EIO'));
   t.strictSame([found, withoutRemedy(found)], [{ text: 'node1: cannot read /srv: EIO' }, found.text]);
 });

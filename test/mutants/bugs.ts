@@ -4,7 +4,7 @@ export interface Bug extends Change {
   readonly flaw: string;
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
-  /** It shows so rarely that every seed of the hunt has to have this feature, or a storm of faults in a plain cluster. */
+  /** It shows so rarely that every seed of the hunt needs this feature, or a storm of faults in a plain cluster. */
   readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large';
 }
 
@@ -52,7 +52,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     needs: 'busy',
   },
   'overfills-nodes': {
-    flaw: 'Memory is no limit.',
+    flaw: 'Memory is not treated as a limit.',
     file: 'src/core/placement/situation.ts',
     code: 'neededBytes > freeBytes ? { neededBytes, freeBytes } : null',
     replacement: 'null',
@@ -181,7 +181,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
 `,
   },
   'arrivals-forgotten': {
-    flaw: 'The target of a move reports that it runs nothing while the service is on its way there.',
+    flaw: 'The target of a move reports that it runs nothing while the resource is on its way there.',
     file: 'src/core/lrm/report.ts',
     code: '(incoming.length > 0 && !areMovesOver) || present.size > 0',
     replacement: 'present.size > 0',
@@ -210,31 +210,31 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'record: { ...record, enteredEpoch: 0, commitIndex: record.snapshot.index },',
   },
   'error-never-left': {
-    flaw: 'A service stays in error until somebody disables it.',
+    flaw: 'A resource stays in error until an operator disables it.',
     file: 'src/core/manager/services/failures.ts',
     code: 'if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;',
     replacement: 'if (service.bootId !== null) return null;',
   },
   'grants-not-noted': {
-    flaw: 'Only the first grant to a node is written down, so the silence reported later is too long.',
+    flaw: 'Only the first grant to a node is recorded, so the silence reported later is too long.',
     file: 'src/core/fencing/lease.ts',
     code: 'grants.lastGrantMs.set(nodeId, nowMs);',
     replacement: 'if (!grants.lastGrantMs.has(nodeId)) grants.lastGrantMs.set(nodeId, nowMs);',
   },
   'kappa-ignored': {
-    flaw: 'The budget takes a watchdog that resets after twice its timeout for one that resets after its timeout.',
+    flaw: 'The budget mistakes a watchdog that resets after twice its timeout for one that resets after its timeout.',
     file: 'src/core/node/times.ts',
     code: 'kappa: watchdog?.kappa ?? 1,',
     replacement: 'kappa: 1,',
   },
   'killed-is-silent': {
-    flaw: 'A service that was killed counts as stopped at once, although it may still write.',
+    flaw: 'A resource that was killed counts as stopped at once, although it may still write.',
     file: 'src/core/lrm/outcome.ts',
     code: "return isIdle ? { ...reported, outcome: 'stopped' }",
     replacement: "return isIdle || reported.outcome === 'killed' ? { ...reported, outcome: 'stopped' }",
   },
   'left-service-kept': {
-    flaw: 'A node still counts a service as its own after it has left.',
+    flaw: 'A node still counts a resource as its own after it has left.',
     file: 'src/core/lrm/lrm.ts',
     code: '...(belongs ? [service] : [])',
     replacement: 'service',
@@ -253,7 +253,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     needs: 'two-nodes',
   },
   'new-boot-id-is-proof': {
-    flaw: 'Another machine with the same node id proves by its boot id that the old machine is off.',
+    flaw: 'Another host with the same node id proves by its boot id that the old host is off.',
     file: 'src/core/state/cluster-state.ts',
     code: 'return bootId === otherBootId || machineOf(bootId) === machineOf(otherBootId);',
     replacement: 'return true;',
@@ -265,25 +265,25 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'if (false &&',
   },
   'no-second-look': {
-    flaw: 'The target of a move does not look for the service again when the source is proved dead.',
+    flaw: 'The target of a move does not probe the resource again when the source is proved dead.',
     file: 'src/core/state/apply/nodes.ts',
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
   },
   'outcome-unnoticed': {
-    flaw: 'A node goes by what it has derived before the last operation ended.',
+    flaw: 'A node uses what it derived before the last operation finished.',
     file: 'src/core/lrm/outcome.ts',
     code: '  else noteChange(lrm, wasHere || isHere(lrm, local));',
     replacement: '',
   },
   'order-overlooked': {
-    flaw: 'The manager takes no closer look at a service whose move was requested.',
+    flaw: 'The manager takes the fast path for a resource whose move was requested.',
     file: 'src/core/manager/services/services.ts',
     code: 'const isBusy = order !== null || ',
     replacement: 'const isBusy = ',
   },
   'release-ends-lease': {
-    flaw: 'A watchdog that could not be stopped is petted only until the present lease ends.',
+    flaw: 'A watchdog that could not be stopped is petted only until the current lease expires.',
     file: 'src/sim/world/watchdog.ts',
     code: `
       device.park();
@@ -333,7 +333,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   if (echo !== undefined) noteEcho(`,
   },
   'start-without-lease': {
-    flaw: 'A node starts services without a lease that its watchdog is armed on.',
+    flaw: 'A node starts resources without a lease that its watchdog is armed on.',
     file: 'src/core/node/standing.ts',
     code: `
     cluster.watchdog.state === 'armed' &&
@@ -344,13 +344,13 @@ export const bugs: Readonly<Record<string, Bug>> = {
 `,
   },
   'stray-adopted-early': {
-    flaw: 'A service that is found running is assigned to its node before the watchdog there is armed.',
+    flaw: 'A resource that is found running is assigned to its node before the watchdog there is armed.',
     file: 'src/core/manager/services/services.ts',
     code: 'if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);',
     replacement: '',
   },
   'started-by-hand-overlooked': {
-    flaw: 'Nobody looks again for a stopped service before it is started.',
+    flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
     code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
     replacement: 'true',
@@ -367,21 +367,21 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'const classes = [...wanted, unwanted];',
   },
   'shot-at-the-living': {
-    flaw: 'A node is switched off although its pulses arrive, because it has stepped aside.',
+    flaw: 'A node is powered off although its pulses arrive, because it has left the ring.',
     file: 'src/core/manager/fence-devices.ts',
     code: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= fenceSilenceMs,',
     replacement: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= 0,',
     needs: 'fence-devices',
   },
   'shot-hits-next-boot': {
-    flaw: 'The leader switches a node off without looking again, when it has perhaps come back.',
+    flaw: 'The leader powers a node off without checking again whether it has come back.',
     file: 'src/core/node/fence-devices/fencing.ts',
-    code: `const { presence, limitMs } = look(turn, record, job);`,
+    code: `const { presence, limitMs } = assess(turn, record, job);`,
     replacement: `const { presence, limitMs } = { presence: String('silent'), limitMs: 15_000 };`,
     needs: 'fence-devices',
   },
   'shot-without-quorum': {
-    flaw: 'Nodes that have lost their quorum switch off the machines that a former leader has begun to switch.',
+    flaw: 'Nodes that have lost quorum carry out the power-offs that a former leader has begun.',
     file: 'src/core/node/fence-devices/power-on.ts',
     code: "send(turn, 'on', devices, switchLimitMs);",
     replacement: "send(turn, run.duty === 'stalled' ? 'off' : 'on', devices, switchLimitMs);",
@@ -401,48 +401,48 @@ export const bugs: Readonly<Record<string, Bug>> = {
 `,
   },
   'unbegun-is-stopped': {
-    flaw: 'An operation that could not begin counts as proof that the service is stopped.',
+    flaw: 'An operation that could not begin counts as proof that the resource is stopped.',
     file: 'src/core/lrm/outcome.ts',
     code: "operation === 'stop' && reported.outcome === 'unable' && condition === 'stopped'",
     replacement: "reported.outcome === 'unclear' || reported.outcome === 'unable' || condition === 'stopped'",
   },
   'unprotected-forgotten': {
-    flaw: 'A node that was disarmed over running services may be declared fenced by waiting.',
+    flaw: 'A node that was disarmed over running resources may be declared fenced by waiting.',
     file: 'src/core/state/apply/policies.ts',
     code: 'state.nodes[node.nodeId] = { ...node, unprotected: true };',
     replacement: 'state.nodes[node.nodeId] = { ...node, unprotected: false };',
     needs: 'storms',
   },
   'unvalidated-device-counts': {
-    flaw: 'The word of a fence device counts although nobody has seen it work.',
+    flaw: 'The report of a fence device counts although it was never validated.',
     file: 'src/core/state/fence-devices.ts',
     code: 'devices.every((each) => each.machine !== null && each.machine === machine),',
     replacement: 'devices.every((each) => each.machine === null || each.machine === machine),',
     needs: 'fence-devices',
   },
   'useless-everywhere': {
-    flaw: 'A node reports lost storage only while it has a machine that waits for it, so others seem to be better.',
+    flaw: 'A node reports lost storage only while it has a VM that waits for it, so others seem to be better.',
     file: 'src/agent/health/watch.ts',
     code: 'const isSilent = silentMs >= silentAfterMs;',
     replacement: 'const isSilent = silentMs >= silentAfterMs && this.#paused.size > 0;',
     needs: 'supplies',
   },
   'useless-all-at-once': {
-    flaw: 'All machines leave a useless node at once.',
+    flaw: 'All VMs leave a degraded node at once.',
     file: 'src/core/manager/health/evacuation.ts',
     code: ' || (moving > 0 && moving + group.length > maxWorkers)',
     replacement: '',
     needs: 'supplies',
   },
   'useless-again': {
-    flaw: 'A machine moves again and again if the trouble follows it.',
+    flaw: 'A VM moves again and again if the fault follows it.',
     file: 'src/core/manager/health/evacuation.ts',
     code: 'if (hasJustLeft(service))',
     replacement: 'if (false)',
     needs: 'supplies',
   },
   'useless-by-old-news': {
-    flaw: 'When storage comes back for all nodes, the last one to report it seems to be useless.',
+    flaw: 'When storage comes back for all nodes, the last one to report it appears degraded.',
     file: 'src/core/manager/health/evacuation.ts',
     code: 'const contrastMs = 25_000;',
     replacement: 'const contrastMs = 0;',
@@ -454,7 +454,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     needs: 'supplies',
   },
   'useless-last-writes': {
-    flaw: 'A machine that was killed starts elsewhere while its last writes may still reach the disk.',
+    flaw: 'A VM that was killed starts elsewhere while its last writes may still reach the disk.',
     file: 'src/core/lrm/outcome.ts',
     code: "if (outcome.outcome === 'killed') awaitLastWrites(local, outcome.waitMs, nowMs, effects);",
     replacement:
@@ -462,7 +462,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     needs: 'supplies',
   },
   'useless-ends-quorum': {
-    flaw: 'A node that cannot kill a machine is reset although the others have no quorum without it.',
+    flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
     file: 'src/core/manager/unstoppable.ts',
     code: 'if (!isQuorateWithout({ members, electorate }, nodeId)) continue;',
     replacement: '',
@@ -474,14 +474,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     needs: 'supplies',
   },
   'useless-after-boot': {
-    flaw: 'A machine returns to a node that has just booted, and has not tried its storage yet.',
+    flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
     file: 'src/core/manager/health/bars.ts',
     code: '(isLooking(nodeId) ? stillProbing : null)',
     replacement: 'null',
     needs: 'supplies',
   },
   'useless-moved-frozen': {
-    flaw: 'A machine whose storage hangs is moved live.',
+    flaw: 'A VM on hung storage is migrated live.',
     file: 'src/core/manager/health/evacuation.ts',
     code: 'if (silent.length === 0 || isHalted(round.input, service)) {',
     replacement: 'if (true) {',

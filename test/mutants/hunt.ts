@@ -4,8 +4,8 @@ import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 import type { Workload } from '../../src/sim/fuzz/workloads.js';
 
 /**
- * Does random runs until one breaks a rule or the CPU time is used up, and prints the result as JSON.
- * Arguments: the CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in bugs.ts).
+ * Runs random seeds until one breaks a rule or the CPU time is used up, and prints the result as JSON. Arguments: the
+ * CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in bugs.ts).
  */
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);

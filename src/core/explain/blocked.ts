@@ -1,6 +1,6 @@
 /**
- * Finds the services that cannot leave a node that is to become empty, and says why. Whoever switches the machine off would
- * end them. A service that is on its way, or that waits its turn, is none of them.
+ * Finds the resources that cannot leave a node that is being drained, and says why. Powering the node off would kill
+ * them. A resource that is already moving, or queued for a move, is not blocked.
  */
 
 import { type Cause, whyNoOtherNode } from '../manager/other-nodes.js';
@@ -15,26 +15,26 @@ export interface BlockedResource extends Cause {
   readonly sid: string;
 }
 
-/** Returns the nodes in reach that are in maintenance or about to shut down. */
+/** Returns the reachable nodes that are in maintenance or about to shut down. */
 export function nodesToEmpty({ members, state }: Pick<ManagerInput, 'members' | 'state'>): number[] {
   return [...members].flatMap(([nodeId, { lrm }]) =>
     state.nodes[nodeId]?.maintenance === true || lrm.leaving ? nodeId : [],
   );
 }
 
-/** Returns the services that cannot leave, by node id. Most nodes need not become empty, and cost nothing. */
+/** Returns the blocked resources by node id. Most nodes are not being drained, and cost nothing. */
 export function blockedResources(round: Round): ReadonlyMap<number, readonly BlockedResource[]> {
-  const staying = new Map<number, BlockedResource[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
-  if (staying.size === 0) return staying;
+  const blocked = new Map<number, BlockedResource[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
+  if (blocked.size === 0) return blocked;
   for (const service of round.services) {
-    const ofNode = service.nodeId === null ? undefined : staying.get(service.nodeId);
+    const ofNode = service.nodeId === null ? undefined : blocked.get(service.nodeId);
     const cause = ofNode === undefined ? null : causeOf(service, round);
     if (cause !== null) ofNode?.push({ sid: service.sid, ...cause });
   }
-  return staying;
+  return blocked;
 }
 
-/** Returns why the service cannot leave its node now; null if it can, or if the node need not become empty. */
+/** Returns why the resource cannot leave its node now; null if it can, or if the node is not being drained. */
 export function whyBlocked(service: ServiceRecord, round: Round): Cause | null {
   return nodesToEmpty(round.input).includes(service.nodeId ?? 0) ? causeOf(service, round) : null;
 }
@@ -47,14 +47,14 @@ function causeOf(service: ServiceRecord, round: Round): Cause | null {
     case 'started':
     case 'freeze':
       if (state.disarm !== null) return whileDisarmed(state.disarm.phase);
-      // The shutdown policy wants the services to wait for this node.
+      // Under this shutdown policy, the resources wait for the node to return.
       return host.lrm.mode === 'restart' ? null : whyNotMoved(service, round);
     case 'error':
       return whyErrorStays(service, round);
     case 'ignored':
       if (state.disarm !== null) return whileDisarmed(state.disarm.phase);
       return {
-        reason: 'it is not managed, and may still run there',
+        reason: 'it is unmanaged and may still be running there',
         remedy: `stop it there, and run 'holdfast set ${service.sid} --state stopped'`,
       };
     default:
@@ -84,14 +84,14 @@ function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {
     return { reason: `it cannot be stopped, so ${host} is about to reset itself` };
   }
   if (stopFailed) {
-    const reason = `it is in error and may still run there, since ${host} could not stop it`;
-    return { reason, remedy: `stop it by hand, or find out with 'holdfast explain ${sid}' what helps` };
+    const reason = `it is in the error state and may still be running there, since ${host} could not stop it`;
+    return { reason, remedy: `stop it manually, or see 'holdfast explain ${sid}'` };
   }
-  const reason = 'it is in error and may still run there';
+  const reason = 'it is in the error state and may still be running there';
   if (!isWanted(service)) return null;
   const isTriedAgain = options.retryErrors && disarm === null && whyNoOtherNode(service, round) === null;
   return isTriedAgain
-    ? { reason: `${reason} until it is tried again` }
+    ? { reason: `${reason} until it is retried` }
     : { reason, remedy: `run 'holdfast disable ${sid}'` };
 }
 

@@ -1,4 +1,4 @@
-/** Explains to people why a service is where it is, and what it waits for. */
+/** Explains to the operator why a resource is where it is, and what it is waiting for. */
 
 import { untilTakeoverMs } from '../fencing/takeover.js';
 import { whatItLacks } from '../manager/health/evacuation.js';
@@ -32,14 +32,14 @@ export interface Explanation {
   readonly sid: string;
   readonly state: string;
   readonly node: string | null;
-  /** They say what happens to the service now, why, and what comes next. */
+  /** What is happening to the resource, why, and what comes next. */
   readonly sentences: readonly string[];
   readonly nodes: readonly CandidateNode[];
 }
 
-/** A node as a place for the service. */
+/** A node as a candidate for the resource. */
 export interface CandidateNode extends Pick<ConsideredNode, 'name' | 'suitability' | 'sentences'> {
-  /** The service is on this node now. */
+  /** The resource is on this node now. */
   readonly current: boolean;
 }
 
@@ -67,13 +67,13 @@ function present(service: ServiceRecord, round: Round): string[] {
   const { state, uid, reason, requested } = service;
   const waiting = whyWaiting(service, round);
   const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
-  const staying = whyBlocked(service, round);
+  const blocked = whyBlocked(service, round);
   const lines = [
     `${whatHappens(service, round)}.`,
-    isHalted(round.input, service) ? 'An error of its storage has paused it.' : null,
-    staying && `${sentenceOn({ sid: 'It', ...staying }, nameOf(round, service.nodeId)).text}.`,
-    `Log entry ${uid} says why: ${reason}.`,
-    waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It waits because ${waiting}.`,
+    isHalted(round.input, service) ? 'It is paused on an I/O error.' : null,
+    blocked && `${sentenceOn({ sid: 'It', ...blocked }, nameOf(round, service.nodeId)).text}.`,
+    `Reason in log entry ${uid}: ${reason}.`,
+    waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It is waiting because ${waiting}.`,
     lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
     requested === 'started' ? null : `The requested state is ${requested}.`,
   ];
@@ -89,37 +89,35 @@ function whatHappens(service: ServiceRecord, round: Round): string {
   const target = nameOf(round, service.targetId);
   const unseen = hostOf(round, service)?.lrm.unseen?.find(({ sid }) => sid === service.sid);
   if (unseen !== undefined && service.state !== 'error') {
-    return `It is assigned to ${host}, which cannot tell whether it runs (${unseen.detail})`;
+    return `It is assigned to ${host}, which cannot determine whether it is running (${unseen.detail})`;
   }
   const down = hostOf(round, service)?.lrm.down?.find(({ sid }) => sid === service.sid);
-  if (down !== undefined) return `It has ended on ${host} (${down.detail}), and is restarted there`;
+  if (down !== undefined) return `It has stopped unexpectedly on ${host} (${down.detail}), and will be restarted there`;
   switch (service.state) {
     case 'request_start':
     case 'request_start_balance':
-      return service.hasVanished
-        ? 'It is not known where it runs, or whether'
-        : 'It does not run yet, and is to be started';
+      return service.hasVanished ? 'It is not known whether or where it is running' : 'It is waiting to be started';
     case 'started':
-      if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is out of reach`;
-      return service.running ? `It runs on ${host}` : `It is being started on ${host}`;
+      if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is unreachable`;
+      return service.running ? `It is running on ${host}` : `It is being started on ${host}`;
     case 'request_stop':
       return `It is being stopped on ${host}`;
     case 'stopped':
       return 'It is stopped';
     case 'migrate':
-      return `It is being moved from ${host} to ${target} while it runs`;
+      return `It is being live-migrated from ${host} to ${target}`;
     case 'relocate':
       return `It is being stopped on ${host}, and will be started on ${target}`;
     case 'fence':
-      return `${host} is lost and may still run it, so no other node may start it yet`;
+      return `${host} is lost and may still be running it, so no other node may start it yet`;
     case 'recovery':
-      return `It no longer runs on ${host}, and is to be started again`;
+      return `It is no longer running on ${host}, and is waiting to be restarted`;
     case 'freeze':
-      return `It is left as it is on ${host}`;
+      return `It is frozen in its current state on ${host}`;
     case 'error':
       return failure(service, round);
     case 'ignored':
-      return 'It is not managed, so it is not known whether it runs';
+      return 'It is unmanaged, so it is not known whether it is running';
   }
 }
 
@@ -127,10 +125,10 @@ function failure({ sid, nodeId, stopFailed }: ServiceRecord, round: Round): stri
   const host = nameOf(round, nodeId);
   const { retryErrors } = round.input.state.options;
   const [what, again] = stopFailed
-    ? [`${host} could not stop it and may still run it, so no other node may start it`, 'The stop']
+    ? [`${host} could not stop it and may still be running it, so no other node may start it`, 'The stop']
     : [`It has failed on ${host}`, 'It'];
   return retryErrors
-    ? `${what}. ${again} is tried again after a pause`
+    ? `${what}. ${again} will be retried after a delay`
     : `${what}. It is left alone until 'holdfast disable ${sid}' clears the error`;
 }
 
@@ -139,7 +137,7 @@ function past(service: ServiceRecord, round: Round): string[] {
   const failed = [...new Set(failedNodeIds)].map((nodeId) => nameOf(round, nodeId)).join(', ');
   const lines = [
     failed === '' ? null : `It has failed on ${failed}.`,
-    failedMoves === 0 ? null : `Moves that failed since the last success: ${failedMoves}. The next one is delayed.`,
+    failedMoves === 0 ? null : `Failed moves since the last successful one: ${failedMoves}. The next one is delayed.`,
   ];
   return lines.filter((line) => line !== null);
 }
@@ -155,13 +153,13 @@ function future(service: ServiceRecord, round: Round, selection: NodeSelection):
       ? 'It stays on its new node for an hour after that move.'
       : null,
     service.stack === '' ? null : `It is part of stack:${service.stack}.`,
-    requires.length === 0 ? null : `It only runs while these services run: ${list(requires)}.`,
+    requires.length === 0 ? null : `It runs only while these resources are running: ${list(requires)}.`,
     after.length === 0 ? null : `When it starts together with ${list(after)}, it starts last.`,
   ];
   return lines.filter((line) => line !== null);
 }
 
-/** Says where the service belongs if it is to run and its place is not settled by what happens to it now. */
+/** Says where the resource belongs, if it should run and its current state does not already decide that. */
 function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
   const { state, order } = service;
   if (!isWanted(service) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
@@ -170,11 +168,11 @@ function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: Nod
     return isSaid ? null : `No node can take it now, because ${reason}.`;
   }
   if (nodeId === service.nodeId && mayRun(state)) return `It stays there: ${reason}.`;
-  return `The best place for it now is ${nameOf(round, nodeId)}: ${reason}.`;
+  return `The best node for it now is ${nameOf(round, nodeId)}: ${reason}.`;
 }
 
 /**
- * Returns what keeps the service from running or stopping, as a clause that could follow "because"; null if nothing
+ * Returns what keeps the resource from running or stopping, as a clause that could follow "because"; null if nothing
  * does.
  */
 export function whyWaiting(service: ServiceRecord, round: Round): string | null {
@@ -198,7 +196,7 @@ export function whyWaiting(service: ServiceRecord, round: Round): string | null 
     case 'error':
       return whyNotReset(service, round);
     case 'migrate':
-      return `${host} is moving it to ${nameOf(round, service.targetId)}`;
+      return `${host} is migrating it to ${nameOf(round, service.targetId)}`;
     case 'relocate':
       return `${host} has to stop it before ${nameOf(round, service.targetId)} can start it`;
     default:
@@ -216,15 +214,15 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
   const { state, members, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   if (unheard.size > 0) return 'some nodes have not reported yet';
-  const looking = [...members].filter(([, { lrm }]) => !hasProbedFor(lrm, service));
-  if (looking.length > 0) {
-    const names = looking.map(([nodeId]) => nameOf(round, nodeId)).join(', ');
-    return `it is not known yet whether it already runs on ${names}`;
+  const probing = [...members].filter(([, { lrm }]) => !hasProbedFor(lrm, service));
+  if (probing.length > 0) {
+    const names = probing.map(([nodeId]) => nameOf(round, nodeId)).join(', ');
+    return `it is not known yet whether it is already running on ${names}`;
   }
   const unknown = whyUnknown(service, round);
   if (unknown !== null) return unknown;
   const strayOn = round.strays.get(service.sid);
-  if (strayOn !== undefined) return `it already runs on ${nameOf(round, strayOn)}, which is not protected yet`;
+  if (strayOn !== undefined) return `it is already running on ${nameOf(round, strayOn)}, which is not protected yet`;
   const dependency = whyStartWaits(service, round);
   if (dependency !== null) return dependency;
   const { nodeId: best, reason } = selectStart(service, round, {
@@ -238,11 +236,11 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
 function whyUnknown(service: ServiceRecord, round: Round): string | null {
   if (!mayRunUnreachable(service, round)) return null;
   const name = nameOf(round, service.nodeId);
-  return `it may still run on ${name}, where it was not managed: ${howToProve(name)}`;
+  return `it may still be running on ${name}, where it was unmanaged: ${howToProve(name)}`;
 }
 
 function howToProve(name: string): string {
-  return `bring ${name} back, or switch it off and run 'holdfast confirm-off ${name}'`;
+  return `bring ${name} back, or power it off and run 'holdfast confirm-off ${name}'`;
 }
 
 function whyNotFenced(service: ServiceRecord, round: Round): string {
@@ -252,27 +250,27 @@ function whyNotFenced(service: ServiceRecord, round: Round): string {
   );
   if (lost === undefined || lost === null) {
     const [host, target] = [nameOf(round, service.nodeId), nameOf(round, service.targetId)];
-    return `its move was interrupted, and ${host} and ${target} have not reported yet where it runs`;
+    return `its move was interrupted, and ${host} and ${target} have not yet reported where it is running`;
   }
   const record = state.nodes[lost];
   const name = nameOf(round, lost);
   if (record?.power?.phase === 'off') {
-    return `${name} has to be fenced first, and its fence devices are switching it off`;
+    return `${name} has to be fenced first, and its fence devices are powering it off`;
   }
   if (record?.unprotected) {
-    return `${name} had no armed watchdog when it was lost, so nothing has reset it: ${howToProve(name)}`;
+    return `${name} had no armed watchdog when it was lost, so it cannot self-fence: ${howToProve(name)}`;
   }
   const inMs = untilTakeoverMs(electorate, silences.get(lost) ?? [], record?.fenceBoundMs ?? 0);
   return inMs === null
-    ? `${name} has to be fenced first, and too few nodes are present for that`
+    ? `${name} has to be fenced first, and too few nodes are online to do that`
     : `${name} has to be fenced first, which takes another ${Math.ceil(inMs / 1_000)} s`;
 }
 
-/** Says why no node resets itself any more for a service that cannot be stopped. */
+/** Says why nodes no longer self-fence for a resource that cannot be stopped. */
 function whyNotReset(service: ServiceRecord, round: Round): string | null {
   if (!asksForReset(service) || !hadItsResets(round.input.members, service.sid)) return null;
   const host = nameOf(round, service.nodeId);
-  return `nodes have been reset for it twice within a day, and ${host} cannot stop it either: find out why, then reboot ${host}`;
+  return `it has caused two node resets within a day, and ${host} cannot stop it either: find the cause, then reboot ${host}`;
 }
 
 function whyFrozen(service: ServiceRecord, round: Round): string {
@@ -280,5 +278,5 @@ function whyFrozen(service: ServiceRecord, round: Round): string {
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   const limit = freezeLimitOf(state.options);
   const expected = `${nameOf(round, service.nodeId)} is expected back`;
-  return limit === null ? expected : `${expected} within ${limit} s; after that, another node starts it`;
+  return limit === null ? expected : `${expected} within ${limit} s; after that, it fails over`;
 }

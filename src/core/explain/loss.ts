@@ -1,6 +1,6 @@
 /**
- * Foresees the loss of a node: where its services would start, and which of them would find no node, or none with enough free
- * memory. It asks placement as if the node were already out of reach.
+ * Simulates the loss of a node: where its resources would fail over to, and which of them would find no node, or none
+ * with enough free memory. It runs placement as if the node were already unreachable.
  */
 
 import { compareSids, isWanted, type ManagerInput, placementOf, servicesOf } from '../manager/round.js';
@@ -20,17 +20,17 @@ export interface DisplacedService {
   readonly reason: string;
 }
 
-/** The number of services that one step places. With 32 nodes, each takes up to 0.1 ms. */
+/** The number of resources that one step places. With 32 nodes, each takes up to 0.1 ms. */
 const servicesPerStep = 50;
 
 /**
- * Foresees the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes the cluster
- * as it was at the beginning.
+ * Simulates the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes
+ * the cluster as it was at the start.
  */
 export class Foresight {
   readonly nodeId: number;
   readonly #placed = new Map<string, DisplacedService>();
-  /** For each required service, the displaced services that require it. */
+  /** For each required resource, the displaced resources that require it. */
   readonly #dependants = new Map<string, string[]>();
   readonly #placement: PlacementContext;
   readonly #waiting: ServiceRecord[];
@@ -45,7 +45,7 @@ export class Foresight {
     const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
     const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
     const priorityOf = prioritiesOf(waiting, input.state);
-    // The manager lets the largest ones choose first if memory is short.
+    // When memory is short, the manager places the largest ones first.
     waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
     this.nodeId = nodeId;
     this.#placement = placement;
@@ -66,7 +66,7 @@ export class Foresight {
     }
   }
 
-  /** Returns the services that would have to start elsewhere, in the order in which they would choose their nodes. */
+  /** Returns the resources that would have to fail over, in the order in which they would be placed. */
   result(): DisplacedService[] {
     const all = new Map(this.#placed);
     // The loop also visits what it adds to the set.
@@ -85,14 +85,14 @@ export function stranded(sid: string, reason: string): DisplacedService {
   return { sid, nodeId: null, lacksMemory: false, reason };
 }
 
-/** Foresees the loss of a node at once, for somebody who waits for the answer. */
+/** Simulates the loss of a node in one go, for a caller that is waiting for the answer. */
 export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] {
   const foresight = new Foresight(input, nodeId);
   while (!foresight.isDone) foresight.step();
   return foresight.result();
 }
 
-/** One that is moving counts at its target, where it will be in a moment. */
+/** A moving resource counts at its target, where it will be in a moment. */
 function isDisplaced(service: ServiceRecord, nodeId: number): boolean {
   return (service.targetId ?? service.nodeId) === nodeId && mayRun(service.state) && isWanted(service);
 }

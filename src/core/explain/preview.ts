@@ -1,6 +1,6 @@
 /**
- * Previews a change: applies it to a copy of the state and lets the manager decide until nothing is left to do, as if
- * every node did at once what it is asked.
+ * Previews a change: applies it to a copy of the state and runs the manager until nothing is left to do, as if every
+ * node carried out each request instantly.
  */
 
 import { decide } from '../manager/manager.js';
@@ -22,23 +22,23 @@ export interface PreviewedMove {
   readonly sid: string;
   readonly from: string | null;
   readonly to: string | null;
-  /** `migrate` moves it while it runs; `relocate` stops it and starts it on the other node. */
+  /** `migrate` is a live migration; `relocate` stops it and starts it on the other node. */
   readonly how: 'start' | 'stop' | 'migrate' | 'relocate';
   readonly reason: string;
 }
 
 export interface Preview {
-  /** The reason why the change would be refused; null if it would be made. */
+  /** Why the change would be refused; null if it would be accepted. */
   readonly refused: string | null;
-  /** The services whose node or state would change, as they are now. */
+  /** The resources whose node or state would change, as they are now. */
   readonly before: Readonly<Record<string, Place>>;
-  /** The same services after the change. */
+  /** The same resources after the change. */
   readonly after: Readonly<Record<string, Place>>;
   /** In the order in which they would happen. */
   readonly moves: readonly PreviewedMove[];
-  /** Services that are requested to run and would find no node. */
+  /** Resources that should run and would find no node. */
   readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];
-  /** Services that would stay on a node that is to become empty, unless they stay there already. */
+  /** Resources that would be blocked on a node being drained, unless they are blocked already. */
   readonly staying: readonly (BlockedResource & { readonly node: string })[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
@@ -48,16 +48,16 @@ export interface Preview {
 const roundsLimit = 500;
 
 /**
- * Previews commands. Those of a step are given together, once all that followed from the step before has happened. Time stands
- * still in a preview, so it does not show what happens only after a pause or a time limit.
+ * Previews commands. The commands of a step are applied together, once the previous step has played out. Time stands
+ * still in a preview, so it does not show what happens only after a delay or a timeout.
  *
- * Many changes take seconds. So this pauses after each round of the manager, and the agent can do something else meanwhile.
+ * A large change takes seconds to preview, so this yields after each manager round to let the agent do other work.
  */
 export function* previewSteps(
   present: ManagerInput,
   steps: readonly (readonly Command[])[],
 ): Generator<undefined, Preview> {
-  // The state of the cluster goes on changing during the pauses.
+  // The live state keeps changing while the generator is suspended.
   const input = { ...present, state: copyState(present.state) };
   const state = copyState(input.state);
   const moves: PreviewedMove[] = [];
@@ -71,7 +71,7 @@ export function* previewSteps(
     hasSettled = yield* playOut(input, state, nextIndex, moves);
   }
   const final = inputFor(input, state);
-  const unsettled = hasSettled ? [] : ['the cluster would not settle: some services would keep moving'];
+  const unsettled = hasSettled ? [] : ['the cluster would not settle: some resources would keep moving'];
   return {
     refused: null,
     ...changesOf(input.state, state),
@@ -91,7 +91,7 @@ function counter(state: ClusterState): () => number {
   return () => ++last;
 }
 
-/** Lets the manager decide until it has nothing left to do. Returns false if that does not end. */
+/** Runs the manager until it has nothing left to do. Returns false if it never settles. */
 function* playOut(
   input: ManagerInput,
   state: ClusterState,
@@ -223,6 +223,7 @@ function warningsOf(before: ManagerInput, after: ManagerInput): string[] {
   const fresh = [...after.rules.dropped, ...after.rules.warnings].filter(
     ({ ruleId, reason }) => !known.has(`${ruleId} ${reason}`),
   );
-  const unheard = before.unheard.size === 0 ? [] : ['some nodes have not reported yet, so what they run is not known'];
+  const unheard =
+    before.unheard.size === 0 ? [] : ['some nodes have not reported yet, so it is not known what they are running'];
   return [...ruleSentences(fresh), ...unheard];
 }

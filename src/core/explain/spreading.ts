@@ -1,7 +1,7 @@
 /**
- * Spreads the running services over the nodes again when the operator asks for that, for instance because a node has returned.
- * Automatic balancing (`balance` in services/moves.ts) makes one move at a time and needs measured loads. This plans all moves at once,
- * and counts services where their loads are not known.
+ * Rebalances the running resources on an operator's request, for instance after a node has returned. Automatic
+ * balancing (`balance` in manager/services/moves.ts) makes one move at a time and needs measured loads. This plans all
+ * moves at once, and counts resources where their loads are unknown.
  */
 
 import { compareSids, hostOf, isWanted, type ManagerInput, movesLive, newRound, type Round } from '../manager/round.js';
@@ -25,21 +25,24 @@ export interface SpreadMove {
 
 export interface Spread {
   readonly moves: readonly SpreadMove[];
-  /** Services whose move would help, each with the reason why they stay, as a clause. */
+  /** Resources whose move would help, each with the reason why it stays, as a clause. */
   readonly stays: readonly { readonly sid: string; readonly node: string; readonly reason: string }[];
-  /** The number of services on each node that can take some. */
+  /** The number of resources on each eligible node. */
   readonly nodes: readonly { readonly name: string; readonly before: number; readonly after: number }[];
 }
 
-/** Services that move together. */
+/** Resources that move together. */
 interface Unit {
   readonly sids: readonly string[];
   readonly source: PlacementNode;
   readonly isLive: boolean;
-  /** The reason why it must not move, as a clause; null if it may. */
+  /** Why it must not move, as a clause; null if it may. */
   readonly obstacle: string | null;
   readonly situation: Situation;
-  /** The nodes where it may go. Each planned move can only close more of them, so a closed one is not looked at again. */
+  /**
+   * Its possible targets. Each planned move can only rule out more of them, so one that is ruled out is not checked
+   * again.
+   */
   readonly targets: Set<PlacementNode>;
 }
 
@@ -47,7 +50,7 @@ interface Measure {
   readonly unit: 'services' | 'load';
   /** The load of each node now, by node id. It changes with each planned move. */
   readonly loads: Map<number, number>;
-  /** A smaller gain is no reason to move anything, as a share of the spread between the nodes. */
+  /** The smallest gain that justifies a move, as a share of the spread between the nodes. */
   readonly margin: number;
   weight(unit: Unit, node: PlacementNode): number;
 }
@@ -55,7 +58,7 @@ interface Measure {
 /** With more, the agent would be busy for too long. The command can be repeated. */
 const maxMoves = 100;
 
-/** @param interrupts also moves services that have to be stopped for that */
+/** @param interrupts also moves resources that cannot migrate live */
 export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
   const round = newRound(input);
   const { placement } = round;
@@ -73,7 +76,7 @@ export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
     moved.set(unit, describe(unit, target, measure));
     shift(measure.loads, unit, target, (node) => measure.weight(unit, node));
     shift(counts, unit, target, () => unit.sids.length);
-    // The next moves take account of this one.
+    // Later moves take this one into account.
     for (const sid of unit.sids) placement.move(sid, target.nodeId);
   }
   const rest = units.filter((unit) => !moved.has(unit));
@@ -102,8 +105,8 @@ function describe({ sids, source, isLive }: Unit, target: PlacementNode, { loads
     return unit === 'services' ? String(load) : `${Math.round(load * 100)} %`;
   };
   const [from, to] = [shown(source.nodeId), shown(target.nodeId)];
-  const what = unit === 'services' ? 'services' : 'load';
-  const reason = `${source.name} has ${from}${unit === 'services' ? '' : ' of'} ${what}, and ${target.name} ${to}`;
+  const what = unit === 'services' ? 'resources' : 'load';
+  const reason = `${source.name} has ${from} ${what}, and ${target.name} has ${to}`;
   return { sids, from: source.name, to: target.name, isLive, reason };
 }
 
@@ -120,7 +123,7 @@ function unitsOf(round: Round, interrupts: boolean): Unit[] {
   return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(nameOf(a), nameOf(b)));
 }
 
-/** Returns null unless all that belongs together runs on one node that could keep it. */
+/** Returns null unless the whole bundle runs on one node that could keep it. */
 function unitOf(bundle: Bundle, round: Round, interrupts: boolean): Unit | null {
   const { placement, input } = round;
   const services = bundle.sids.flatMap((sid) => {
@@ -149,8 +152,8 @@ function unitOf(bundle: Bundle, round: Round, interrupts: boolean): Unit | null 
 }
 
 function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): string | null {
-  if (services.some(({ autoRebalance }) => !autoRebalance)) return 'its setting auto-rebalance is 0';
-  return mayMove ? null : 'it would be interrupted, which only --interrupt allows';
+  if (services.some(({ autoRebalance }) => !autoRebalance)) return 'it has auto-rebalance=0';
+  return mayMove ? null : 'it would be interrupted, which needs --interrupt';
 }
 
 // ---- what a move is worth ----
@@ -192,8 +195,8 @@ function measureOf({ placement, input, services }: Round): Measure {
 }
 
 /**
- * Returns by how much a move brings the two nodes closer to each other, and 0 if it does not. The sum of the squares of all
- * loads falls with each move that is made, so a series of moves comes to an end.
+ * Returns how much a move narrows the gap between the two nodes; 0 if it does not. Each move lowers the sum of the
+ * squared loads, so a series of moves terminates.
  */
 function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
   const source = measure.loads.get(unit.source.nodeId) ?? 0;
@@ -208,8 +211,8 @@ function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
 }
 
 /**
- * Returns the best move from the node with the most to do to the one with the least for which there is any. Among equal ones,
- * the first unit wins.
+ * Returns the best move from the busiest node to the least busy one for which any move exists. On a tie, the first unit
+ * wins.
  */
 function bestMove(
   units: readonly Unit[],
@@ -240,6 +243,6 @@ function staying(unit: Unit, available: readonly PlacementNode[], measure: Measu
   const helping = available.filter((node) => node !== unit.source && gainOf(unit, node, measure) > 0);
   if (helping.length === 0) return [];
   const isAllowed = helping.some((node) => unit.targets.has(node));
-  const reason = isAllowed && unit.obstacle !== null ? unit.obstacle : 'no node with less to do can take it';
+  const reason = isAllowed && unit.obstacle !== null ? unit.obstacle : 'no less loaded node can take it';
   return unit.sids.map((sid) => ({ sid, node: unit.source.name, reason }));
 }

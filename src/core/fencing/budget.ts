@@ -1,7 +1,7 @@
 /**
- * The budget of times (§2.3). One time is configured, the fence bound: a node that has lost its quorum is dead within
- * it. The length of a lease, the timeout of the watchdog and the takeover time follow from the bound, the device and
- * corosync. If a lease of that length could end on a healthy node, the bound is stretched.
+ * The timing budget (§2.3). One time is configured, the fence bound: a node that has lost quorum is dead within it. The
+ * lease, the watchdog timeout and the takeover time follow from the bound, the device and corosync. If such a lease
+ * could expire on a healthy node, the bound is stretched.
  */
 
 import type { Problem } from '../problem.js';
@@ -11,7 +11,7 @@ import { limits } from '../state/cluster-state.js';
 export interface BudgetInput {
   /** The configured bound. */
   readonly fenceBoundMs: number;
-  /** The device resets the machine after this many timeouts without a pet. */
+  /** The device resets the node after this many timeouts without a pet. */
   readonly kappa: 1 | 2;
   readonly minTimeoutS: number;
   /** The longest timeout that the device accepts; 0 if it states no limit. */
@@ -38,31 +38,31 @@ export interface Budget {
   readonly effectiveMs: number;
   readonly petIntervalMs: number;
   readonly leaseMs: number;
-  /** A shorter lease could end on a healthy node, see `neededLeaseMs`. */
+  /** A shorter lease could expire on a healthy node, see `neededLeaseMs`. */
   readonly neededLeaseMs: number;
   /** The longest time that corosync and Holdfast need to form a new view after a node was lost. */
   readonly rideThroughMs: number;
   readonly takeoverMs: number;
-  /** Sentences that say why a failover takes longer than configured, and what to change. Empty if it does not. */
+  /** Why a failover takes longer than configured, and what to change. Empty if it does not. */
   readonly problems: readonly Problem[];
 }
 
 /**
- * The longest T_eff that the budget aims at. A shorter one leaves more of the bound for the lease, but a restarted
- * agent has to pet again before T_eff has passed, and needs about 2 s for that.
+ * The longest T_eff that the budget aims for. A shorter one leaves more of the bound for the lease, but a restarted
+ * agent has to pet again within T_eff, and needs about 2 s for that.
  */
 const targetEffectiveMs = 6_000;
 /**
- * The watchdog periods that a failing machine can use up after the end of its lease. The worst schedule needs three:
- * 1. The keeper checks the lease just before it ends, stalls, and pets when the watchdog has almost run out.
- * 2. The reset that the keeper then asks for does not work, and the agent dies just before the watchdog runs out. The
- *    kernel closes the device, and closing it pets once more.
- * 3. The watchdog runs out.
+ * The watchdog periods that a failing node can survive after its lease has expired. The worst schedule needs three:
+ * 1. The keeper checks the lease just before it expires, stalls, and pets when the watchdog has almost run out.
+ * 2. The reset that the keeper then requests fails, and the agent dies just before the watchdog runs out. The kernel
+ *    closes the device, which pets it once more.
+ * 3. The watchdog fires.
  */
 const expiriesAfterLease = 3;
 /** T_eff is at most the bound divided by this. Three watchdog periods then leave half of the bound for the lease. */
 const boundToEffective = 6;
-/** Time for the reset itself: from the moment when the watchdog runs out until nothing runs on the machine. */
+/** Time for the reset itself: from the moment the watchdog fires until nothing runs on the node. */
 export const resetTimeMs = 2_000;
 /** Time to form a view and to get heartbeats echoed, once corosync has formed a ring. */
 const newViewMs = 4_000;
@@ -70,44 +70,44 @@ const newViewMs = 4_000;
 const clockRateFactor = 1.001;
 
 /**
- * The newest heartbeat or pulse that was echoed may be this old. They are sent every second, and up to a tick of 250 ms
- * late. So the next one can be 1 250 ms younger, and its echo can have been due as much later.
+ * Maximum age of the newest heartbeat or pulse that was echoed. They are sent every second, and up to one tick of 250
+ * ms late. So the next one can be 1 250 ms younger, and its echo can be due that much later again.
  */
 const echoAgeMs = 2_500;
-/** Time for the agent to get and handle what corosync delivers once its new ring works. */
+/** Time for the agent to receive and handle what corosync delivers once its new ring works. */
 const deliveryMs = 500;
-/** Time until the next heartbeat of the others, which brings the echo if no pulse does. */
+/** Time until the peers' next heartbeat, which carries the echo if no pulse does. */
 const nextHeartbeatMs = 1_000;
-/** A quorum device that works votes for a new ring within this time. */
+/** A working quorum device votes for a new ring within this time. */
 const deviceAnswerMs = 1_000;
 
-/** Returns how long a node can live after the end of its lease, whatever fails on it. */
+/** Returns how long a node can survive after its lease has expired, whatever fails on it. */
 export function afterLeaseMs(effectiveMs: number): number {
   return expiriesAfterLease * effectiveMs + resetTimeMs;
 }
 
 /**
- * Returns the timeout for the device while an agent is restarted, in seconds. It is chosen for the worst schedule:
+ * Returns the watchdog timeout during an agent restart, in seconds. It is chosen for the worst schedule:
  * 1. The keeper checks the lease, stalls, and sets this timeout only when the watchdog has almost run out.
- * 2. The kernel closes the device just before the new timeout is over. Closing it pets once more.
- * 3. The new timeout runs out again, no later than `expiriesAfterLease` watchdog periods after the end of the lease.
+ * 2. The kernel closes the device just before the new timeout is over, which pets it once more.
+ * 3. The new timeout runs out again, no later than `expiriesAfterLease` watchdog periods after the lease has expired.
  */
 export function handOverS({ kappa, maxTimeoutS }: BudgetInput, { effectiveMs }: Budget, leaseLeftMs: number): number {
   const seconds = Math.floor((leaseLeftMs + (expiriesAfterLease - 1) * effectiveMs) / 2 / kappa / 1_000);
-  // The next agent must not take it for a parked one.
+  // The next agent must not mistake it for a parked watchdog.
   return Math.min(seconds, parkedTimeoutS(maxTimeoutS) - 1);
 }
 
 /**
- * Returns the timeout of a device that cannot be stopped while nothing runs here, in seconds. An orderly shutdown or a
- * restart of the agent has to be over within it.
+ * Returns the timeout, in seconds, for a device that cannot be stopped, while nothing runs here. A clean shutdown or an
+ * agent restart has to finish within it.
  */
 export function parkedTimeoutS(maxTimeoutS: number): number {
   return maxTimeoutS === 0 ? 600 : Math.min(600, maxTimeoutS);
 }
 
 /**
- * Returns the takeover time: how long a node must have been granted nothing before the others may declare it fenced.
+ * Returns the takeover time: how long a node must have gone without a grant before the others may declare it fenced.
  * `fenceBoundMs` is the bound of the lost node, within which its watchdog has reset it. One second is added as a
  * margin.
  */
@@ -115,7 +115,7 @@ export function takeoverMs(fenceBoundMs: number): number {
   return Math.ceil((fenceBoundMs + 1_000) * clockRateFactor);
 }
 
-/** The agent may end just before a pet is due. The next one then has the rest of T_eff to start. */
+/** The agent may exit just before a pet is due. The next one then has the rest of T_eff to start. */
 export const petIntervalMs = 500;
 
 export function deriveBudget(input: BudgetInput): Budget {
@@ -138,24 +138,24 @@ export function deriveBudget(input: BudgetInput): Budget {
 }
 
 /**
- * Returns the longest time for which corosync delivers nothing after a node was lost. It notices the loss after
- * `token`, and waits for `consensus` before it forms a ring without the node. Then votequorum holds the ring up until
- * the quorum device has voted, for `sync_timeout` at most. After that it goes on without the device's vote.
+ * Returns the longest time for which corosync delivers nothing after a node is lost. It notices the loss after `token`,
+ * and waits for `consensus` before it forms a ring without the node. Then votequorum blocks the ring until the quorum
+ * device has voted, for at most `sync_timeout`. After that it continues without the device's vote.
  */
 function ringMs({ tokenMs, consensusMs, deviceSyncTimeoutMs = 0 }: BudgetInput): number {
   return tokenMs + consensusMs + deviceSyncTimeoutMs;
 }
 
 /**
- * Returns how long a lease has to last so that it never ends on a healthy node.
+ * Returns how long a lease has to last so that it never expires on a healthy node.
  *
- * Usually pulses extend it, and it does not matter how long corosync needs. The echo is at most `echoAgeMs` old then,
- * and the lease may be twice as long, so that some pulses can be lost. There are two exceptions:
- * - Where the vote of a quorum device is needed, the lease has to last until corosync says that it has the vote, after
- *   the loss of a node or of a link.
- * - Where pulses are blocked, heartbeats have to extend the lease. They come through corosync, and so do their echoes.
+ * Usually pulses renew it, however long corosync takes. The echo is then at most `echoAgeMs` old, and the lease is
+ * twice that, so that some pulses can be lost. There are two exceptions:
+ * - Where the vote of a quorum device is needed, the lease has to last until corosync reports that vote, after the loss
+ *   of a node or a link.
+ * - Where pulses are blocked, heartbeats have to renew the lease. They and their echoes travel through corosync.
  *
- * No time for a new view is needed. Until that begins, the members of the last one go on granting each other leases.
+ * No time is needed for a new view. Until it begins, the members of the last one keep granting each other leases.
  */
 function neededLeaseMs(input: BudgetInput): number {
   const throughRingMs = echoAgeMs + Math.max(ringMs(input), badLinkMs(input)) + deliveryMs;
@@ -164,8 +164,8 @@ function neededLeaseMs(input: BudgetInput): number {
 }
 
 /**
- * Returns how long a bad link keeps a quorum device from voting; 0 if there is none, or no node would leave the ring. One end
- * of the link waits for a ring in vain and leaves, and then the others form one.
+ * Returns how long a bad link keeps a quorum device from voting; 0 if there is none, or no node would leave the ring.
+ * One end of the link gives up waiting for a ring and leaves, and then the others form one.
  */
 function badLinkMs({ tokenMs, consensusMs, deviceSyncTimeoutMs, detectLinkMs }: BudgetInput): number {
   if (!deviceSyncTimeoutMs || !detectLinkMs) return 0;
@@ -176,7 +176,7 @@ function isBoundByLinks(input: BudgetInput): boolean {
   return badLinkMs(input) > ringMs(input);
 }
 
-/** Returns the timeout that an armed device has, in seconds. */
+/** Returns the timeout of an armed device, in seconds. */
 export function armedTimeoutS(
   { kappa, minTimeoutS, maxTimeoutS }: Pick<BudgetInput, 'kappa' | 'minTimeoutS' | 'maxTimeoutS'>,
   fenceBoundMs: number,
@@ -186,11 +186,13 @@ export function armedTimeoutS(
   return Math.min(Math.max(wantedS, minTimeoutS, 1), upperS);
 }
 
-// ---- what people read ----
+// ---- output for operators ----
 
 /** Corosync's default for consensus, as a multiple of token. It accepts no less. */
 const consensusFactor = 1.2;
-/** Corosync's default for token. Nobody should need a much shorter one, since a busy node could then be taken for lost. */
+/**
+ * Corosync's default for token. A much shorter one is not recommended, since a busy node could be mistaken for lost.
+ */
 const shortestTokenMs = 1_000;
 
 /**
@@ -208,7 +210,7 @@ function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): Probl
   if (input.lacksPulses) {
     problems.push(
       problem(
-        'the direct messages between some agents are blocked, so nodes can be reset when a link fails',
+        'direct heartbeats between some nodes are blocked, so a link failure can reset nodes',
         'open the UDP port pulsePort (holdfast.conf) between all nodes',
       ),
     );
@@ -217,16 +219,14 @@ function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): Probl
   if (!isStretched && rideThroughMs <= budget.takeoverMs) return problems;
   const needsRing = leaseMs > 2 * echoAgeMs;
   const late = isStretched
-    ? `a lost node counts as dead only after ${seconds(fenceBoundMs)} s instead of ${seconds(input.fenceBoundMs)} s`
-    : `services of a lost node start elsewhere only after about ${seconds(rideThroughMs)} s`;
+    ? `a lost node counts as fenced only after ${seconds(fenceBoundMs)} s instead of ${seconds(input.fenceBoundMs)} s`
+    : `the resources of a lost node fail over only after about ${seconds(rideThroughMs)} s`;
   const ring =
     isStretched && isBoundByLinks(input)
       ? `a bad link may keep the quorum device from voting for ${seconds(badLinkMs(input))} s`
       : `corosync may need ${seconds(ringMs(input))} s to form a new ring (${ringTerms(input)})`;
   const why =
-    isStretched && !needsRing
-      ? `the watchdog needs up to ${seconds(budget.effectiveMs)} s to reset this machine`
-      : ring;
+    isStretched && !needsRing ? `the watchdog needs up to ${seconds(budget.effectiveMs)} s to reset this node` : ring;
   problems.push(problem(`${late}, because ${why}`, remedy(input, budget, isStretched && !needsRing)));
   return problems;
 }
@@ -244,14 +244,14 @@ function remedy(input: BudgetInput, budget: Omit<Budget, 'problems'>, byWatchdog
   const leaseMs = configuredMs - afterLeaseMs(budget.effectiveMs);
   const neededMs = neededLeaseMs({ ...input, detectLinkMs: 0 });
   const forLeaseMs = neededMs > 2 * echoAgeMs ? leaseMs - neededMs : Number.POSITIVE_INFINITY;
-  // Token and consensus count twice in the time that a bad link costs.
+  // Token and consensus count twice in the delay that a bad link causes.
   const forLinkMs = badLinkMs(input) > 0 ? (forLeaseMs + ringMs(input) - badLinkMs(input)) / 2 : forLeaseMs;
   const spareMs = Math.min(forLeaseMs, forLinkMs, takeoverMs(configuredMs) - budget.rideThroughMs);
   const fittingMs = tokenMs + consensusMs + spareMs;
   const token = Math.floor(fittingMs / (1 + consensusFactor) / 100) * 100;
   if (token >= shortestTokenMs) {
     const consensus = Math.round(token * consensusFactor);
-    return `set token to ${token}, token_coefficient to 0 and consensus to ${consensus} in the section totem of corosync.conf on all nodes, then run corosync-cfgtool -R`;
+    return `set token to ${token}, token_coefficient to 0 and consensus to ${consensus} in the totem section of corosync.conf on all nodes, then run corosync-cfgtool -R`;
   }
   return input.deviceSyncTimeoutMs && !isBoundByLinks(input)
     ? `lower quorum.device.sync_timeout, or ${accept}`
@@ -268,7 +268,7 @@ export interface BudgetLine {
   readonly source: string;
 }
 
-/** Returns the budget for people to read. Each line says where its number comes from. */
+/** Returns the budget for display. Each line names the source of its number. */
 export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: string): BudgetLine[] {
   return [
     {
@@ -292,17 +292,17 @@ export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: str
     {
       name: 'pet interval',
       valueMs: budget.petIntervalMs,
-      source: 'leaves most of T_eff for a restart of the agent',
+      source: 'leaves most of T_eff for an agent restart',
     },
     {
       name: 'restart of the agent',
       valueMs: handOverS(input, budget, budget.leaseMs - echoAgeMs) * input.kappa * 1_000,
-      source: `half of (lease − ${echoAgeMs} + ${expiriesAfterLease - 1} × T_eff): the longest that it may take`,
+      source: `at most half of (lease − ${echoAgeMs} + ${expiriesAfterLease - 1} × T_eff)`,
     },
     {
       name: 'restart after a crash',
       valueMs: budget.effectiveMs - budget.petIntervalMs,
-      source: 'T_eff − pet interval: the longest that it may take',
+      source: 'at most T_eff − pet interval',
     },
     { name: 'lease', valueMs: budget.leaseMs, source: `fence bound − ${expiriesAfterLease} × T_eff − ${resetTimeMs}` },
     { name: 'corosync token', valueMs: input.tokenMs, source: 'cmap runtime.config.totem.token' },
@@ -327,8 +327,10 @@ function neededLeaseSource(input: BudgetInput): string {
   const ring = isBoundByLinks(input)
     ? `${badLinkMs(input)} until one end of a bad link has left the ring + ${echoAgeMs + deliveryMs}`
     : `token + consensus${device} + ${echoAgeMs + deliveryMs}`;
-  if (input.lacksPulses) return `${ring} + ${nextHeartbeatMs}, since pulses do not reach all nodes`;
-  return input.deviceSyncTimeoutMs ? `${ring}, until the quorum device has voted` : 'pulses come every second';
+  if (input.lacksPulses) return `${ring} + ${nextHeartbeatMs}, since direct heartbeats do not reach all nodes`;
+  return input.deviceSyncTimeoutMs
+    ? `${ring}, until the quorum device has voted`
+    : 'direct heartbeats renew it every second';
 }
 
 function deviceLines({ deviceSyncTimeoutMs = 0 }: BudgetInput): BudgetLine[] {

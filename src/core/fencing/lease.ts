@@ -11,9 +11,8 @@ import { deviceValue, type Electorate, quorumValue } from '../state/electorate.j
  *     lasts until stamp of 7 + leaseMs
  *
  * Fencing is safe because the time on the left is always earlier than the time on the right. The lease counts from
- * before the heartbeat was sent, and the silence of the other node counts from after it arrived. However slow the
- * network is, the lease has therefore ended long before the other node has been silent for the takeover time
- * (takeover.ts).
+ * before the heartbeat was sent, and the other node's silence counts from after it arrived. However slow the network
+ * is, the lease therefore expires long before that silence reaches the takeover time (takeover.ts).
  */
 export interface Lease {
   readonly selfId: number;
@@ -31,17 +30,20 @@ export interface Lease {
   echoerIds: readonly number[] | null;
   /** For each of those agents, the newest of our heartbeats that needs no echo from it, see node/quorum-device/lease.ts. */
   readonly waived: Map<number, number>;
-  /** A lease by the device's vote is this much shorter, because the vote may be this much older than the others assume. */
+  /**
+   * A lease that rests on the device's vote is this much shorter, because the vote may be this much older than the
+   * others assume.
+   */
   excessMs: number;
-  /** When the newest of our heartbeats that enough nodes have echoed was sent; 0 if there is none. */
+  /** Send time of our newest heartbeat that enough nodes have echoed; 0 if there is none. */
   echoedMs: number;
-  /** End of the lease. It never goes back. 0 if no lease was ever held. */
+  /** When the lease expires. It never decreases. 0 if no lease was ever held. */
   deadlineMs: number;
 }
 
 /**
- * Enough for the longest fence bound, 10 minutes, at one heartbeat and one pulse per second. The echo of a heartbeat that
- * was dropped extends nothing, so dropping too many could only end a lease early.
+ * Enough for the longest fence bound, 10 minutes, at one heartbeat and one pulse per second. The echo of a dropped
+ * heartbeat renews nothing, so dropping too many could only make a lease expire early.
  */
 const heartbeatsKept = 1_200;
 
@@ -74,13 +76,13 @@ export function stamp(lease: Lease, nowMs: number): number {
 }
 
 /**
- * Notes that another node has echoed our heartbeat `seq`, and so has granted us a lease. `version` names the electorate
- * in that node's log.
+ * Records that another node has echoed our heartbeat `seq`, and so has granted us a lease. `version` names the
+ * electorate in that node's log.
  *
- * An echo may arrive late, for instance because corosync was stopped and held it back. That does no harm: the lease
- * counts from the stamp of the heartbeat that was echoed, not from the arrival of the echo. Only the echo of a
- * heartbeat of an earlier agent would be dangerous, because the agent's successor counts from 1 again. It would look
- * like the echo of a newer heartbeat, so it is ignored.
+ * An echo may arrive late, for instance because corosync was stopped and held it back. That is harmless: the lease
+ * counts from the stamp of the echoed heartbeat, not from the arrival of the echo. Only an echo meant for an earlier
+ * agent would be dangerous, because each agent counts from 1 again. It could pass for the echo of a newer heartbeat, so
+ * it is ignored.
  */
 export function noteEcho(lease: Lease, fromId: number, incarnation: string, seq: number, version: string): void {
   if (incarnation !== lease.incarnation || fromId === lease.selfId || seq >= lease.nextSeq) return;
@@ -89,8 +91,8 @@ export function noteEcho(lease: Lease, fromId: number, incarnation: string, seq:
 }
 
 /**
- * Notes that corosync has delivered our own heartbeat to us, which proves that corosync was working after it was sent.
- * Returns the time of its stamp, or null if it was an earlier agent's or is too old.
+ * Records that corosync has delivered our own heartbeat to us, which proves that corosync was working after it was
+ * sent. Returns the time of its stamp, or null if it was an earlier agent's or is too old.
  */
 export function noteDelivery(lease: Lease, incarnation: string, seq: number): number | null {
   if (incarnation !== lease.incarnation || seq >= lease.nextSeq) return null;
@@ -99,8 +101,8 @@ export function noteDelivery(lease: Lease, incarnation: string, seq: number): nu
 }
 
 /**
- * Extends the lease as far as the echoes allow. Returns true if it has become longer. Corosync's word on quorum is not
- * needed: the nodes that have echoed are a quorum, and none of them takes over anything from this node.
+ * Extends the lease as far as the echoes allow, and returns true if it grew. Corosync's quorum flag is not needed: the
+ * nodes that have echoed are a quorum, and none of them fails over this node's resources.
  */
 export function renew(lease: Lease, electorate: Electorate): boolean {
   const byNodes = extend(lease, echoedByNodes(lease, electorate), lease.leaseMs);
@@ -116,7 +118,7 @@ function extend(lease: Lease, seq: number | undefined, lengthMs: number): boolea
   return true;
 }
 
-/** Searches from the end, because nearly always one of the newest is asked for. */
+/** Searches from the end, because callers nearly always want one of the newest. */
 function stampOf({ sent }: Lease, seq: number): number | null {
   return sent.findLast((heartbeat) => heartbeat.seq === seq)?.atMs ?? null;
 }
@@ -129,10 +131,10 @@ function echoedByNodes(lease: Lease, electorate: Electorate): number | undefined
 /**
  * The newest of our heartbeats that counts where the nodes need the votes of a quorum device.
  *
- * The device echoes nothing, so two other things have to stand in for its echo. All agents in reach must have echoed
- * the heartbeat unless that is waived, because any of them may know that this node was declared fenced. And corosync must
- * have delivered the heartbeat back to us while it said that there is quorum. If no other agent is left, this is the only
- * sign that corosync still works: after a SIGSTOP, its last quorum status is stale.
+ * The device echoes nothing, so two other things stand in for its echo. All reachable agents must have echoed the
+ * heartbeat unless that is waived, because any of them may know that this node was declared fenced. And corosync must
+ * have delivered the heartbeat back to us while it reported quorum. If no other agent is left, this is the only sign
+ * that corosync still works: after a SIGSTOP, its last quorum status is stale.
  */
 function echoedWithDevice(lease: Lease, electorate: Electorate): number | undefined {
   if (lease.echoerIds === null) return undefined;
@@ -144,12 +146,12 @@ function echoedWithDevice(lease: Lease, electorate: Electorate): number | undefi
 /**
  * The echoes of the nodes whose log holds the same version of the electorate as ours.
  *
- * Suppose that the votes change and this node hears of it late. If all echoes counted, it could go on renewing its
- * lease by the old votes. The others wait only one takeover time after the change is committed. Then the new votes
- * count alone, and a quorum of them could declare this node fenced while it is alive.
+ * Suppose that the votes change and this node learns of it late. If all echoes counted, it could keep renewing its
+ * lease under the old votes. The others wait only one takeover time after the change is committed. Then only the new
+ * votes count, and a quorum of them could declare this node fenced while it is alive.
  *
- * With this rule, that cannot happen. The change is committed when a quorum of the old votes has stored it. From then
- * on, the echoes of that quorum carry the new version, and the rest is too small to renew a lease by the old votes.
+ * This rule prevents that. The change is committed when a quorum of the old votes has stored it. From then on, the
+ * echoes of that quorum carry the new version, and the rest is too small to renew a lease under the old votes.
  */
 function countingEchoes(lease: Lease, electorate: Electorate): Map<number, number> {
   const counting = new Map<number, number>();
@@ -159,10 +161,10 @@ function countingEchoes(lease: Lease, electorate: Electorate): Map<number, numbe
   return counting;
 }
 
-/** A lease that was not renewed for this long is running out. At least two heartbeats have got no echo by then. */
+/** A lease that was not renewed for this long is running out. At least two heartbeats have gone unechoed by then. */
 export const renewalLateMs = 2_500;
 
-/** The same where pulses also go over a disk. They take longer, and renew the lease all the same. */
+/** The same with a heartbeat disk, whose pulses take longer but still renew the lease. */
 export function slowRenewalMs({ leaseMs }: Lease): number {
   return Math.max(renewalLateMs, leaseMs / 4);
 }
@@ -171,9 +173,9 @@ export function isHeld(lease: Lease, nowMs: number): boolean {
   return nowMs < lease.deadlineMs;
 }
 
-/** The leases that this node grants to others, and for how long it has granted a node nothing. */
+/** The leases that this node grants to others, and how long ago each node got its last grant. */
 export interface Grants {
-  /** Start of this agent. It does not know what an earlier agent of this node has granted. */
+  /** When this agent started. It does not know what an earlier agent of this node has granted. */
   readonly startedMs: number;
   /** Time of the last grant to each other node. Entries are never removed, since fencing rests on them. */
   readonly lastGrantMs: Map<number, number>;
@@ -189,7 +191,7 @@ export function newGrants(startedMs: number): Grants {
   return { startedMs, lastGrantMs: new Map(), lastIncarnations: new Map(), echoes: new Map(), waivedMs: new Map() };
 }
 
-/** Grants a lease for a heartbeat that was delivered now. The caller decides whether its sender may be granted one. */
+/** Grants a lease for a heartbeat that was just delivered. The caller decides whether its sender is entitled to one. */
 export function grant(grants: Grants, nodeId: number, incarnation: string, seq: number, nowMs: number): void {
   const known = grants.echoes.get(nodeId);
   if (known !== undefined && known.incarnation === incarnation && known.seq >= seq) return;
@@ -198,15 +200,15 @@ export function grant(grants: Grants, nodeId: number, incarnation: string, seq: 
   grants.echoes.set(nodeId, { incarnation, seq });
 }
 
-/** A node that was granted nothing for this long has to be in a view again before it is granted anything. */
+/** A node that has had no grant for this long must rejoin a view before it gets another. */
 export const lastingMs = 5_000;
 
 /**
- * Is this node granting leases to that agent without a break?
+ * Has this node been granting leases to that agent without a break?
  *
- * Such a node may be granted more even if it is outside the view. The leader declares it fenced only after much longer
- * silence. A node outside the view that was granted nothing for `lastingMs` gets no more grants until a new view includes
- * it. So no report of that silence can be overtaken by a grant.
+ * If so, the grants may continue even while that node is outside the view, because the leader declares it fenced only
+ * after a much longer silence. A node outside the view that has had no grant for `lastingMs` gets no more until a new
+ * view includes it. So no grant can overtake a report of that silence.
  */
 export function isGranting(grants: Grants, nodeId: number, incarnation: string, nowMs: number): boolean {
   return grants.lastIncarnations.get(nodeId) === incarnation && hasGrantedWithin(lastingMs, grants, nodeId, nowMs);
@@ -217,9 +219,9 @@ function hasGrantedWithin(periodMs: number, grants: Grants, nodeId: number, nowM
 }
 
 /**
- * Stops echoing to nodes outside the view. The leader of a view may declare an outsider fenced because the members
- * report their silence towards it, so no member may go on granting it anything.
- * @param sparedMs outsiders that were granted a lease this recently are spared, see `isGranting`; 0: nobody is
+ * Stops echoing to nodes outside the view. The leader may declare an outsider fenced based on the silence that the
+ * members report, so no member may keep granting it leases.
+ * @param sparedMs outsiders that were granted a lease this recently are exempt, see `isGranting`; 0 exempts none
  */
 export function echoOnlyTo(grants: Grants, viewMembers: ReadonlySet<number>, sparedMs: number, nowMs: number): void {
   for (const nodeId of grants.echoes.keys()) {
@@ -228,9 +230,9 @@ export function echoOnlyTo(grants: Grants, viewMembers: ReadonlySet<number>, spa
 }
 
 /**
- * Returns for how long this node has granted another nothing. Silence counts from the start of this agent at the
- * earliest: its predecessor may have granted a lease a moment before it ended. Where there is a quorum device, it also
- * counts only from `quorateSinceMs` on, see takeover.ts.
+ * Returns the time since this node's last grant to another. Silence counts from the start of this agent at the
+ * earliest: its predecessor may have granted a lease just before it exited. With a quorum device, it also counts only
+ * from `quorateSinceMs`, see takeover.ts.
  */
 export function silenceMs(grants: Grants, nodeId: number, nowMs: number, quorateSinceMs = 0): number {
   return Math.max(0, nowMs - Math.max(grants.startedMs, grants.lastGrantMs.get(nodeId) ?? 0, quorateSinceMs));

@@ -1,4 +1,4 @@
-/** The words for each proof that a node runs nothing. Every text that names a proof takes them from this table. */
+/** The wording for each proof that a node runs nothing. Every text that names a proof takes it from this table. */
 
 import type { FencingProof } from '../state/cluster-state.js';
 

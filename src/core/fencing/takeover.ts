@@ -1,17 +1,17 @@
 import { deviceTimeoutMs, type Electorate, meetsEveryQuorum } from '../state/electorate.js';
 import { takeoverMs } from './budget.js';
 
-/** A member's report that it has granted a node outside the view nothing for this long, by its own clock. */
+/** A member's report of the time since its last grant to a node outside the view, by its own clock. */
 export interface SilenceReport {
   readonly fromId: number;
   readonly silenceMs: number;
   /** Time since the report arrived. */
   readonly ageMs?: number;
-  /** For how long it has heard nothing of the node in any way. Older agents do not say. */
+  /** Time since it last heard the node on any path. Older agents do not send it. */
   readonly unheardMs?: number;
   /**
-   * The sender lacks the vote of the quorum device, or has not stored the view, so that its next agent would grant leases to the
-   * members of an earlier one again.
+   * The sender lacks the quorum device's vote, or has not stored the view, so its next agent would resume granting
+   * leases to the members of an earlier one.
    */
   readonly isDisregarded?: boolean;
 }
@@ -19,11 +19,11 @@ export interface SilenceReport {
 /**
  * Decides whether a lost node may be declared fenced because enough others have waited (§2.4).
  *
- * The lost node can have lived only as long as a quorum granted it leases. The members that have waited must therefore
- * share a node with every possible quorum. Whichever quorum it was, one of its nodes has then granted nothing for the
- * takeover time, so the last lease has ended and the watchdog has reset the machine.
+ * The lost node can have survived only as long as a quorum granted it leases. The members that have waited must
+ * therefore intersect every possible quorum. Whichever quorum it was, one of its nodes has then granted nothing for the
+ * takeover time, so the last lease has expired and the watchdog has reset the node.
  *
- * `reports` must come from members of the present view and must have been sent in it. Otherwise a member could have
+ * `reports` must come from members of the current view and must have been sent in it. Otherwise a member could have
  * granted another lease after its report. `fenceBoundMs` is the bound of the lost node.
  */
 export function mayDeclareFenced(
@@ -35,21 +35,20 @@ export function mayDeclareFenced(
 }
 
 /**
- * Returns how long a node with this bound must have been granted nothing.
+ * Returns how long a node with this bound must have gone without a grant.
  *
- * A quorum device makes a longer wait necessary. Suppose two nodes and a device: node 1 is cut off but has the device's
- * vote, so it holds a lease that node 2 has never granted. When the device gives its vote to node 2, node 2 may have
- * been silent for an hour already, and yet node 1 is alive. So with a device, silence counts only while the reporting
- * node has held quorum, and the device's timeouts are added: for that long, both nodes may believe that they have its
- * vote.
+ * A quorum device requires a longer wait. Take two nodes and a device: node 1 is isolated but has the device's vote, so
+ * it holds a lease that node 2 never granted. When the device gives its vote to node 2, node 2 may have granted nothing
+ * for an hour already, and yet node 1 is alive. So with a device, silence counts only while the reporting node has held
+ * quorum, and the device's timeouts are added: for that long, both nodes may believe that they have its vote.
  */
 export function neededSilenceMs(electorate: Electorate, fenceBoundMs: number): number {
   return takeoverMs(fenceBoundMs + deviceTimeoutMs(electorate));
 }
 
 /**
- * Returns how long it will take at least until `mayDeclareFenced` allows the declaration, if the silence goes on. Null
- * if those who report are too few, however long they wait.
+ * Returns the minimum time until `mayDeclareFenced` allows the declaration, if the silence continues. Null if too few
+ * members report, however long they wait.
  */
 export function untilTakeoverMs(
   electorate: Electorate,
@@ -61,7 +60,7 @@ export function untilTakeoverMs(
   return reached === undefined ? null : Math.max(0, neededSilenceMs(electorate, fenceBoundMs) - reached);
 }
 
-/** Do the members that have been silent for at least this long share a node with every possible quorum? */
+/** Do the members that report at least this much silence intersect every possible quorum? */
 function areEnoughSilent(electorate: Electorate, reports: readonly SilenceReport[], forMs: number): boolean {
   const silent = reports.filter((report) => report.silenceMs >= forMs && !report.isDisregarded);
   return meetsEveryQuorum(

@@ -4,10 +4,10 @@ import { nodeToRestart } from './large-packets.js';
 import { badLinks, isLosingPulses, type LinkReport, pulseMs } from './links.js';
 
 /**
- * Decides when this node steps aside: it stops its own corosync, so that the others can form a ring without it, and starts
- * it again when its links are well (§2.5).
+ * Decides when this node leaves the ring ("aside"): it stops its own corosync, so that the others can form a ring
+ * without it, and starts it again when its links have recovered (§2.5).
  *
- * A node only ever decides about itself. If it decides wrongly, or not at all, no other node loses its lease.
+ * A node only ever decides for itself. If it decides wrongly, or not at all, no other node loses its lease.
  */
 export interface Aside {
   state: AsideState;
@@ -15,22 +15,22 @@ export interface Aside {
   sinceMs: number;
   /** How long corosync has delivered nothing because of this node, see `noteUnrest`. */
   unrestMs: number;
-  lookedMs: number;
-  /** Since when nothing speaks against the return; null if something does. */
+  checkedMs: number;
+  /** When this node became eligible to rejoin the ring; null while it is not. */
   readySinceMs: number | null;
   /** Number of returns that did not last. */
   returns: number;
   /** The node leaves only to restart its corosync, see `nodeToRestart`. */
   isRestart: boolean;
-  /** Time for which corosync has been stuck while this node was the one to restart it. */
+  /** How long corosync has been stuck while it was this node's turn to restart it. */
   stuckMs: number;
-  /** Number of such restarts, and the last one. */
+  /** Number of such restarts, and the time of the last one. */
   restarts: number;
   restartedMs: number;
 }
 
 export type AsideState =
-  /** Corosync runs, or somebody else has stopped it. */
+  /** Corosync is running, or was not stopped by the agent. */
   | 'in'
   /** Corosync was asked to stop. */
   | 'leaving'
@@ -41,25 +41,27 @@ export type AsideState =
 
 const transitions: Readonly<Record<AsideState, readonly AsideState[]>> = {
   in: ['leaving'],
-  // The command may fail. Then the node looks at its links again before it repeats it.
+  // The command may fail. The node then checks its links again before it retries.
   leaving: ['aside', 'in'],
-  // Somebody may start corosync by hand.
+  // An operator may start corosync manually.
   aside: ['returning', 'in'],
   returning: ['in'],
 };
 
-/** Heartbeats come every second. If a quorum was not heard for this long, corosync does not deliver. */
+/** Heartbeats come every second. If no quorum has been heard for this long, corosync is not delivering. */
 export const lateMs = 2_500;
-/** A command to stop or start corosync has failed if nothing has come of it after this time. */
+/** A command to stop or start corosync has failed if it has had no effect after this time. */
 const repeatMs = 20_000;
-/** The links have to be good for this long before the node returns. The time doubles with each return in vain. */
+/**
+ * The links have to be good for this long before the node rejoins. The time doubles with each return that does not
+ * last.
+ */
 const goodBeforeReturnMs = 30_000;
 const longestWaitMs = 600_000;
 /**
- * If the node would lose its lease before that, it is enough that no link has spoken against it for this long. A bad
- * link speaks only against the end that should leave, even if that one has not heard of it yet. The others keep their
- * leases even if the links fail again. But they are disturbed each time, so this is tried only `hurriedReturns` times in
- * a row.
+ * If the node would lose its lease before that, it is enough that no link has counted against it for this long. A bad
+ * link counts only against the end that should leave, even if that end does not know yet. The others keep their leases
+ * even if the links fail again. But each attempt disrupts them, so it is made only `hurriedReturns` times in a row.
  */
 const goodBeforeHurriedReturnMs = 4_000;
 const hurriedReturns = 3;
@@ -68,20 +70,20 @@ const startMs = 5_000;
 /** A node that has been back for this long has returned for good. */
 const backForGoodMs = 3_600_000;
 /**
- * The others seem to have no quorum for a moment when this agent is new and has not heard of all of them yet, or when their
- * reports are lost. So only what has lasted this long is believed.
+ * The others can briefly appear to lack quorum when this agent has just started and has not heard all of them yet, or
+ * when their reports are lost. So the condition must persist for this long.
  */
 const neededForMs = 8_000;
-/** If too many have stepped aside, they return one after the other, this far apart. */
+/** If too many nodes have left the ring, they rejoin one at a time, this far apart. */
 const returnGapMs = 4_000;
 
-/** @param returns null unless this node had stepped aside when its last agent ended */
+/** @param returns null unless this node had left the ring when its previous agent exited */
 export function newAside(returns: number | null, nowMs: number): Aside {
   return {
     state: returns === null ? 'in' : 'aside',
     sinceMs: returns === null ? Number.NEGATIVE_INFINITY : nowMs,
     unrestMs: 0,
-    lookedMs: 0,
+    checkedMs: 0,
     readySinceMs: null,
     returns: returns ?? 0,
     isRestart: false,
@@ -97,14 +99,14 @@ export function recentRestarts({ restarts, restartedMs }: Aside, nowMs: number):
 }
 
 /**
- * Returns how long a lease has to be so that it outlasts a restart of corosync, for which the others may grant nothing. With
+ * Returns how long a lease has to be to outlast a corosync restart, during which the others may grant nothing. With
  * default times, the node is back in a view 8 s after corosync has stopped.
  */
 export function restartTakesMs(settleMs: number): number {
   return settleMs + 3_000;
 }
 
-/** True if this node is outside the ring, and nothing keeps it from returning within seconds. */
+/** True if this node is outside the ring, and nothing keeps it from rejoining within seconds. */
 export function isAboutToReturn({ state, isRestart, readySinceMs, returns }: Aside): boolean {
   return state === 'returning' || isRestart || (readySinceMs !== null && returns < hurriedReturns);
 }
@@ -123,27 +125,27 @@ export interface RingSituation {
   readonly selfId: number;
   /** The agent is connected to corosync. */
   readonly connected: boolean;
-  /** The last time that corosync had delivered heartbeats of a quorum. */
+  /** When corosync last delivered heartbeats from a quorum. */
   readonly deliveredMs: number;
   /** How long corosync may need to form a new ring after a node was lost. */
   readonly settleMs: number;
-  /** The same without the wait for a quorum device. A node that loses packets bears a silent ring for no longer. */
+  /** The same without the wait for a quorum device. A node that loses packets tolerates a silent ring for no longer. */
   readonly patienceMs: number;
   readonly electorate: Electorate;
-  /** Until this node's lease ends; 0 or less: it holds none. */
+  /** Time until this node's lease expires; 0 or less if it holds none. */
   readonly leaseLeftMs: number;
-  /** The end of the lease is needed to hand over the resources, so a return has to succeed this much earlier. */
+  /** The last part of the lease is needed to hand over the resources, so a return has to succeed this much earlier. */
   readonly handOverMs: number;
   /** Another node says that this one should leave. */
   readonly isExcludedByOthers: boolean;
-  /** All present reports, with this node's own. */
+  /** All current reports, including this node's own. */
   readonly reports: readonly LinkReport[];
   readonly nowMs: number;
 }
 
 export type AsideCommand = 'stop' | 'start';
 
-/** Returns what is to be done with this node's corosync, or null for nothing. It is called about once a second. */
+/** Returns what to do with this node's corosync; null for nothing. It is called about once a second. */
 export function considerRing(aside: Aside, situation: RingSituation): AsideCommand | null {
   const { nowMs, connected } = situation;
   switch (aside.state) {
@@ -188,8 +190,9 @@ function restart(aside: Aside, nowMs: number): AsideCommand {
 }
 
 /**
- * Corosync has to be away until the others have noticed that their links to it are down. They do so within half a token, and
- * `settleMs` is more than two. If another link has become bad meanwhile, the ring may be better off without this node.
+ * Corosync has to stay down until the others have noticed that their links to it are down. They do so within half a
+ * token timeout, and `settleMs` is more than two. If another link has gone bad meanwhile, the ring may be better off
+ * without this node.
  */
 function isRestarted(aside: Aside, { selfId, electorate, reports, settleMs, nowMs }: RingSituation): boolean {
   if (!aside.isRestart || nowMs - aside.sinceMs < settleMs / 2) return false;
@@ -198,77 +201,78 @@ function isRestarted(aside: Aside, { selfId, electorate, reports, settleMs, nowM
 }
 
 /**
- * Adds up the time in which corosync delivers nothing while this node is one of those that should leave. A broken ring may
- * deliver for some seconds now and then, so all other time counts back at a quarter of the speed. After the loss of a node,
- * the ring is silent for less than `patienceMs`, unless it waits for a quorum device.
+ * Accumulates the time in which corosync delivers nothing while this node is one of those that should leave. A broken
+ * ring may deliver for a few seconds now and then, so at all other times the sum decays at a quarter of the rate. After
+ * the loss of a node, the ring is silent for less than `patienceMs`, unless it waits for a quorum device.
  *
- * It is urgent if another node has left although this one should have. That node can return only as long as it holds a
- * lease. So the time counts double, and also while the ring works.
+ * It is urgent if another node has left in place of this one, because that node can rejoin only while it holds a lease.
+ * The time then counts double, and also while the ring works.
  */
 function noteUnrest(aside: Aside, situation: RingSituation): void {
   const { deliveredMs, patienceMs, selfId, electorate, reports, nowMs } = situation;
-  const passedMs = Math.min(nowMs - aside.lookedMs, lateMs);
-  aside.lookedMs = nowMs;
+  const passedMs = Math.min(nowMs - aside.checkedMs, lateMs);
+  aside.checkedMs = nowMs;
   const isUrgent = reports.some(({ inRing, hasLease }) => !inRing && hasLease);
-  const isOdd = believesOthers(situation) || nodesToExclude(reports, electorate).includes(selfId);
-  const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isOdd;
+  const isExcluded = believesOthers(situation) || nodesToExclude(reports, electorate).includes(selfId);
+  const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isExcluded;
   const speed = isUnrest ? (isUrgent ? 2 : 1) : -1 / 4;
-  // A silence shows only after `lateMs`. That time counts too, or short breaks that follow each other would never add up.
+  // A silence is detected only after `lateMs`. That time counts too, or a series of short outages would never add up.
   const unseenMs = isUnrest && !isUrgent && nowMs - passedMs - deliveredMs <= lateMs ? lateMs : 0;
-  // The pulses that a short break has cost are missed only when it ends, so the sum must outlast that moment.
+  // The pulses lost in a short outage are counted as missing only when it ends, so the sum must outlast that moment.
   aside.unrestMs = Math.min(Math.max(0, aside.unrestMs + speed * passedMs + unseenMs), patienceMs + pulseMs);
   const isStuck = nodeToRestart(reports, electorate) === selfId;
   aside.stuckMs = Math.max(0, aside.stuckMs + (isStuck ? passedMs : -passedMs / 4));
 }
 
 /**
- * A link counts as bad for up to half a minute after its last lost pulse. If something else disturbs the ring in that time,
- * leaving would not help, and the lease may end before the node can return. So it must be losing pulses now, on a link to a node
- * that stays in the ring.
+ * A link counts as bad for up to half a minute after its last lost pulse. If something else disrupts the ring in that
+ * time, leaving would not help, and the lease may expire before the node can rejoin. So it must be losing pulses now,
+ * on a link to a node that stays in the ring.
  */
 function isStillAtFault(situation: RingSituation): boolean {
   const { selfId, electorate, reports } = situation;
   if (believesOthers(situation)) return true;
-  const odd = nodesToExclude(reports, electorate);
-  const staying = reports.filter(({ nodeId, inRing, hasLease }) => (inRing || hasLease) && !odd.includes(nodeId));
+  const excluded = nodesToExclude(reports, electorate);
+  const staying = reports.filter(({ nodeId, inRing, hasLease }) => (inRing || hasLease) && !excluded.includes(nodeId));
   const stayingIds = staying.map(({ nodeId }) => nodeId);
-  return odd.includes(selfId) && isLosingPulses(reports, selfId, stayingIds);
+  return excluded.includes(selfId) && isLosingPulses(reports, selfId, stayingIds);
 }
 
 /**
- * A node that was away may have an old electorate in its log, and judge wrongly by it. If it holds no lease, it has nothing
- * to lose, and believes another node that calls it odd.
+ * A node that was away may have an outdated electorate in its log, and so decide wrongly. Without a lease it has
+ * nothing to lose, so it also leaves when another node selects it.
  */
 function believesOthers({ isExcludedByOthers, leaseLeftMs }: RingSituation): boolean {
   return isExcludedByOthers && leaseLeftMs <= 0;
 }
 
 /**
- * Decides whether this node may return to the ring. There are three reasons:
+ * Decides whether this node may rejoin the ring. There are three reasons:
  * - Its links have been good for long enough.
  * - The others have no quorum without it.
- * - The ring would be better off without another node, because links have become bad that have nothing to do with this one.
+ * - The ring would be better off without another node, because links that do not involve this one have gone bad.
  */
 function mayReturn(aside: Aside, situation: RingSituation): boolean {
   const { selfId, electorate, reports, nowMs, leaseLeftMs, handOverMs, settleMs } = situation;
-  const odd = nodesToExclude(reports, electorate, selfId);
-  if (odd.includes(selfId)) {
+  const excluded = nodesToExclude(reports, electorate, selfId);
+  if (excluded.includes(selfId)) {
     aside.readySinceMs = null;
     return false;
   }
   aside.readySinceMs ??= nowMs;
   const readyMs = nowMs - aside.readySinceMs;
   const goodLongEnoughMs = Math.min(goodBeforeReturnMs * 2 ** aside.returns, longestWaitMs);
-  // Perhaps corosync.conf has been corrected meanwhile. Only a return can tell.
+  // corosync.conf may have been corrected meanwhile. The only way to find out is to rejoin.
   if (believesOthers(situation)) return readyMs >= goodLongEnoughMs;
   const idsOf = (some: readonly LinkReport[]): number[] => some.map(({ nodeId }) => nodeId);
-  // If it hears too few nodes, its links are not good. But perhaps only the pulses are blocked.
+  // If it hears too few nodes, its links are not good. But it may be that only the pulses are blocked.
   if (!areEnough(electorate, idsOf(reports))) return readyMs >= longestWaitMs;
   const inRing = reports.filter((report) => report.inRing && report.nodeId !== selfId);
   if (!areEnough(electorate, idsOf(inRing))) {
-    const before = reports.filter(({ inRing, nodeId }) => !inRing && nodeId < selfId && !odd.includes(nodeId));
-    // A short lease ends within `neededForMs`. If another node says that it has left in place of this one, no doubt is left.
-    const isReplaced = reports.some(({ nodeId, inRing, hasLease }) => !inRing && hasLease && odd.includes(nodeId));
+    const before = reports.filter(({ inRing, nodeId }) => !inRing && nodeId < selfId && !excluded.includes(nodeId));
+    // A short lease expires within `neededForMs`. If another node reports that it has left in place of this one, there
+    // is no doubt.
+    const isReplaced = reports.some(({ nodeId, inRing, hasLease }) => !inRing && hasLease && excluded.includes(nodeId));
     return readyMs >= (isReplaced ? 0 : neededForMs) + before.length * returnGapMs;
   }
   const withSelf = reports.filter(

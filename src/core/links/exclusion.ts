@@ -1,27 +1,27 @@
 /**
- * Chooses the nodes that have to leave corosync's ring so that the others can form one.
+ * Selects the nodes that have to leave corosync's ring so that the others can form one.
  *
- * Corosync expects that a node reaches all others or none. If one link is broken, the ring forms anew again and again,
- * and hardly ever delivers a message. A ring is stable only if its members all reach each other. So of each bad link one
- * end has to go. All agents choose by the same reports, and so they choose the same nodes.
+ * Corosync expects a node to reach all others or none. If one link is broken, the ring keeps re-forming, and hardly
+ * ever delivers a message. A ring is stable only if all its members reach each other, so one end of each bad link has
+ * to leave. All agents select from the same reports, and so they select the same nodes.
  */
 
 import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
 import { type BadLink, badLinks, type LinkReport, reportedPulses } from './links.js';
 
-/** More steps than this are not worth it. Nobody leaves then, which costs no node its lease (§2.5). */
+/** The search gives up after this many steps. No node leaves then, and none loses its lease (§2.5). */
 const maxSteps = 5_000;
 
 /**
  * Returns the nodes that should leave; empty if there is no bad link, or if the others would have no quorum.
  *
- * If possible, the nodes that stay are a quorum without those whose vote helps no view, because only then can they commit.
- * As few nodes as possible leave. Those without a lease count for nothing, because their services are lost anyway. Among
- * equals, those leave that miss pulses on more links, even if not all of these are bad yet: a node that loses packets does
- * so on all its links. Then a node stays out that has left already. Then those leave that miss more pulses, then those with
- * fewer services, then those with higher ids.
+ * If possible, the remaining nodes are a quorum without those whose vote helps no view, because only then can they
+ * commit. As few nodes as possible leave. Nodes without a lease cost nothing, because their resources are lost anyway.
+ * On a tie, the nodes that miss pulses on more links leave, even if not all of these are bad yet: a node that loses
+ * packets does so on all its links. Further tie-breakers, in order: having left already, more missing pulses, fewer
+ * resources, a higher id.
  *
- * A node outside the ring that still holds a lease wants to return in time. So it is considered like the others, and
+ * A node outside the ring that still holds a lease wants to rejoin in time. So it is considered like the others, and
  * another node may have to leave in its place.
  * @param returningId a node outside the ring that is considered even without a lease
  */
@@ -41,8 +41,8 @@ export function nodesToExclude(reports: readonly LinkReport[], electorate: Elect
 }
 
 /**
- * True if these nodes could decide without the others. The vote of a quorum device is assumed, but not for a single node: two
- * nodes cannot tell which of them loses the packets, and the healthy one might leave.
+ * True if these nodes would be a quorum without the others. The vote of a quorum device is assumed, but not for a
+ * single node: two nodes cannot tell which of them loses the packets, and the healthy one might leave.
  */
 export function areEnough(electorate: Electorate, nodeIds: readonly number[]): boolean {
   return isQuorum(electorate, nodeIds) || (nodeIds.length > 1 && isDeviceQuorum(electorate, nodeIds));
@@ -57,7 +57,7 @@ interface Search {
   steps: number;
 }
 
-/** Missing pulses are compared in steps of this size, because one or two more are chance. */
+/** Missing pulses are compared in steps of this size, because a difference of one or two is noise. */
 const similarPulses = 12;
 
 function costsOf(reports: readonly LinkReport[], links: readonly BadLink[]): Map<number, Cost> {
@@ -73,11 +73,11 @@ function costsOf(reports: readonly LinkReport[], links: readonly BadLink[]): Map
   );
 }
 
-/** Tries both ends of the first link that is left, the one with more bad links first. */
+/** Tries both ends of the first remaining link, starting with the one that has more bad links. */
 function leave(search: Search, links: readonly BadLink[], gone: readonly number[], stay: readonly number[]): void {
   if (++search.steps > maxSteps || !areEnough(search.electorate, stay)) return;
   const cost = totalCost(search.costs, gone);
-  // Only these two parts of the cost can never fall again when more nodes leave.
+  // Only these two parts of the cost can never decrease when more nodes leave.
   if (search.best !== null && compareCosts(cost.slice(0, 2), search.best.cost.slice(0, 2)) > 0) return;
   const [link] = links;
   if (link === undefined) {

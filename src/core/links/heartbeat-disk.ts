@@ -1,53 +1,56 @@
 /**
- * The messages of agents over the pulse disk, and the memory that each agent has of it. The pulse disk is a disk that all
- * nodes share, on which each node has a slot (§2.6). It keeps leases alive while the network between the nodes is down, and
- * lets a node that is cut off hand over its services.
+ * The messages that agents exchange over the heartbeat disk, and each agent's state for it. The heartbeat disk is a
+ * shared disk on which each node has a slot (§2.6). It keeps leases alive while the network between the nodes is down,
+ * and lets an isolated node hand over its resources.
  */
 export interface DiskPulse {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation on the disk, from 1. */
   readonly number: number;
-  /** Numbered together with the heartbeats. Whoever reads the pulse grants a lease for it, as for a heartbeat (§2.1). */
+  /** Numbered together with the heartbeats. Each reader grants a lease for it, as for a heartbeat (§2.1). */
   readonly seq: number;
   /** Version of the electorate in the sender's log; empty if its log has none. */
   readonly electorate: string;
   /** For each other node, its newest heartbeat or pulse for which the sender has granted a lease. */
   readonly echoes: readonly { readonly nodeId: number; readonly incarnation: string; readonly seq: number }[];
-  /** The view that the sender leads; null if it leads none. So a node outside learns that the others go on without it. */
+  /**
+   * The view that the sender leads; null if it leads none. From this, a node outside learns that the others continue
+   * without it.
+   */
   readonly leads: LedView | null;
   /**
    * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one. It had
    * committed the log up to this index. With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts.
    */
   readonly withdrawn: { readonly epoch: number; readonly commitIndex: number; readonly isArmed?: true } | null;
-  /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not keep it. */
+  /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
   readonly cannotRestart?: true;
   /** See log/forced-quorum.ts. */
   readonly forcedIndex?: number;
-  /** For the status only. Agents of protocol 2 do not send it, and it is the first thing to go if a slot is too small. */
+  /** For the status only. Agents of protocol 2 do not send it, and it is dropped first if a slot is too small. */
   readonly hearing?: DiskHearing;
 }
 
 export interface LedView {
   readonly epoch: number;
   readonly memberIds: readonly number[];
-  /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not say. */
+  /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not send it. */
   readonly targetIds?: readonly number[];
-  /** The nodes outside the view that hold resources. Agents of protocol 2 do not say. */
+  /** The nodes outside the view that hold resources. Agents of protocol 2 do not send it. */
   readonly holderIds?: readonly number[];
 }
 
-/** Whom an agent hears through the disk. Of a node in neither list, it cannot tell. */
+/** The nodes that an agent hears through the disk. A node in neither list is undetermined. */
 export interface DiskHearing {
   readonly heardIds: readonly number[];
   /** The nodes that it does not hear through the disk, although their agents have been running for long enough. */
   readonly missedIds: readonly number[];
 }
 
-/** All that this agent remembers of the pulse disk. */
+/** This agent's state for the heartbeat disk. */
 export interface DiskLinks {
-  /** Number of pulses that were written. */
+  /** Number of pulses written. */
   written: number;
   /** The newest pulse in the slot of each other node. */
   readonly slots: Map<number, DiskSlot>;
@@ -60,9 +63,9 @@ export interface DiskLinks {
 }
 
 export interface DiskSlot {
-  /** The highest number of each agent that has written there. A write that has hung may still arrive after newer ones. */
+  /** The highest number of each agent that has written there. A hung write may still land after newer ones. */
   readonly numbers: Map<string, number>;
-  /** Time at which the newest pulse came; null if it was in the slot before this agent read it first. */
+  /** When the newest pulse arrived; null if it was already in the slot at this agent's first read. */
   readonly atMs: number | null;
   readonly pulse: DiskPulse;
 }
@@ -79,7 +82,7 @@ export function newDiskLinks(): DiskLinks {
 
 export interface Isolation {
   phase: IsolationPhase;
-  /** The newest view of the others that this node is not in, and when it was last heard of; null: there is none. */
+  /** The newest view of the others that this node is not in, and when it was last seen; null if there is none. */
   others: {
     readonly epoch: number;
     readonly leaderId: number;
@@ -90,7 +93,7 @@ export interface Isolation {
   } | null;
   /** The migrations to this node that its own log still has are known to have ended, and it has probed again since. */
   areMovesOver: boolean;
-  /** The newest word of each node outside the view that it runs nothing. */
+  /** For each node outside the view, its newest report that it runs nothing. */
   readonly withdrawn: Map<number, Withdrawal>;
 }
 
@@ -102,18 +105,18 @@ export interface Withdrawal {
 }
 
 export type IsolationPhase =
-  /** The node is in a view, or may be in one again in time. */
+  /** The node is in a view, or may rejoin one in time. */
   | 'none'
-  /** It stops its services. */
+  /** It is stopping its resources. */
   | 'stopping'
-  /** Nothing runs here, and the others may know. */
+  /** Nothing runs here, and that may be reported to the others. */
   | 'withdrawn';
 
 export function newIsolation(): Isolation {
   return { phase: 'none', others: null, areMovesOver: false, withdrawn: new Map() };
 }
 
-/** An isolated node stops its services by force this long before its lease ends. */
+/** An isolated node force-stops its resources this long before its lease expires. */
 export function forcedStopLeadMs(leaseMs: number): number {
   return Math.min(10_000, leaseMs / 4);
 }

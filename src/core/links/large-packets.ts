@@ -1,9 +1,10 @@
 /**
- * Decides what to do about links that lose large packets, and says so to people.
+ * Decides what to do about links that lose large packets (an MTU mismatch), and words the warning.
  *
- * Corosync cuts its messages into packets as large as the cards allow. While such packets are lost, it repeats them, and
- * delivers nothing. It looks for a smaller size by itself, but with encryption that takes up to an hour. When a link comes up,
- * however, corosync begins anew with small packets, on all nodes. So one node restarts its corosync (§2.5).
+ * Corosync fragments its messages into packets as large as the NICs allow. While such packets are lost, it retransmits
+ * them and delivers nothing. It discovers a smaller size on its own, but with encryption that takes up to an hour. When
+ * a link comes up, however, corosync starts over with small packets on all nodes. So one node restarts its corosync
+ * (§2.5).
  */
 
 import type { Problem } from '../problem.js';
@@ -14,9 +15,9 @@ import type { LinkReport } from './links.js';
 import type { LostSize } from './paths.js';
 
 /**
- * Returns the node that has to restart its corosync, because corosync delivers nothing and large packets are lost; null if
- * there is none. All agents choose by the same reports. The nodes take turns, since corosync begins anew on all nodes only
- * from version 1.25 of its library knet on; before that, it does so on the restarted node alone.
+ * Returns the node that has to restart its corosync, because corosync delivers nothing and large packets are lost; null
+ * if there is none. All agents select from the same reports. The nodes take turns, since corosync starts over on all
+ * nodes only with knet 1.25 or later; before that, it does so on the restarted node alone.
  */
 export function nodeToRestart(reports: readonly LinkReport[], electorate: Electorate): number | null {
   if (!reports.some(({ inRing, large }) => inRing && large?.isStuck)) return null;
@@ -25,7 +26,7 @@ export function nodeToRestart(reports: readonly LinkReport[], electorate: Electo
   const candidates = reports.flatMap(({ nodeId, inRing, services, large }) => {
     const links = pairs.filter((pair) => pair.includes(nodeId)).length;
     if (!inRing || large === undefined || links === 0) return [];
-    // Without a quorum, the others enter no view without this node, and go on granting it a lease.
+    // Without a quorum, the others form no view without this node, and keep granting it a lease.
     const isSafe =
       large.mayRestart ||
       !isQuorum(
@@ -57,7 +58,7 @@ function pairsOf(reports: readonly LinkReport[]): (readonly [number, number])[] 
   return [...pairs.values()];
 }
 
-/** Says between which nodes large packets are lost, and what to do about it: one sentence for each size. */
+/** Reports between which nodes large packets are lost, and the remedy: one sentence for each size. */
 export function largePacketProblems(reports: readonly LinkReport[], electorate: Electorate): Problem[] {
   const lost = reports.flatMap(({ large }) => large?.lost ?? []);
   return [...new Set(lost.map(({ bytes }) => bytes))]
@@ -79,17 +80,17 @@ export function largePacketProblems(reports: readonly LinkReport[], electorate: 
 function placeOf(pairs: readonly (readonly [number, number])[], electorate: Electorate): string {
   const nodeIds = [...new Set(pairs.flat())].sort((a, b) => a - b);
   const names = (ids: readonly number[]): string => list(ids.map((nodeId) => nodeName(electorate, nodeId)));
-  const odd = nodeIds.filter((nodeId) => pairs.every((pair) => pair.includes(nodeId)));
-  if (pairs.length === 1 || odd.length !== 1) return `between ${names(nodeIds)}`;
-  return `between ${names(odd)} and the other nodes (${names(nodeIds.filter((nodeId) => !odd.includes(nodeId)))})`;
+  const common = nodeIds.filter((nodeId) => pairs.every((pair) => pair.includes(nodeId)));
+  if (pairs.length === 1 || common.length !== 1) return `between ${names(nodeIds)}`;
+  return `between ${names(common)} and the other nodes (${names(nodeIds.filter((nodeId) => !common.includes(nodeId)))})`;
 }
 
 function sentence(bytes: number, passes: number, place: string): Problem {
   const known = passes === 0 ? 'smaller ones pass' : `those of ${passes} bytes pass`;
   const remedy =
     passes === 0
-      ? 'set the same MTU on all their network cards, and on the switches between them'
-      : `set the MTU of their network cards to ${passes}, or have all cards and switches take ${bytes}`;
+      ? 'set the same MTU on all their NICs, and on the switches between them'
+      : `set the MTU of their NICs to ${passes}, or make all NICs and switches accept ${bytes}`;
   return problem(
     `packets of ${bytes} bytes are lost ${place} and ${known}, so corosync may fail to deliver messages`,
     remedy,

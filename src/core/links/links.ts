@@ -1,8 +1,8 @@
 /**
- * The links between the nodes, as the agents see them themselves.
+ * The links between the nodes, as the agents themselves measure them.
  *
- * Once a second, every agent sends every other one a pulse: a small message that does not go through corosync. A pulse
- * carries what a lease needs (§2.5), and reports which links are bad. So all agents know the same bad links, also those
+ * Once a second, every agent sends every other one a pulse: a direct heartbeat that bypasses corosync. A pulse carries
+ * what a lease needs (§2.5), and reports which links are bad. So all agents know the same bad links, including those
  * between two other nodes.
  */
 
@@ -12,7 +12,7 @@ import { type LargePackets, noteArrival, type PacketGossip, type Paths } from '.
 export interface Pulse extends PacketGossip {
   readonly incarnation: string;
   readonly bootId: string;
-  /** Counts the pulses of this incarnation, from 1. The receiver sees by the gaps how many are lost. */
+  /** Counts the pulses of this incarnation, from 1. Gaps show the receiver how many were lost. */
   readonly number: number;
   /** Numbered together with the heartbeats. The receiver grants a lease for it, as for a heartbeat (§2.1). */
   readonly seq: number;
@@ -20,15 +20,15 @@ export interface Pulse extends PacketGossip {
   readonly electorate: string;
   /** The newest heartbeat or pulse of the receiver for which the sender has granted a lease; null if there is none. */
   readonly echo: { readonly incarnation: string; readonly seq: number } | null;
-  /** By the log of the sender, the receiver is one of the nodes that should leave the ring. */
+  /** According to the sender's log, the receiver is one of the nodes that should leave the ring. */
   readonly isOdd?: boolean;
   /** The index at which quorum was last forced in the sender's log. Absent if it never was. */
   readonly forcedIndex?: number;
-  /** The sender's own report first. The others concern nodes with bad links, and are passed on. */
+  /** The sender's own report first. The others are relayed from nodes with bad links. */
   readonly reports: readonly LinkReport[];
 }
 
-/** What one node says of its links. */
+/** One node's report on its links. */
 export interface LinkReport {
   readonly nodeId: number;
   /** Age of the report when the pulse was sent, milliseconds. */
@@ -36,17 +36,19 @@ export interface LinkReport {
   /** Corosync runs on the node, as far as its agent knows. */
   readonly inRing: boolean;
   /**
-   * The node holds a lease. If not, it is about to be reset, or runs nothing. Outside the ring, only the lease of a node
-   * that has stepped aside counts: that node returns by itself when it may.
+   * The node holds a lease. If not, it is about to be reset, or runs nothing. Outside the ring, the lease counts only
+   * if the agent itself stopped corosync: such a node rejoins on its own when it may.
    */
   readonly hasLease: boolean;
   /** Its store is lost or cannot be written, or its corosync hangs, so its vote helps no view. Absent if not, and from older agents. */
   readonly cannotVote?: true;
-  /** Number of services that run there. */
+  /** Number of resources that run there. */
   readonly services: number;
-  /** The nodes of whose last 32 pulses some are missing here, with how many. 32: the node is not heard at all. */
+  /**
+   * The nodes from which some of the last 32 pulses are missing here, and how many. 32: the node is not heard at all.
+   */
   readonly missing: readonly MissingPulses[];
-  /** Absent in agents that do not look at large packets. */
+  /** Absent from agents that send no MTU probes. */
   readonly large?: LargePackets;
 }
 
@@ -58,27 +60,27 @@ export interface MissingPulses {
 }
 
 export const pulseMs = 1_000;
-/** Pulses that are counted of each node, the newest ones. */
+/** The number of most recent pulses that are tracked for each node. */
 export const countedPulses = 32;
-/** A node that is not heard for this long counts as not heard at all. Three lost pulses in a row do not matter. */
+/** A node that is silent for this long counts as not heard at all. Three lost pulses in a row do not matter. */
 const silentMs = 4_500;
 /**
- * A link on which this many of the last 32 pulses are missing is bad. Corosync bears the loss of 10 % of all packets and
- * does not bear 20 % (measured). This limit lies between the two.
+ * A link on which this many of the last 32 pulses are missing is bad. Corosync tolerates 10 % packet loss but not 20 %
+ * (measured). This limit lies between the two.
  */
 export const badPulses = 5;
 /**
- * An outage that has ended does not make a link bad, however long it was. But a link that fails again and again is bad, so
- * one more missing pulse is enough from now on.
+ * An outage that has ended does not make a link bad, however long it was. But a flapping link is bad, so from now on
+ * one more missing pulse is enough.
  */
 const afterOutage = ~((2 ** (badPulses - 1) - 1) << 1);
-/** After the second outage in a row, the link stays bad until that is no longer among the counted pulses. */
+/** After the second outage in a row, the link stays bad until that outage has left the window of tracked pulses. */
 const afterFlap = ~((2 ** badPulses - 1) << 1);
-/** Fewer missing pulses than this are not worth a report. */
+/** Fewer missing pulses than this are not reported. */
 export const reportedPulses = 3;
 /** The bits of the newest pulses. If these have arrived, the link is not losing packets now. */
 const newestPulses = 0b1111;
-/** A report that is older than this says nothing about now. */
+/** A report that is older than this is stale. */
 const reportLifeMs = 5_000;
 
 interface HeardNode {
@@ -93,17 +95,20 @@ interface HeardNode {
 }
 
 export interface Links {
-  /** Start of this agent. */
+  /** When this agent started. */
   readonly startedMs: number;
   readonly heard: Map<number, HeardNode>;
-  /** The newest report of each node, with the time when it was made, by the clock of this node. */
+  /** The newest report of each node, and when it was made, by this node's clock. */
   readonly reports: Map<number, { readonly report: LinkReport; readonly madeMs: number }>;
   readonly paths: Paths;
-  /** The nodes outside corosync.conf that have missed a forced quorum, and have sent a pulse since the last ones of this node. */
+  /**
+   * The nodes outside corosync.conf that have missed a forced quorum, and have sent a pulse since this node last sent
+   * its own.
+   */
   readonly outdatedIds: Set<number>;
-  /** The present trouble with large packets and its beginning. `told` is the text that was logged last. */
-  readonly largeProblem: { text: string; sinceMs: number; told: string };
-  /** Number of pulses that were sent to each node. */
+  /** The current MTU problem and when it began. `logged` is the text that was logged last. */
+  readonly largeProblem: { text: string; sinceMs: number; logged: string };
+  /** Number of pulses sent to each node. */
   sent: number;
   sentMs: number;
 }
@@ -115,13 +120,13 @@ export function newLinks(startedMs: number): Links {
     reports: new Map(),
     paths: new Map(),
     outdatedIds: new Set(),
-    largeProblem: { text: '', sinceMs: startedMs, told: '' },
+    largeProblem: { text: '', sinceMs: startedMs, logged: '' },
     sent: 0,
     sentMs: Number.NEGATIVE_INFINITY,
   };
 }
 
-/** Notes a pulse that has arrived now. Reports of unknown nodes are ignored. */
+/** Records a pulse that has just arrived. Reports of unknown nodes are ignored. */
 export function hear(
   links: Links,
   fromId: number,
@@ -133,7 +138,7 @@ export function hear(
   const known = links.heard.get(fromId);
   let isNewest = true;
   if (known === undefined || known.incarnation !== pulse.incarnation) {
-    // Earlier pulses were sent to an agent that was not there, or by one that is gone. They are not missing.
+    // Earlier pulses were sent before this agent started, or by an agent that is gone. They do not count as missing.
     const { incarnation, number: newest, isOdd: saysExcluded = false } = pulse;
     links.heard.set(fromId, { incarnation, newest, arrived: ~0, atMs: nowMs, saysExcluded });
   } else {
@@ -154,13 +159,13 @@ export function hear(
     const madeMs = nowMs - report.ageMs;
     const present = links.reports.get(report.nodeId);
     if (madeMs <= (present?.madeMs ?? Number.NEGATIVE_INFINITY)) continue;
-    // An agent of an earlier version that passes a report on leaves out what it does not know.
+    // An older agent that relays a report drops the fields that it does not know.
     const large = report.large ?? (report.nodeId === fromId ? undefined : present?.report.large);
     links.reports.set(report.nodeId, { report: large === undefined ? report : { ...report, large }, madeMs });
   }
 }
 
-/** Returns which of these nodes' pulses are missing here, for this node's own report. Some of them may be off. */
+/** Returns which of these nodes' pulses are missing here, for this node's own report. Some of the nodes may be off. */
 export function missingHere(links: Links, nodeIds: readonly number[], nowMs: number): LinkReport['missing'] {
   return nodeIds
     .map((nodeId) => ({ nodeId, pulses: missingPulses(links, nodeId, nowMs) }))
@@ -197,7 +202,7 @@ function zerosIn(arrived: number): number {
   return zeros;
 }
 
-/** Returns the reports that are still true. `own` is this node's report. */
+/** Returns the reports that are still current. `own` is this node's report. */
 export function presentReports(links: Links, own: LinkReport, nowMs: number): LinkReport[] {
   const present = [own];
   for (const { report, madeMs } of links.reports.values()) {
@@ -207,7 +212,7 @@ export function presentReports(links: Links, own: LinkReport, nowMs: number): Li
   return present;
 }
 
-/** Returns the reports for a pulse: the own one, and those of other nodes that have a bad link. */
+/** Returns the reports for a pulse: this node's own, and those of other nodes that have a bad link. */
 export function reportsToSend(present: readonly LinkReport[]): LinkReport[] {
   if (present.every(({ missing }) => missing.length === 0)) return present.slice(0, 1);
   const mentioned = new Set(present.flatMap(({ missing }) => missing.map(({ nodeId }) => nodeId)));
@@ -224,8 +229,8 @@ export interface BadLink {
 }
 
 /**
- * Returns the bad links between nodes that are alive, which they are if a report of them is known.
- * @param leastPulses the number of missing pulses from which on a link is in the list
+ * Returns the bad links between live nodes. A node is live if it has a current report.
+ * @param leastPulses the minimum number of missing pulses for a link to be listed
  */
 export function badLinks(reports: readonly LinkReport[], leastPulses = badPulses): BadLink[] {
   if (reports.every(({ missing }) => missing.length === 0)) return [];

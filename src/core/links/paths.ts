@@ -1,18 +1,21 @@
 /**
- * Finds out which sizes of packets pass on each link.
+ * Finds out which packet sizes pass on each link.
  *
- * A link may carry small packets and lose large ones, because the switch, or the card at the other end, has a smaller MTU than
- * the card of the sender. So before some of its pulses, an agent sends a probe: a packet that is as large as its card allows,
- * and means nothing else. Each pulse says how large that is, so the receiver knows what it misses.
+ * A link may carry small packets and lose large ones, because the switch or the receiver's NIC has a smaller MTU than
+ * the sender's NIC. So before some of its pulses, an agent sends an MTU probe: a packet as large as its NIC allows,
+ * with no other meaning. Each pulse states that size, so the receiver knows what it is missing.
  */
 
-/** A probe of the largest size precedes one of so many pulses. Between two of these, there is one of a smaller size. */
+/** One in this many pulses is preceded by a full-size probe. Between two of these, there is a smaller one. */
 const interval = 4;
-/** A link loses large packets if so many pulses have arrived since the last large probe: four of these are missing. */
+/**
+ * A link loses large packets if this many pulses have arrived since the last full-size probe, so that four probes are
+ * missing.
+ */
 const lostAfter = 4 * interval;
-/** The usual sizes below that of the card: Ethernet, and tunnels. They show what does pass. */
+/** Common MTUs below that of the NIC: Ethernet, and tunnels. They show what does pass. */
 const sizes = [1_500, 1_400, 1_280];
-/** Each of the smaller sizes comes once within so many pulses. */
+/** Each of the smaller sizes is sent once within this many pulses. */
 const knownFor = 2 * interval * sizes.length;
 
 /** Returns the size of the probe that precedes this pulse; null if there is none. */
@@ -23,28 +26,30 @@ export function probeBytes(number: number, largest: number): number | null {
   return smaller[Math.floor(number / interval) % smaller.length] ?? null;
 }
 
-/** The part of a pulse that tells about packets. */
+/** The part of a pulse that describes packet sizes. */
 export interface PacketGossip {
-  /** The sending port adds how large a packet the card of this link takes. Absent in agents that send no probes. */
+  /** The sending port adds the largest packet size of this link's NIC. Absent from agents that send no probes. */
   readonly largest?: number;
-  /** The receiving port adds on which link of corosync it has arrived, and the sizes of the probes since the last pulse. */
+  /**
+   * The receiving port adds the corosync link on which it arrived, and the sizes of the probes since the last pulse.
+   */
   readonly arrival?: { readonly link: number; readonly probes: readonly number[] };
 }
 
-/** The packets that arrive from one node on one link of corosync. */
+/** The packets that arrive from one node on one corosync link. */
 interface Path {
   readonly incarnation: string;
   readonly largest: number;
   /** Number of pulses that have arrived. */
   count: number;
-  /** For each size, `count` when such a probe has arrived last. */
+  /** For each size, the value of `count` when such a probe last arrived. */
   readonly arrived: Map<number, number>;
 }
 
 /** By node id, then by link. */
 export type Paths = Map<number, Map<number, Path>>;
 
-/** Notes how a pulse has arrived. */
+/** Records how a pulse has arrived. */
 export function noteArrival(
   paths: Paths,
   fromId: number,
@@ -54,7 +59,7 @@ export function noteArrival(
   const links = paths.get(fromId) ?? new Map<number, Path>();
   paths.set(fromId, links);
   if (largest === undefined) {
-    // An agent of an earlier version sends no probes, and may have taken the place of one that did.
+    // An older agent sends no probes, and may have replaced one that did.
     links.delete(arrival.link);
     return;
   }
@@ -72,10 +77,10 @@ export function noteArrival(
 /** Large packets from another node that do not arrive, although small ones do. */
 export interface LostSize {
   readonly nodeId: number;
-  /** Corosync's number of the link. */
+  /** Corosync's link number. */
   readonly link: number;
   readonly bytes: number;
-  /** The largest size that is known to arrive; 0 if none of the usual ones does. */
+  /** The largest size that is known to arrive; 0 if none of the common ones does. */
   readonly passes: number;
 }
 
@@ -89,13 +94,13 @@ export function lostHere(paths: Paths, nodeIds: readonly number[]): LostSize[] {
   );
 }
 
-/** The part of a report that only agents with probes send. */
+/** The part of a report that only agents with MTU probes send. */
 export interface LargePackets {
   readonly lost: readonly LostSize[];
-  /** Corosync runs here, and delivers nothing. */
+  /** Corosync is running here, but delivers nothing. */
   readonly isStuck: boolean;
-  /** Number of times that this agent has lately restarted corosync because of large packets. */
+  /** How often this agent has recently restarted corosync because of large packets. */
   readonly restarts: number;
-  /** The lease of this node outlasts a restart of corosync, or nothing runs here that needs one. */
+  /** This node's lease outlasts a corosync restart, or nothing runs here that needs one. */
   readonly mayRestart: boolean;
 }

@@ -1,4 +1,7 @@
-/** Which agent leads (§3). All judge by the same heartbeats, their own included, so they agree without an election. */
+/**
+ * Which agent leads (§3). All agents decide from the same heartbeats, including their own, so they agree without an
+ * election.
+ */
 
 import type { StartViewChange } from '../protocol/messages.js';
 import { isPossible } from './epochs.js';
@@ -6,8 +9,8 @@ import { isLive, type Peer, silentAfterMs } from './membership.js';
 import type { Replica, ViewContext } from './replica.js';
 
 /**
- * An agent that was heard this recently is alive, whoever judges. Between this time and `silentAfterMs`, two nodes may
- * judge differently.
+ * Every node considers an agent alive that was heard this recently. Between this time and `silentAfterMs`, two nodes
+ * may disagree.
  */
 const surelyLiveMs = silentAfterMs / 2;
 
@@ -22,8 +25,8 @@ function precedes(a: Peer, b: Peer): boolean {
 }
 
 /**
- * Should this node lead? Agents that cannot store the log are passed over: a leader that forgets which epoch it has
- * entered could lead the same epoch twice.
+ * Should this node lead? Agents that cannot store the log are skipped: a leader that forgets which epoch it has entered
+ * could lead the same epoch twice.
  */
 export function isCandidate(replica: Replica, context: ViewContext): boolean {
   const self = context.participants.get(replica.selfId);
@@ -37,7 +40,7 @@ export function isCandidate(replica: Replica, context: ViewContext): boolean {
 
 /**
  * Returns why this node does not follow a candidate, as a clause that could follow "but", or null if it does. If every
- * member could make itself the leader, every member could decide where services run.
+ * member could make itself the leader, every member could decide where resources run.
  */
 export function whyNotFollow(
   { distrusted, lastForced, force }: Replica,
@@ -46,7 +49,7 @@ export function whyNotFollow(
   { participants, nowMs }: ViewContext,
 ): string | null {
   if (!isPossible(epoch)) return `there is no epoch ${epoch}`;
-  if (distrusted.has(candidateId)) return 'the log of its last view was impossible';
+  if (distrusted.has(candidateId)) return 'the log of its last view was invalid';
   if (force === null && forcedIndex < lastForced.index) return 'it has missed a forced quorum';
   const candidate = participants.get(candidateId);
   const isBetter = (peer: Peer): boolean =>
@@ -56,5 +59,5 @@ export function whyNotFollow(
     candidate !== undefined &&
     precedes(peer, candidate);
   const better = [...participants.values()].find(isBetter);
-  return better === undefined ? null : `the node with id ${better.nodeId} has to`;
+  return better === undefined ? null : `the node with id ${better.nodeId} takes precedence`;
 }

@@ -1,8 +1,8 @@
 /**
- * Agents of different protocol versions in one cluster (§7): who takes part, and what may be put into the log.
+ * Mixed protocol versions in one cluster (§7): which agents take part, and what may be put into the log.
  *
- * Invariant: every participant can read the log. `whyTooNew` keeps a command out that a participant could not read, and
- * `isTooOld` keeps an agent out that cannot read what is there.
+ * Invariant: every participant can read the log. `whyTooNew` keeps out a command that a participant could not read, and
+ * `isTooOld` keeps out an agent that cannot read what is there.
  */
 
 import type { Heartbeat, Versioned } from '../protocol/messages.js';
@@ -26,7 +26,7 @@ export function requiredVersion({ log }: Replica, peers: Peers): number {
   return version;
 }
 
-/** An agent never excludes one of its own version, so no claim of a peer can dissolve a cluster of equal agents. */
+/** An agent never excludes one of its own version, so no claim by a peer can break up a cluster of equal agents. */
 export function isTooOld(replica: Replica, peers: Peers, nodeId: number): boolean {
   const heartbeat = peers.get(nodeId)?.heartbeat;
   if (heartbeat == null || protocolOf(heartbeat) >= replica.protocol) return false;
@@ -45,8 +45,8 @@ export function participants(replica: Replica, peers: Peers): Peers {
 }
 
 /**
- * May the sender of this step of a view change take part? The step can overtake the first heartbeat of an agent that has just
- * joined, so it names the version too. Without one, the sender speaks version 2 at most.
+ * May the sender of this view-change message take part? The message can overtake the first heartbeat of an agent that
+ * has just joined, so it carries the version too. Without one, the sender speaks version 2 at most.
  */
 export function takesPart(replica: Replica, peers: Peers, fromId: number, { protocol = 2 }: Versioned): boolean {
   const peer = peers.get(fromId);
@@ -55,8 +55,9 @@ export function takesPart(replica: Replica, peers: Peers, fromId: number, { prot
 }
 
 /**
- * Returns the nodes whose agent may be older than this version, and would suffer from being left out: the reachable ones, and
- * those that may still run resources and would self-fence. An agent that this one has never heard may be of any version.
+ * Returns the nodes whose agent may be older than this version, and that exclusion would harm: the reachable ones, and
+ * those that may still run resources and would self-fence. An agent that this one has never heard may be of any
+ * version.
  */
 function olderNodes({ log, protocols }: Replica, peers: Peers, version: number): number[] {
   const { committed } = log;
@@ -80,7 +81,7 @@ export function usableVersion(replica: Replica, peers: Peers): number {
 }
 
 /**
- * The one guard of all proposals: those of users, their dry runs, and those of the leader. Returns why the command may not be
+ * The single guard for all proposals: user requests, dry runs, and the leader's own. Returns why the command may not be
  * put into the log yet, as a sentence with the remedy; null if it may.
  */
 export function whyTooNew(replica: Replica, peers: Peers, command: Command): string | null {
@@ -88,15 +89,16 @@ export function whyTooNew(replica: Replica, peers: Peers, command: Command): str
   if (version <= replica.log.version && version < firstRecordedVersion) return null;
   if (version <= usableVersion(replica, peers)) return null;
   const isRaise = command.type === 'cluster-version' || command.type === 'quorum-forced';
-  if (isRaise && version > replica.protocol) return `this agent does not know ${feature}: upgrade it first`;
-  // Whoever raises the version has decided about unreachable nodes already.
+  if (isRaise && version > replica.protocol)
+    return `this agent does not support ${feature}: upgrade Holdfast on this node first`;
+  // The decision to raise the version has already taken unreachable nodes into account.
   const older = olderNodes(replica, peers, version).filter((nodeId) => !isRaise || peers.has(nodeId));
   if (older.length > 0) {
     const electorate = replica.log.electorate ?? { nodes: [], expectedVotes: 0 };
     const names = list(older.map((nodeId) => nodeName(electorate, nodeId)));
     const [sure, it] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
     const runs = older.every((nodeId) => replica.protocols.has(nodeId)) ? sure : 'may run';
-    return `${names} ${runs} an older version of Holdfast, which does not know ${feature}: upgrade ${it} to ${releaseOf(version)} or later first`;
+    return `${names} ${runs} an older version of Holdfast, which does not support ${feature}: upgrade ${it} to ${releaseOf(version)} or later first`;
   }
   return isRaise
     ? null

@@ -1,6 +1,6 @@
 /**
- * Views that need the vote of a quorum device (§3). The device votes and stores nothing, so two successive quorums need not
- * share a node, and stricter conditions apply.
+ * Views that need the vote of a quorum device (§3). The device votes but stores nothing, so two successive quorums need
+ * not share a node, and stricter conditions apply.
  */
 
 import type { DoViewChange, StartView } from '../protocol/messages.js';
@@ -20,7 +20,10 @@ import type { Peer } from './membership.js';
 import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
 import { type Answers, deviceCounts, type Leadership, type Replica, type ViewContext } from './replica.js';
 
-/** Agents give up their hold when they cannot store, and hold quorum only for established views, from this protocol version on. */
+/**
+ * From this protocol version on, agents give up their hold when they cannot store, and hold quorum only for established
+ * views.
+ */
 const sinceVersion = firstRecordedVersion;
 
 /**
@@ -41,7 +44,7 @@ export function wantsNewView({ view, hold, storing }: Replica, electorate: Elect
   return view !== null && hasDevice(electorate) && storing && hold.sinceMs !== null && hold.brokenEpoch >= view.epoch;
 }
 
-/** True if a member wants a new view, or its disk has failed and holds up the commits. */
+/** True if a member wants a new view, or its disk has failed and blocks commits. */
 export function hasChangedRole(leadership: Leadership, electorate: Electorate, { participants }: ViewContext): boolean {
   const reports = leadership.members.flatMap(({ nodeId }) => {
     const heartbeat = participants.get(nodeId)?.heartbeat;
@@ -57,7 +60,10 @@ export function hasChangedRole(leadership: Leadership, electorate: Electorate, {
   return working.length < ids.length && !isQuorum(electorate, working) && isDeviceQuorum(electorate, working);
 }
 
-/** Returns what the members store with the view that begins. Older agents could neither read it, nor keep the rule it rests on. */
+/**
+ * Returns what the members store with the new view. Older agents could neither read it, nor follow the rule it rests
+ * on.
+ */
 export function viewRecordOf(
   { log, force }: Replica,
   leadership: Leadership,
@@ -89,8 +95,8 @@ export function holdsQuorum(electorate: Electorate, ringIds: readonly number[], 
 }
 
 /**
- * True if these agents, whose stores are intact, include all that had to store the newest view that any of them knows. A later
- * view needs one of those nodes, and neither commits nor gives anybody a hold before that node has stored it.
+ * True if these agents, whose stores are intact, include all that had to store the newest view that any of them knows.
+ * A later view needs one of those nodes, and neither commits nor gives any node a hold before that node has stored it.
  */
 function knowLastView(counting: Answers): boolean {
   const newest = Math.max(...counting.map(([, { viewEpoch }]) => viewEpoch));
@@ -99,8 +105,9 @@ function knowLastView(counting: Answers): boolean {
 }
 
 /**
- * Returns why the view may not start yet, as a sentence for people, or null if it may.
- * @param counting the agents that have entered the epoch with an intact store. They are a quorum together with the device.
+ * Returns why the view may not start yet, as a sentence for the operator, or null if it may.
+ * @param counting the agents that have entered the epoch with an intact store. They are a quorum together with the
+ * device.
  */
 export function whyNotWithDevice(
   hold: QuorumHold,
@@ -114,7 +121,7 @@ export function whyNotWithDevice(
   const isAwaited = (peer: Peer): boolean =>
     !answeredIds.includes(peer.nodeId) && unprovedMs(hold, peer) < noticeMs(electorate, context);
   if ([...context.participants.values()].some(isAwaited))
-    return 'the quorum needs the vote of the quorum device: every agent in reach has to answer';
+    return 'quorum depends on the quorum device, so every reachable agent has to answer';
   const hasEntered = (nodeId: number): boolean => answers.get(nodeId)?.entered === true;
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
   const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
@@ -125,18 +132,18 @@ export function whyNotWithDevice(
   if (!isDeviceQuorumWithout(electorate, countingIds) || unbrokenIds.length > 0)
     return deviceWait(hold, electorate, answeredIds, unbrokenIds, context);
   return absent === ''
-    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy (holdfastd(8)), or ${forceQuorum}`
-    : `the quorum needs the vote of the quorum device, and another node may have a newer log: ${waitingFor(absent)}`;
+    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy (see holdfast-maintenance(7)), or ${forceQuorum}`
+    : `quorum depends on the quorum device, and another node may have a newer log: ${waitingFor(absent)}`;
 }
 
 /**
  * A view that needs the vote of a quorum device starts only when every node outside it must have noticed that it has no
- * quorum, or that its proofs of quorum are missing (quorum-hold.ts). Without the wait, the device's vote could move back to a
- * node that has not noticed anything. That node would start a view without what this view has committed.
+ * quorum, or that its proofs of quorum are missing (quorum-hold.ts). Without the wait, the device's vote could move
+ * back to a node that has noticed nothing. That node would start a view without this view's commits.
  *
- * A node has noticed it if it has been apart for long enough from one of `unbrokenIds`, which have had quorum all the time.
- * Otherwise this partition has to hold quorum for so long. That may take longer than the leases last: a node that comes back
- * has no view yet, and grants none.
+ * A node has noticed if it has been separated for long enough from one of `unbrokenIds`, which have had quorum
+ * throughout. Otherwise this partition has to hold quorum for that long. That may outlast the leases: a node that comes
+ * back has no view yet, and grants none.
  * @param reachableIds the nodes that are in the view
  */
 export function deviceWait(
@@ -152,9 +159,7 @@ export function deviceWait(
     reachableIds.includes(nodeId) || reports.some((report) => report.nodeId === nodeId && report.ms >= neededMs);
   if (hold.sinceMs !== null && votersOf(electorate).every(({ nodeId }) => hasNoticed(nodeId))) return null;
   const remainingMs = neededMs - heldMs(hold, context.nowMs);
-  return remainingMs > 0
-    ? `the quorum needs the vote of the quorum device, so it has to last for ${neededMs} ms first`
-    : null;
+  return remainingMs > 0 ? `quorum depends on the quorum device, so it must first be stable for ${neededMs} ms` : null;
 }
 
 /** Returns how long another node may need to notice that it has lost its quorum. It may still have the timeouts of the log. */

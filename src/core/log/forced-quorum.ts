@@ -25,16 +25,16 @@ import {
 } from './replica.js';
 import { save } from './saving.js';
 
-/** A request lapses after this time, before its sender stops waiting for the answer. */
+/** A request expires after this time, before its sender stops waiting for the answer. */
 const requestMs = 15_000;
-/** No log grows by this many entries without a node that is asked to continue it. */
+/** No log can grow by this many entries without one of the nodes that are asked to continue it. */
 const leap = 2 ** 24;
 /** A wall clock before the year 2004 or beyond 3000 is wrong. */
 const plausibleWallMs = { from: 2 ** 40, to: 2 ** 45 };
 /** Enough for two pulses of every node. */
 const listenMs = 3_000;
 
-/** The remedy that every status names when the cluster cannot know that it is safe to continue. */
+/** The remedy that every status suggests when the cluster cannot prove that it is safe to continue. */
 export const forceQuorum = "run 'holdfast force-quorum'";
 
 export function waitingFor(names: string): string {
@@ -46,7 +46,7 @@ export function beginForce(replica: Replica, offIds: readonly number[], origin: 
   replica.leadership = null;
 }
 
-/** Drops a request that has lapsed, with its view change, whose answers were not checked for a quorum. */
+/** Drops an expired request along with its view change, whose answers were not checked for a quorum. */
 export function expireForce(replica: Replica, nowMs: number): void {
   if (replica.force === null || nowMs <= replica.force.untilMs) return;
   replica.force = null;
@@ -58,7 +58,7 @@ export function isSuperseded({ lastForced, log }: Replica): boolean {
   return lastForced.index > forcedIndexOf(log);
 }
 
-/** Must be called after every event. The node has to remember it after a reboot, when it may hear nobody. */
+/** Must be called after every event. The node has to remember this after a reboot, when it may hear no other node. */
 export function yieldIfSuperseded(replica: Replica, effects: Effect[]): void {
   if (!isSuperseded(replica) || replica.force !== null) return;
   if (replica.view !== null) leaveView(replica);
@@ -75,8 +75,8 @@ export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 
 }
 
 /**
- * True while freshly booted nodes must not begin a view without some other node. Quorum may have been forced there while they
- * were off. Corosync can form their ring first, but its pulses tell them.
+ * True while freshly booted nodes must not begin a view that lacks some node. Quorum may have been forced on that node
+ * while they were off. Corosync can form their ring first, but that node's pulses reveal it.
  */
 export function isListening(replica: Replica, live: readonly Peer[], context: ViewContext): boolean {
   if (context.nowMs - replica.quorateSinceMs >= listenMs) return false;
@@ -87,7 +87,10 @@ export function isListening(replica: Replica, live: readonly Peer[], context: Vi
   return !live.some(wasUp) && known.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
 }
 
-/** Returns the answers as they count. A log from before the last forced quorum is older than any other, and proves nothing. */
+/**
+ * Returns the answers as they should be counted. A log from before the last forced quorum is older than any other, and
+ * proves nothing.
+ */
 export function sinceLastForce(answers: Answers): Answers {
   const newest = Math.max(0, ...answers.map(([, { forcedIndex = 0 }]) => forcedIndex));
   const outdated = ({ storingIds: _, ...answer }: DoViewChange): DoViewChange => ({
@@ -98,7 +101,10 @@ export function sinceLastForce(answers: Answers): Answers {
   return answers.map(([nodeId, answer]) => [nodeId, (answer.forcedIndex ?? 0) < newest ? outdated(answer) : answer]);
 }
 
-/** Returns why this node must not lead with its log, as a sentence for people; null if it knows of no newer forced quorum. */
+/**
+ * Returns why this node must not lead with its log, as a sentence for the operator; null if it knows of no newer forced
+ * quorum.
+ */
 export function whySuperseded(replica: Replica, context: ViewContext): string | null {
   if (!isSuperseded(replica)) return null;
   const name = nodeName(context.configured, replica.lastForced.nodeId);
@@ -106,11 +112,14 @@ export function whySuperseded(replica: Replica, context: ViewContext): string | 
   return `quorum was forced while this node was away, and ${name} has the newer log: ${remedy}`;
 }
 
-/** Returns why quorum cannot be forced yet, as a sentence for people; null if every node has answered or is confirmed to be off. */
+/**
+ * Returns why quorum cannot be forced yet, as a sentence for the operator; null if every node has answered or is
+ * confirmed to be off.
+ */
 export function whyNotForce({ offIds }: Force, { answers }: Leadership, context: ViewContext): string | null {
   const unaccounted = context.configured.nodes.filter(({ nodeId }) => answers.has(nodeId) === offIds.includes(nodeId));
   if (unaccounted.length === 0) return null;
-  return `quorum is not forced, because ${unaccounted.map(({ name }) => name).join(', ')} has come or gone since the request`;
+  return `quorum was not forced, because ${unaccounted.map(({ name }) => name).join(', ')} joined or left after the request`;
 }
 
 export type ViewLog = Pick<StartView, 'snapshot' | 'afterIndex' | 'entries' | 'commitIndex'>;
@@ -129,7 +138,8 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const mayRunUnseen = reports.length > 1 && reports.some((report) => report?.lrm.empty !== true || report.lrm.active);
   for (const service of Object.values(state.services)) {
     const probed = toBeProbed(service, bootIds.has(service.bootId ?? ''), index);
-    // A member may be cut off before it reports. It is then waited for, as for a vanished VM (manager/services/adoption.ts).
+    // A member may become isolated before it reports. It is then waited for, as for a vanished VM
+    // (manager/services/adoption.ts).
     const isSought = mayRunUnseen && service.requested === 'started';
     state.services[service.sid] = isSought ? { ...probed, hasVanished: true } : probed;
   }
@@ -142,8 +152,9 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
 }
 
 /**
- * Of two nodes that were forced without knowing of each other, the later one runs the resources, and only the clock tells which.
- * No log grows by an entry per millisecond. Where the clock is wrong, each node leaps by its own distance, so that one still wins.
+ * If quorum was forced on two nodes independently, the later one runs the resources, and only the wall clock shows
+ * which that is. No log grows by an entry per millisecond. If the clock is wrong, each node leaps by a different
+ * distance, so that one still wins.
  */
 function nextForcedIndex({ log, lastForced, selfId }: Replica, { wallMs, configured }: ViewContext): number {
   const known = Math.max(lastIndex(log.record), lastForced.index, forcedIndexOf(log));
@@ -167,12 +178,15 @@ function forcedVotes(configured: Electorate, { answers }: Leadership): Electorat
   return { nodes, expectedVotes: nodes.reduce((sum, { votes }) => sum + votes, 0), former: null, isForced: true };
 }
 
-/** From these states a resource can be started on its node without a probe of the others. A migration ends by reports. */
+/**
+ * From these states a resource can be started on its node without a probe on the others. A migration is resolved by
+ * reports.
+ */
 const startsUnprobed: ReadonlySet<ServiceState> = new Set(['started', 'request_stop', 'relocate', 'fence']);
 
 /**
- * A lost entry may have started the resource on any member. So all probe it before its next start. An assignment that still
- * holds is given up, as for an unmanaged resource, and the manager adopts the resource wherever it is found.
+ * A lost entry may have started the resource on any member, so all members probe it before its next start. An existing
+ * assignment is dropped, as for an unmanaged resource, and the manager adopts the resource wherever it is found.
  */
 function toBeProbed(service: ServiceRecord, isOnMember: boolean, index: number): ServiceRecord {
   const isAssigned = isOnMember && startsUnprobed.has(service.state) && service.targetBootId === null;

@@ -23,7 +23,7 @@ export interface Log {
   /** The result of all commands up to `record.commitIndex`. Nothing may act on a newer command. */
   committed: ClusterState;
   /**
-   * The last electorate in the log, committed or not; null if there is none yet. View changes, commits and leases go by
+   * The last electorate in the log, committed or not; null if there is none yet. View changes, commits and leases use
    * it. A change of the electorate counts as soon as it is in the log, because other nodes may already have committed
    * it.
    */
@@ -35,7 +35,7 @@ export interface Log {
 /** The log is allowed to grow to this many entries before the committed ones are folded into the snapshot. */
 const entriesKept = 256;
 
-/** Returns the record of a node that has nothing stored. `lost` tells that it once had. */
+/** Returns the record of a node that has nothing stored. `lost` means that it once had a store. */
 export function blankRecord(lost: boolean): DurableRecord {
   return {
     enteredEpoch: 0,
@@ -87,7 +87,7 @@ export function forcedIndexOf({ committed }: Log): number {
   return committed.forcedIndex ?? 0;
 }
 
-/** Returns the field in which messages say so. */
+/** Returns the same as a message field. */
 export function forcedIndexField({ committed: { forcedIndex } }: Log): { readonly forcedIndex?: number } {
   return forcedIndex === undefined ? {} : { forcedIndex };
 }
@@ -144,7 +144,7 @@ export function append(log: Log, entries: readonly Entry[]): void {
   if (entries.some(({ command }) => command.type === 'electorate')) noteElectorate(log);
 }
 
-/** A log that one node hands to another. */
+/** A log that one node transfers to another. */
 export interface LogTransfer {
   /** The view in which this log was stored, or the new view that starts with it. */
   readonly viewEpoch: number;
@@ -155,12 +155,12 @@ export interface LogTransfer {
   readonly entries: readonly Entry[];
 }
 
-/** No log grows by this many entries while a node is away: at 1 000 a second, it takes 35 years. */
+/** No log grows by this many entries while a node is away: at 1 000 a second, that takes 35 years. */
 const furthestAhead = 2 ** 40;
 
 /**
- * Returns why this cannot be the log of a later view of this cluster, or null if it can. It completes the sentence "its
- * log …". A log that another node has sent must be judged before it is installed.
+ * Returns why this cannot be the log of a later view of this cluster, or null if it can. The result completes the
+ * sentence "its log …". A log from another node must be validated before it is installed.
  *
  * Committed entries never change, so every later log has them.
  */
@@ -170,9 +170,9 @@ export function flawOf(record: DurableRecord, { snapshot, afterIndex, entries }:
   if (entries.some((entry, i) => entry.index !== afterIndex + 1 + i)) return `has a gap after entry ${afterIndex}`;
   const end = afterIndex + entries.length;
   if (end < record.commitIndex) return `ends at entry ${end}, but ${record.commitIndex} is committed`;
-  // Entries without a snapshot may follow a forced quorum that this node has missed. `install` does not take those.
+  // Entries without a snapshot may follow a forced quorum that this node has missed. `install` rejects those.
   if (snapshot !== null && end > Math.max(record.commitIndex, snapshot.state.forcedIndex ?? 0) + furthestAhead)
-    return `ends at entry ${end}, which no log can have reached`;
+    return `ends at entry ${end}, which is implausibly high`;
   const replaced = entries.find(({ index, epoch }) => {
     if (index <= record.snapshot.index || index > record.commitIndex) return false;
     return record.entries[index - record.snapshot.index - 1]?.epoch !== epoch;
@@ -181,8 +181,8 @@ export function flawOf(record: DurableRecord, { snapshot, afterIndex, entries }:
 }
 
 /**
- * Replaces everything that is not committed on this node by the log of another one. Returns false and changes nothing
- * if entries are missing between the two.
+ * Replaces everything that is not committed on this node with another node's log. Returns false and changes nothing if
+ * entries are missing between the two.
  */
 export function install(log: Log, transfer: LogTransfer): boolean {
   const flaw = flawOf(log.record, transfer);
@@ -207,7 +207,7 @@ export function install(log: Log, transfer: LogTransfer): boolean {
   return true;
 }
 
-/** Carries out the stored commands that were committed once more, for instance to learn which were refused. */
+/** Replays the stored, committed commands, for instance to learn which were refused. */
 export function replay(
   { snapshot, entries, commitIndex }: DurableRecord,
   onApplied: (entry: Entry, result: ApplyResult, state: ClusterState) => void,
@@ -288,9 +288,9 @@ function declares(command: Command, nodeId: number, bootId: string): boolean {
 }
 
 /**
- * Returns the fence bound that all others go by if this boot of the node is lost, or null if they do not know the boot.
- * While the log has a change of it that is not committed, some may go by the old bound and some by the new one. The
- * lower one is safe.
+ * Returns the fence bound that all others use if this boot of the node is lost, or null if they do not know the boot.
+ * While the log has an uncommitted change of it, some may use the old bound and some the new one. The lower one is
+ * safe.
  */
 export function registeredBoundMs(log: Log, nodeId: number, bootId: string): number | null {
   const known = log.committed.nodes[nodeId];

@@ -1,24 +1,24 @@
-/** The nodes in reach: whether they have quorum, and what each agent has said last. */
+/** The reachable nodes: whether they have quorum, and each agent's last heartbeat. */
 
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { quorumVotes, type Votes, votesOf } from '../state/electorate.js';
 
-/** Names a ring of corosync: the set of nodes that deliver the same messages in the same order. */
+/** Identifies a corosync ring: the set of nodes that deliver the same messages in the same order. */
 export interface RingId {
   readonly nodeId: number;
   readonly seq: number;
 }
 
 /**
- * The membership as corosync reports it. Its quorum service and its process groups are two sockets, and nothing orders
- * what one says against what the other says. So the two are compared by the ring that they speak of.
+ * The membership as corosync reports it. Its quorum service and its process groups are two sockets, with no ordering
+ * between them. So the two are matched by the ring that they refer to.
  */
 export interface Membership {
   /** From the quorum service; null until it has answered. */
   quorum: { readonly quorate: boolean; readonly ring: RingId; readonly members: readonly number[] } | null;
   /**
-   * Where corosync's configuration has a quorum device: the votes in it, those of the device only while corosync counts
-   * them. Null without a device.
+   * The votes in corosync's configuration, including the quorum device's only while corosync counts them. Null without
+   * a device.
    */
   counted: Votes | null;
   /** The ring in which the process group delivers messages now. */
@@ -39,7 +39,7 @@ export function sameRing(a: RingId | null, b: RingId | null): boolean {
   return a !== null && b !== null && a.nodeId === b.nodeId && a.seq === b.seq;
 }
 
-/** Do both services of corosync speak of the same ring? */
+/** Do both corosync services refer to the same ring? */
 export function isSettled(membership: Membership): boolean {
   return membership.quorum !== null && sameRing(membership.quorum.ring, membership.ring);
 }
@@ -57,7 +57,7 @@ export function isInquorate(membership: Membership): boolean {
   return !membership.isForced && lacksVotes(membership);
 }
 
-/** What corosync itself says of the ring: it has no quorum, it has one, or it has one and the quorum device votes for it. */
+/** The ring's status according to corosync: inquorate, quorate, or quorate with the quorum device's vote. */
 export type RingVote = 'none' | 'quorum' | 'device';
 
 export function ringVoteOf(membership: Membership): RingVote {
@@ -70,9 +70,9 @@ function lacksVotes({ quorum, counted }: Membership): boolean {
 }
 
 /**
- * Corosync's word for a quorum does not prove the vote of a quorum device. It also calls a ring quorate that has too few
- * votes: with `two_node`, or after somebody has lowered the expected votes. The device may then vote for other nodes. So
- * where there is one, the votes in the ring are counted here as well.
+ * Corosync's quorum flag does not prove the vote of a quorum device. It also calls a ring quorate that has too few
+ * votes: with `two_node`, or after an operator has lowered the expected votes. The device may then vote for other
+ * nodes. So where there is one, the votes in the ring are counted here as well.
  */
 function hasVotes(members: readonly number[], counted: Votes | null): boolean {
   return counted === null || votesOf(counted, members) + (counted.deviceVotes ?? 0) >= quorumVotes(counted);
@@ -85,26 +85,26 @@ export function settleReach(membership: Membership): void {
   membership.reach = isSettled(membership) ? group.filter((nodeId) => ring.includes(nodeId)) : group;
 }
 
-/** An agent in reach, and what it has said. This node's own agent is one of the peers, too. */
+/** A reachable agent and its latest reports. This node's own agent is a peer too. */
 export interface Peer {
   readonly nodeId: number;
-  /** Null until its first heartbeat since it came into reach. */
+  /** Null until its first heartbeat since it became reachable. */
   readonly incarnation: string | null;
   /** The newest heartbeat of this incarnation. */
   readonly heartbeat: Heartbeat | null;
   /** The newest load report. Most heartbeats carry none. */
   readonly load: NodeReport | null;
-  /** Time at which that was heard. */
+  /** When that report arrived. */
   readonly loadMs: number;
-  /** Time at which it was last heard, or came into reach. */
+  /** When it was last heard, or became reachable. */
   readonly heardMs: number;
 }
 
 export type Peers = Map<number, Peer>;
 
 /**
- * An agent whose corosync is there, but that has said nothing for this long, is stopped or stuck. Views are formed
- * without it. The time allows for three lost heartbeats. A wrong guess costs a view change and is never unsafe.
+ * An agent that has been silent for this long, although its corosync is in the ring, is stopped or stuck. Views are
+ * formed without it. The time allows for three lost heartbeats. A wrong guess costs a view change and is never unsafe.
  */
 export const silentAfterMs = 3_500;
 
@@ -112,7 +112,7 @@ export function joined(peers: Peers, nodeId: number, nowMs: number): void {
   peers.set(nodeId, { nodeId, incarnation: null, heartbeat: null, load: null, loadMs: nowMs, heardMs: nowMs });
 }
 
-/** Notes a heartbeat. Returns true if it is the first one of this incarnation. */
+/** Records a heartbeat. Returns true if it is the first one of this incarnation. */
 export function heard(peers: Peers, nodeId: number, heartbeat: Heartbeat, nowMs: number): boolean {
   const known = peers.get(nodeId);
   if (known === undefined) return false;
@@ -126,7 +126,7 @@ export function isLive(peer: Peer, selfId: number, nowMs: number): boolean {
   return peer.nodeId === selfId || nowMs - peer.heardMs <= silentAfterMs;
 }
 
-/** Returns the live peers, the one with the lowest node id first. */
+/** Returns the live peers, lowest node id first. */
 export function livePeers(peers: Peers, selfId: number, nowMs: number): Peer[] {
   return [...peers.values()].filter((peer) => isLive(peer, selfId, nowMs)).sort((a, b) => a.nodeId - b.nodeId);
 }
@@ -135,8 +135,8 @@ export function livePeers(peers: Peers, selfId: number, nowMs: number): Peer[] {
 const oldLoadMs = 25_000;
 
 /**
- * Returns the last load report of each node. What an old one says about storage and networks is left out: a wrong answer could
- * move services to a node that has neither.
+ * Returns the last load report of each node. Storage and network health is dropped from a stale one: a wrong answer
+ * could move resources to a node that has neither.
  */
 export function loadsOf(peers: Peers, nowMs: number): Map<number, NodeReport> {
   const loads = new Map<number, NodeReport>();

@@ -1,41 +1,40 @@
 import { type Peer, silentAfterMs } from './membership.js';
 
 /**
- * The time for which this node has held quorum without a gap. It matters only where there is a quorum device.
+ * The hold: how long this node has held quorum without a gap. It matters only with a quorum device.
  *
- * A quorum device votes but stores nothing. Suppose two nodes and a device. The corosync of node 1 is stopped. Node 2
- * gets the device's vote, goes on alone and commits commands. Then node 2 dies, the corosync of node 1 continues, and
- * the device votes for node 1. Node 1 has a quorum, but it does not know those commands, and nobody is there to tell
- * it. It must not start a view.
+ * A quorum device votes but stores nothing. Take two nodes and a device. Corosync on node 1 is suspended. Node 2 gets
+ * the device's vote, continues alone and commits commands. Then node 2 dies, corosync on node 1 resumes, and the device
+ * votes for node 1. Node 1 has quorum, but it lacks those commands and cannot learn of them. It must not start a view.
  *
  * A node that has held quorum ever since its last view is safe from that: as long as it had the device's vote, no other
- * node can have gone on without it. So a view that needs the device's vote may start with such a node among its
+ * node can have continued without it. So a view that needs the device's vote may start with such a node among its
  * members (device-views.ts).
  *
- * Corosync's own word is not enough to know that. Node 1 was told that it had quorum before its corosync was stopped,
- * and nothing told it otherwise until it got the vote back. The proof is a heartbeat of this node that corosync has
- * delivered back to it while saying that there is quorum. If these proofs are missing for too long, there was a gap.
+ * Corosync's quorum flag is not enough to know that. Node 1 saw quorum before its corosync was suspended, and heard
+ * nothing to the contrary until it got the vote back. The proof is a heartbeat of this node that corosync has delivered
+ * back to it while reporting quorum. If these proofs are missing for too long, there was a gap.
  */
 export interface QuorumHold {
-  /** Since when quorum has been proved in the present ring, with no proof missing; null if it is not proved now. */
+  /** Since when quorum has been proved in the current ring, with no proof missing; null if it is not proved now. */
   sinceMs: number | null;
-  /** Time at which the newest heartbeat that proved quorum was sent. */
+  /** Send time of the newest heartbeat that proved quorum. */
   provedMs: number;
   /** The last view that this node was in, if it has held quorum without a gap ever since; 0 if there was a gap. */
   unbrokenEpoch: number;
-  /** The view that this node is in, and the time at which it entered its epoch. The epoch is 0 if it is in none. */
+  /** The view that this node is in, and when it entered its epoch. The epoch is 0 if it is in none. */
   viewEpoch: number;
   viewSinceMs: number;
   /** The last view in which there was a gap. No later proof makes up for it, see `expireHold`. */
   brokenEpoch: number;
   /**
-   * For each node that is not in the ring, since when it has been in none of this node's rings while this node has held quorum
-   * without a gap. For so long, it cannot have had quorum itself.
+   * For each node outside the ring, since when it has been in none of this node's rings while this node has held quorum
+   * without a gap. It cannot have had quorum itself during that time.
    */
   readonly apartSinceMs: Map<number, number>;
 }
 
-/** The view of this node, and the time at which it has answered the candidate. */
+/** This node's view, and when it answered the candidate. */
 export interface ViewEntry {
   readonly epoch: number;
   readonly enteredMs: number;
@@ -54,8 +53,8 @@ export function newQuorumHold(): QuorumHold {
 }
 
 /**
- * Must be called when this node has lost quorum. That is no gap yet: the others wait for longer than `expireHold` does before they
- * start a view without this node.
+ * Must be called when this node has lost quorum. That is not a gap yet: the others wait longer than `expireHold` does
+ * before they start a view without this node.
  */
 export function suspendHold(hold: QuorumHold): void {
   hold.sinceMs = null;
@@ -68,7 +67,10 @@ export function breakHold(hold: QuorumHold): void {
   hold.unbrokenEpoch = 0;
 }
 
-/** Must be called before this node says that it cannot store the log. The others then commit without it, up to this epoch. */
+/**
+ * Must be called before this node reports that it cannot store the log. The others then commit without it, up to this
+ * epoch.
+ */
 export function giveUpHold(hold: QuorumHold, epoch: number): void {
   hold.unbrokenEpoch = 0;
   hold.brokenEpoch = Math.max(hold.brokenEpoch, epoch);
@@ -81,9 +83,9 @@ export function startRing(hold: QuorumHold, members: readonly number[]): void {
 }
 
 /**
- * Looks for missing proofs. It must be called before each event is handled: the event may be a proof that a stopped
- * corosync has held back. Such a proof comes too late, because another node may have had the device's vote meanwhile.
- * Therefore a gap is final for the view that it happened in.
+ * Checks for missing proofs. It must be called before each event is handled: the event may be a proof that a suspended
+ * corosync has held back. Such a proof comes too late, because another node may have had the device's vote meanwhile. A
+ * gap is therefore final for the view in which it happened.
  *
  * `gapMs` is the time that corosync may need to form a new ring. During that time, missing proofs mean nothing.
  */
@@ -98,16 +100,16 @@ export function expireHold(hold: QuorumHold, view: ViewEntry, gapMs: number, now
     hold.unbrokenEpoch = 0;
     hold.apartSinceMs.clear();
   }
-  // A view cannot start without quorum. So it counts as a proof until the first heartbeat comes back, from the time at which
-  // this node has entered its epoch: the message that starts it may have been held back as well.
+  // A view cannot start without quorum, so it counts as a proof until the first heartbeat comes back. That proof dates
+  // from when this node entered the epoch, since the message that starts the view may have been held back too.
   const sinceProofInViewMs = Math.min(sinceProofMs, nowMs - hold.viewSinceMs);
   if (sinceProofInViewMs > gapMs) hold.brokenEpoch = Math.max(hold.brokenEpoch, view.epoch);
 }
 
 /**
- * Notes that a heartbeat of this node came back while corosync said that there is quorum. `inViewEpoch` is the view
- * that the heartbeat was sent in, if it is established and this node is still in it, and otherwise 0.
- * `absentIds` are the voters outside the ring.
+ * Records that a heartbeat of this node came back while corosync reported quorum. `inViewEpoch` is the view that the
+ * heartbeat was sent in, if it is established and this node is still in it, and otherwise 0. `absentIds` are the voters
+ * outside the ring.
  */
 export function proveHold(
   hold: QuorumHold,
@@ -122,14 +124,14 @@ export function proveHold(
   if (inViewEpoch > hold.brokenEpoch) hold.unbrokenEpoch = inViewEpoch;
 }
 
-/** Returns for how long quorum has been proved in the present ring. */
+/** Returns how long quorum has been proved in the current ring. */
 export function heldMs(hold: QuorumHold, nowMs: number): number {
   return hold.sinceMs === null ? 0 : nowMs - hold.sinceMs;
 }
 
 /**
- * Returns for how long a peer in the ring has had no proof of quorum, since this node would have received that heartbeat too. Only
- * time counts in which this node has had its own proofs: its agent or its corosync may have been the frozen one.
+ * Returns how long a peer in the ring has had no proof of quorum, since this node would have received that heartbeat
+ * too. Time counts only while this node has had its own proofs: its own agent or corosync may have been the frozen one.
  */
 export function unprovedMs({ sinceMs, provedMs }: QuorumHold, { heardMs }: Peer): number {
   return sinceMs === null ? 0 : provedMs - Math.max(heardMs, sinceMs);

@@ -9,18 +9,18 @@ import type { Peers, RingVote } from './membership.js';
 import { newQuorumHold, type QuorumHold, suspendHold } from './quorum-hold.js';
 
 /**
- * One node's part in the replication of the log (§3). This file holds its state. The protocol is in view-change.ts (how
- * a node becomes the leader), replication.ts (how commands are stored and committed) and saving.ts (the disk).
+ * One node's part in log replication (§3). This file holds its state. The protocol is in view-change.ts (how a node
+ * becomes the leader), replication.ts (how commands are stored and committed) and saving.ts (the disk).
  *
- * A node handles its own messages only when corosync delivers them back to it, the leader too. So all members see the
- * same messages in the same order.
+ * Every node, including the leader, handles its own messages only when corosync delivers them back to it. So all
+ * members see the same messages in the same order.
  */
 export interface Replica {
   readonly selfId: number;
   readonly incarnation: string;
   /** The newest protocol version that this agent speaks. */
   readonly protocol: number;
-  /** The version that each node has announced last, also if it is unreachable now. */
+  /** The version that each node last announced, even if it is unreachable now. */
   readonly protocols: Map<number, number>;
   readonly log: Log;
   readonly hold: QuorumHold;
@@ -28,13 +28,13 @@ export interface Replica {
    * The disk works. While it does not, this node enters no epoch and acknowledges nothing, but it stays in its view.
    */
   storing: boolean;
-  /** The record that was last given to the disk. */
+  /** The record that was last submitted to the disk. */
   lastSave: DurableRecord | null;
-  /** Since when the disk owes an answer; 0 if it does not. */
+  /** Since when a write has been outstanding; 0 if none is. */
   unsavedSinceMs: number;
-  /** Time at which a failed save is repeated; 0 if none has failed. */
+  /** When a failed save is retried; 0 if none has failed. */
   retrySaveMs: number;
-  /** The view that this node is in; null if it is in none. It looks after its services only in a view. */
+  /** The view that this node is in; null if it is in none. It manages its resources only in a view. */
   view: AdoptedView | null;
   /**
    * The members of the last view that this node was in. It grants them leases until another view begins, even after it
@@ -47,36 +47,36 @@ export interface Replica {
   answer: { readonly message: DoViewChange; readonly atMs: number } | null;
   /** The epoch that this node is entering. Its candidate is answered once that is on disk. 0 if there is none. */
   entering: number;
-  /** The time at which it last began to enter one. */
+  /** When it last began to enter one. */
   enteredMs: number;
   /** The highest epoch that this node has heard of. */
   highestEpoch: number;
   /** Not null while this node leads, or tries to. */
   leadership: Leadership | null;
-  /** Agents in reach that have sent the log of a view that is impossible. They are passed over as leaders. */
+  /** Reachable agents that have sent an impossible log for a view. They are skipped as leaders. */
   readonly distrusted: Set<number>;
-  /** Agents in reach that said that they have the newest log, and did not deliver it. See `countingAnswers`. */
+  /** Reachable agents that claimed to have the newest log, and did not deliver it. See `countingAnswers`. */
   readonly undelivered: Set<number>;
   /**
-   * The last epoch whose view has begun, with or without this node. A view begins once: if its leader could begin it again,
-   * it could take back what was committed in it, and its members would have different logs.
+   * The last epoch whose view has begun, with or without this node. A view begins only once: if its leader could begin
+   * it again, it could undo what was committed in it, and its members would have different logs.
    */
   begunEpoch: number;
-  /** The last view whose log was refused here, and the nodes that have stored it all the same. */
+  /** The last view whose log was refused here, and the nodes that have stored it anyway. */
   refusedView: { readonly epoch: number; readonly flaw: string; readonly storedBy: Set<number> } | null;
-  /** Time of the last complaint of each kind about the messages of each node, see `refuseMessage`. */
+  /** When each kind of refusal was last logged for each node, see `refuseMessage`. */
   readonly complaintMs: Map<string, number>;
-  /** Number of attempts of this node to lead that were refused in a row. */
+  /** Number of consecutive attempts by this node to lead that were refused. */
   refusals: number;
-  /** Time of the last new view for an agent whose answer had come too late for the view before; 0 if there was none. */
+  /** When a new view was last begun for an agent that had answered too late for the previous one; 0 if never. */
   lateAnswerMs: number;
-  /** The reason why there is no view, as a sentence for people; null if there is a view or nothing is known. */
+  /** Why there is no view, as a sentence for the operator; null if there is a view or the reason is unknown. */
   waitingFor: string | null;
-  /** The last time at which this node had no quorum. */
+  /** When this node last had no quorum. */
   quorateSinceMs: number;
-  /** Not null while an operator's request to force quorum is open. */
+  /** Not null while an operator's request to force quorum is pending. */
   force: Force | null;
-  /** The latest forced quorum that any node has told of, and that node. */
+  /** The latest forced quorum that any node has reported, and that node. */
   lastForced: NonNullable<DurableRecord['lastForced']>;
 }
 
@@ -87,7 +87,9 @@ export interface Force {
   readonly untilMs: number;
 }
 
-/** The last view that this node was in. A restarted agent goes on granting leases to its members while there is no view. */
+/**
+ * The last view that this node was in. A restarted agent keeps granting leases to its members while there is no view.
+ */
 export interface LastView {
   readonly epoch: number;
   readonly members: readonly ViewMember[];
@@ -108,9 +110,9 @@ export interface AdoptedView {
 export type Phase = 'changing' | 'fetching' | 'starting' | 'active';
 
 /**
- * The phases of a leadership, each with those that may follow. In every phase it can also end, and a new one may begin
- * with a higher epoch: when quorum is lost, when a member is gone or a node has come, when another candidate asks for a
- * higher epoch, or when a phase takes too long.
+ * The phases of a leadership, each with those that may follow. It can also end in any phase, and a new one may begin
+ * with a higher epoch: when quorum is lost, when a member leaves or a node joins, when another candidate asks for a
+ * higher epoch, or when a phase times out.
  */
 const phases: Readonly<Record<Phase, readonly Phase[]>> = {
   /** All live agents were asked to enter the epoch. The answers of a quorum are needed. */
@@ -119,7 +121,7 @@ const phases: Readonly<Record<Phase, readonly Phase[]>> = {
   fetching: ['starting'],
   /** The view has begun. A quorum has to store the log that it starts with. */
   starting: ['active'],
-  /** The log that the view started with is committed. The leader takes new commands. */
+  /** The log that the view started with is committed. The leader accepts new commands. */
   active: [],
 };
 
@@ -147,7 +149,7 @@ export interface Leadership {
   readonly uncounted: Map<number, number>;
   /** Index of the next command. */
   nextIndex: number;
-  /** Since when commands of this leader have been on their way without being delivered back to it; 0 if none are. */
+  /** Since when this leader's commands have been in flight without being delivered back to it; 0 if none are. */
   undeliveredSinceMs: number;
 }
 
@@ -166,16 +168,16 @@ export interface ViewContext {
   readonly configured: Electorate;
   /** Longest time that corosync needs to form a new ring and to get the vote of a quorum device. */
   readonly rideThroughMs: number;
-  /** The reachable agents that can read the log, this one included. Nobody else counts for views, commits or leases. */
+  /** The reachable agents that can read the log, including this one. No others count for views, commits or leases. */
   readonly participants: Peers;
-  /** The ring in which messages are delivered has quorum, by corosync's word or an operator's. */
+  /** The ring in which messages are delivered has quorum, according to corosync or an operator. */
   readonly quorate: boolean;
   readonly vote: RingVote;
   readonly nowMs: number;
   readonly wallMs: number;
 }
 
-/** @param lastView the last view of this node, as far as the agent before this one has stored it */
+/** @param lastView this node's last view, if the previous agent has stored it */
 export function newReplica(
   selfId: number,
   incarnation: string,
@@ -217,7 +219,7 @@ export function newReplica(
   };
 }
 
-/** Notes that another node speaks of this epoch. If this node leads the next view, it asks for a higher one. */
+/** Records that another node has named this epoch. If this node leads the next view, it asks for a higher one. */
 export function noteEpoch(replica: Replica, epoch: number): void {
   replica.highestEpoch = Math.max(replica.highestEpoch, believed(epoch, replica.log.record.enteredEpoch));
 }
@@ -232,8 +234,8 @@ export function leads(replica: Replica): boolean {
 }
 
 /**
- * True if this node leads and everything that it has ordered is committed. Only then may the manager decide: it would
- * otherwise decide without knowing what its own last commands have changed.
+ * True if this node leads and all its proposals are committed. Only then may the manager run, or it would decide
+ * without knowing the effects of its own last commands.
  */
 export function isSettledLeader(replica: Replica): boolean {
   const { leadership, view } = replica;

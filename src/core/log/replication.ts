@@ -1,8 +1,9 @@
 /**
- * The life of a view (§3): its members adopt the leader's log, the leader orders commands, the members store them, and
- * what a quorum has stored in this view is committed. Heartbeats repeat what a lost message may have said.
+ * Normal operation in a view (§3): its members adopt the leader's log, the leader orders commands, the members store
+ * them, and what a quorum has stored in this view is committed. Heartbeats repeat the content of messages that may have
+ * been lost.
  *
- * A command becomes committed in `onAck`, and nowhere else.
+ * A command is committed in `onAck`, and nowhere else.
  */
 
 import { assert, type ErrorCode } from '../errors.js';
@@ -38,7 +39,7 @@ import {
 } from './replica.js';
 import { save } from './saving.js';
 
-/** Largest number of commands on their way to a commit. It bounds memory and the size of messages. */
+/** Maximum number of uncommitted commands. It bounds memory and message size. */
 const outstandingLimit = 1_024;
 
 /**
@@ -70,7 +71,7 @@ export function onStartView(
     replica.view = null;
     return;
   }
-  // In a new cluster nobody can have forgotten anything, and with a forced quorum it no longer matters.
+  // In a new cluster no node can have forgotten anything, and with a forced quorum it no longer matters.
   if (message.bootstrap) log.record = { ...log.record, valid: true, lost: false };
   const baseIndex = lastIndex(log.record);
   const { epoch, members } = message;
@@ -113,8 +114,8 @@ export function onRequest(
     return;
   }
   if (propose(replica, [{ command, origin: { nodeId: fromId, requestId } }], context, effects)) return;
-  const why = leads(replica) ? 'too many changes are under way' : 'the leader is not ready';
-  answer(leads(replica) ? 'HF_BUSY' : 'HF_NO_QUORUM', `nothing was changed: ${why}, try again`);
+  const why = leads(replica) ? 'too many changes are in progress' : 'the leader is not ready';
+  answer(leads(replica) ? 'HF_BUSY' : 'HF_NO_QUORUM', `${why}, so nothing was changed: try again`);
 }
 
 /** The leader has refused a request of this node. */
@@ -128,9 +129,9 @@ export function refuse(requestId: string, code: ErrorCode, message: string, effe
 }
 
 /**
- * Orders commands. Returns false and does nothing if this node does not lead or has too many commands under way.
+ * Orders commands. Returns false and does nothing if this node does not lead or has too many commands in flight.
  *
- * A command that is too new for the cluster is dropped, and does not hold up the others, which may be a failover.
+ * A command that is too new for the cluster is dropped, so that it does not block the others, which may be a failover.
  */
 export function propose(
   replica: Replica,
@@ -163,13 +164,13 @@ export function propose(
   return true;
 }
 
-/** Every member, the leader too, appends the commands to its log and stores them. `onSaved` acknowledges them. */
+/** Every member, including the leader, appends the commands to its log and stores them. `onSaved` acknowledges them. */
 export function onAppend(replica: Replica, fromId: number, message: Append, effects: Effect[]): void {
   const { log, view, leadership } = replica;
   if (view === null || message.epoch !== view.epoch || fromId !== view.leaderId) return;
   if (message.epoch !== log.record.enteredEpoch) return;
   if (!follows(log.record, message.entries)) {
-    // A message of the leader was lost. The next view will bring what is missing.
+    // A message from the leader was lost. The next view will fill the gap.
     replica.view = null;
     return;
   }
@@ -195,7 +196,7 @@ export function onAck(replica: Replica, fromId: number, message: Ack, context: V
   if (leadership === null || leadership.epoch !== message.epoch) return;
   if (leadership.phase !== 'starting' && leadership.phase !== 'active') return;
   if (message.index >= leadership.nextIndex || !leadership.members.some(({ nodeId }) => nodeId === fromId)) {
-    refuseMessage(replica, fromId, 'it says that it has stored entries that it cannot have', context, effects);
+    refuseMessage(replica, fromId, 'it acknowledges entries that it cannot have', context, effects);
     return;
   }
   const acks = message.valid ? leadership.acks : leadership.uncounted;
@@ -219,8 +220,8 @@ function noteStoredView(replica: Replica, fromId: number, ack: Ack, context: Vie
 }
 
 /**
- * This node has refused the log of a view. If a quorum has stored it, then the log of this node is the wrong one. It must
- * not go on, because the others decide by another log where services run.
+ * This node has refused the log of a view. If a quorum has stored it, this node's own log is the wrong one. The node
+ * must stop, because the others place resources by a different log.
  */
 function noteRefusedView({ refusedView, log }: Replica, fromId: number, epoch: number, context: ViewContext): void {
   if (refusedView === null || refusedView.epoch !== epoch) return;
@@ -231,8 +232,8 @@ function noteRefusedView({ refusedView, log }: Replica, fromId: number, epoch: n
 
 /**
  * Returns the index up to which a quorum has stored the log. If that quorum needs the votes of a quorum device, every
- * member that can must have stored it. The device stores nothing, so any one of the members may have to start the next view
- * alone, also one whose store was lost and who counts again by then.
+ * member that is able to must have stored it. The device stores nothing, so any member may have to start the next view
+ * alone, even one whose store was lost and that counts again by then.
  */
 export function storedIndex(electorate: Electorate, leadership: Leadership, context: ViewContext): number | undefined {
   const { acks, uncounted } = leadership;
@@ -248,7 +249,7 @@ export function onCommit(replica: Replica, fromId: number, message: Commit, effe
   advance(replica, message.commitIndex, effects);
 }
 
-/** Takes from a heartbeat what an `ack` or a `commit` has said that may have been lost. */
+/** Recovers from a heartbeat the content of an `ack` or a `commit` that may have been lost. */
 export function onRepeated(
   replica: Replica,
   fromId: number,

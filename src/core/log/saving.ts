@@ -1,6 +1,6 @@
 /**
- * The way of the log to the disk. A node says that it has entered an epoch, or stored an entry, only after the disk has
- * confirmed it. If it said so earlier and lost power, it could enter the same epoch for a second leader, or a committed
+ * Persists the log. A node reports that it has entered an epoch, or stored an entry, only after the disk has confirmed
+ * the write. If it did so earlier and lost power, it could enter the same epoch for a second leader, or a committed
  * entry could be lost.
  */
 
@@ -21,7 +21,7 @@ export function save(replica: Replica, effects: Effect[]): void {
 }
 
 /**
- * Notices a disk that hangs. It reports no error, but this node has to tell the others that it cannot store anything.
+ * Detects a hung disk. It returns no error, but this node has to report to the others that it cannot store anything.
  */
 export function watchSaves(replica: Replica, nowMs: number, effects: Effect[]): void {
   const saving = effects.some((effect) => effect.type === 'save');
@@ -46,9 +46,10 @@ export function retrySave(replica: Replica, context: ViewContext, effects: Effec
   save(replica, effects);
 }
 
-/** The record is on disk. Now the others may be told what it holds. */
+/** The record is on disk, so its content may now be acknowledged. */
 export function onSaved(replica: Replica, record: DurableRecord, nowMs: number, effects: Effect[]): void {
-  // Only a write that ends in time shows that the disk works again. Otherwise a slow one would keep changing the node's role.
+  // Only a write that completes in time shows that the disk works again. Otherwise a slow disk would keep changing the
+  // node's role.
   if (!replica.storing && isOverdue(replica, nowMs)) replica.retrySaveMs = nowMs;
   else {
     if (!replica.storing) notice(effects, 'store', 'info', 'the disk works again');
@@ -68,7 +69,7 @@ export function onSaved(replica: Replica, record: DurableRecord, nowMs: number, 
   }
 }
 
-/** The record could not be written. A candidate that waits for this node is told so, and can go on without it. */
+/** The record could not be written. A candidate that waits for this node is notified, and can continue without it. */
 export function onSaveFailed(replica: Replica, detail: string, nowMs: number, effects: Effect[]): void {
   if (replica.storing) {
     notice(
@@ -96,7 +97,7 @@ export function doViewChange(
   record: DurableRecord,
   entered: boolean,
 ): DoViewChange {
-  // A candidate starts no view without its own store, so its answer to itself lets nobody commit.
+  // A candidate starts no view without its own store, so its answer to itself enables no commit.
   if (!entered && !replica.storing && to !== replica.selfId)
     giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
   return {

@@ -1,17 +1,16 @@
 /**
- * View changes: one node becomes the leader, and the view of the others begins (§3).
+ * View changes: one node becomes the leader, and begins a view with the others (§3).
  *
- * 1. `considerView`: the candidate (candidates.ts) begins a view change when it does not lead yet,
- *    or when the members of its view have changed.
+ * 1. `considerView`: the candidate (candidates.ts) begins a view change when it does not lead yet, or when the members
+ *    of its view have changed.
  * 2. `startViewChange`: it asks all live agents to enter a new epoch.
  * 3. `onStartViewChange`: an agent enters the epoch and answers once that is on disk (saving.ts).
- * 4. `finishViewChange`: the answers of a quorum are there. If another node has the newest log, `onFetch` and
- *    `onLogPart` bring it here.
- * 5. `startView`: the view begins with that log. Once a quorum has stored it, the leader takes commands
+ * 4. `finishViewChange`: a quorum has answered. If another node has the newest log, `onFetch` and `onLogPart` fetch it.
+ * 5. `startView`: the view begins with that log. Once a quorum has stored it, the leader accepts commands
  *    (replication.ts).
  *
- * Nothing that was committed is lost on the way. A quorum has stored it, so at least one of the nodes that answer has
- * it, and the view starts with the newest log among them.
+ * No committed entry is lost in the process. A quorum has stored it, so at least one of the nodes that answer has it,
+ * and the view starts with the newest log among them.
  */
 
 import { assert } from '../errors.js';
@@ -47,17 +46,17 @@ import {
 } from './replica.js';
 import { doViewChange, retrySave, save, saveLimitMs, watchSaves } from './saving.js';
 
-/** An answer takes some milliseconds and one write to disk. The view starts without agents that take longer. */
+/** An answer takes a few milliseconds and one disk write. The view starts without agents that take longer. */
 const answerWaitMs = 1_000;
 /** The same, for a while after an answer has come too late. A slow disk is worth waiting for. */
 const slowAnswerWaitMs = 2_500;
-/** A leadership that stays in one phase for longer, `active` excepted, has lost a message. It begins again. */
+/** A leadership that stays longer in any phase but `active` has lost a message, and starts over. */
 const phaseLimitMs = 3_000;
-/** The same while a disk is writing, perhaps behind an earlier write. Beginning again would only give it another one. */
+/** The same while a disk is writing, perhaps behind an earlier write. Starting over would only queue another one. */
 const writingLimitMs = 2 * saveLimitMs + 1_000;
 /** A refused candidate asks again at once, and after each further refusal it waits this much longer. */
 const refusedGapMs = 100;
-/** A member may take this long to say that it is in the view. Then it is taken into a new one. */
+/** A member may take this long to confirm that it is in the view. After that, a new view is begun for it. */
 const adoptWaitMs = 2_000;
 /** A live agent that has not answered is asked again after this time. */
 const askAgainMs = 10_000;
@@ -76,7 +75,8 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
   }
   const { leadership } = replica;
   if (!isCandidate(replica, context)) {
-    // A candidate that was passed over follows from now on. While it counts as a leader, it sees no progress (node/progress.ts).
+    // A candidate that was superseded follows from now on. While it counts as a leader, it sees no progress
+    // (node/progress.ts).
     if (leadership?.phase === 'changing' && context.nowMs - leadership.phaseSinceMs > phaseLimitMs)
       replica.leadership = null;
     // Only the candidate knows what is missing. This node may have been one for a moment.
@@ -91,8 +91,8 @@ export function considerView(replica: Replica, context: ViewContext, effects: Ef
 }
 
 /**
- * Sends the answer to a candidate again while this node is not in its view. If the answer was lost, the view has begun
- * without this node, whose lease would end before it is asked again.
+ * Resends the answer to a candidate while this node is not in its view. If the answer was lost, the view has begun
+ * without this node, whose lease would expire before it is asked again.
  */
 function repeatAnswer(replica: Replica, nowMs: number, effects: Effect[]): void {
   const { answer, view, log } = replica;
@@ -120,7 +120,7 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   return gone || leadership.hasLateAnswer || live.some((peer) => belongsInNewView(peer, leadership, inPhaseMs));
 }
 
-/** True if this peer has the message of the phase, and will reply when its disk has confirmed the write. */
+/** True if this peer has received the message of this phase, and will reply when its disk has confirmed the write. */
 function isWriting({ nodeId, heartbeat }: Peer, leadership: Leadership): boolean {
   const { phase, epoch, askedAgents, answers, acks, uncounted } = leadership;
   if (heartbeat?.storing !== true || !askedAgents.includes(heartbeat.incarnation)) return false;
@@ -128,13 +128,13 @@ function isWriting({ nodeId, heartbeat }: Peer, leadership: Leadership): boolean
   return phase === 'starting' && heartbeat.epoch === epoch && !acks.has(nodeId) && !uncounted.has(nodeId);
 }
 
-/** Is this live peer missing in the view, so that a new one has to take it in? */
+/** Is this live peer missing from the view, so that a new one has to include it? */
 function belongsInNewView(peer: Peer, leadership: Leadership, inPhaseMs: number): boolean {
   const member = leadership.members.find((candidate) => candidate.nodeId === peer.nodeId);
   if (member === undefined) {
     if (!leadership.asked.includes(peer.nodeId)) return true;
-    // A node with a hanging disk may never answer. The others must not be disturbed by a new view all the time. But if
-    // the node has not entered the epoch, the question was probably lost. It is asked again before its lease ends.
+    // A node with a hung disk may never answer, and must not disrupt the others with constant view changes. But if the
+    // node has not entered the epoch, the request was probably lost. It is asked again before its lease expires.
     const notEntered = peer.heartbeat !== null && peer.heartbeat.enteredEpoch < leadership.epoch;
     return inPhaseMs > (notEntered ? adoptWaitMs : askAgainMs);
   }
@@ -179,15 +179,16 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
 }
 
 /**
- * Returns why a view change cannot succeed now, as a sentence for people, or null if it can. This node may know an old
- * electorate. So it also asks if the live agents are a quorum by corosync's configuration, and their logs then decide.
+ * Returns why a view change cannot succeed now, as a sentence for the operator, or null if it can. This node's
+ * electorate may be outdated. So it also proceeds if the live agents are a quorum under corosync's configuration, and
+ * their logs then decide.
  */
 function whyNotAsk(replica: Replica, live: readonly number[], context: ViewContext): string | null {
   const electorate = electorateOf(replica, context);
   if (isQuorum(electorate, live) || isQuorum(context.configured, live)) return null;
   if (!deviceCounts(electorate, context) || !isDeviceQuorum(electorate, live)) {
     const absent = namesOf(electorate, (nodeId) => !live.includes(nodeId));
-    return `the agents that are running have too few votes for a quorum: ${waitingFor(absent)}`;
+    return `the running agents have too few votes for a quorum: ${waitingFor(absent)}`;
   }
   const hasLastView = replica.log.record.storingIds?.every((nodeId) => live.includes(nodeId)) ?? false;
   return hasLastView ? null : deviceWait(replica.hold, electorate, live, live, context);
@@ -212,7 +213,7 @@ export function onStartViewChange(
   if (message.epoch > enteredEpoch && (replica.leadership?.epoch ?? 0) < message.epoch) replica.leadership = null;
   const isFar = message.epoch > reachOf(enteredEpoch);
   if (isFar) {
-    // This node catches up by one step, in which it follows nobody. The candidate will ask again.
+    // This node catches up by one step, in which it follows no leader. The candidate will ask again.
     enterEpoch(replica.log, reachOf(enteredEpoch), 0);
     save(replica, effects);
   }
@@ -223,7 +224,7 @@ export function onStartViewChange(
   enterEpoch(replica.log, message.epoch, fromId);
   replica.entering = message.epoch;
   replica.enteredMs = context.nowMs;
-  // A disk that hangs reports no error, and a view that needs a quorum device needs an answer.
+  // A hung disk returns no error, and a view that depends on a quorum device needs an answer.
   if (!replica.storing && hasDevice(electorateOf(replica, context)))
     effects.push({ type: 'send', message: doViewChange(replica, message.epoch, fromId, replica.log.record, false) });
   save(replica, effects);
@@ -243,7 +244,7 @@ export function onDoViewChange(
   // Two candidates may have asked for the same epoch. Answers to the other one do not count for this node.
   if (leadership === null || leadership.epoch !== message.epoch || message.to !== replica.selfId) return;
   if (message.viewEpoch > message.enteredEpoch || message.commitIndex > message.lastIndex) {
-    refuseMessage(replica, fromId, 'it says that its log is newer than it can be', context, effects);
+    refuseMessage(replica, fromId, 'it claims a log that is newer than possible', context, effects);
     return;
   }
   if (leadership.phase !== 'changing') {
@@ -261,8 +262,8 @@ export function onDoViewChange(
 }
 
 /**
- * An agent has entered the epoch, but the view has begun without it. A new view takes it in at once. If its disk is
- * always slow, that happens only once per `askAgainMs`, so that views do not follow each other without end.
+ * An agent has entered the epoch, but the view has begun without it. A new view includes it at once. If its disk is
+ * always slow, that happens only once per `askAgainMs`, to avoid endless view changes.
  */
 function onLateAnswer(replica: Replica, leadership: Leadership, nowMs: number): void {
   if (replica.lateAnswerMs !== 0 && nowMs - replica.lateAnswerMs <= askAgainMs) return;
@@ -284,7 +285,7 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
   const whyNot = (answers: Answers): string | null =>
     force === null ? whyNotStart(replica, leadership, answers, context) : whyNotForce(force, leadership, context);
   const valid = force === null ? countingAnswers(replica, entered, context) : entered;
-  // Any quorum has everything that is committed, so a node that does not deliver its log is not needed if there are others.
+  // Every quorum has all committed entries, so a node that does not deliver its log is not needed if there are others.
   const delivering = valid.filter(([nodeId]) => !replica.undelivered.has(nodeId));
   const counting = whyNot(delivering) === null ? delivering : valid;
   const obstacle = whyNot(counting);
@@ -305,15 +306,15 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
 
 /**
  * Returns the answers that count towards the quorum. A node whose store was lost may have acknowledged entries that it
- * no longer has. If it counted, a committed entry could be missing in all logs that answer. Only in a new cluster do
- * all nodes count, because there is nothing to lose yet.
+ * no longer has. If it counted, a committed entry could be missing from every log among the answers. Only in a new
+ * cluster do all nodes count, because there is nothing to lose yet.
  */
 function countingAnswers(replica: Replica, entered: Answers, context: ViewContext): Answers {
   return isBootstrap(replica, entered, context) ? entered : entered.filter(([, reply]) => reply.valid);
 }
 
 /**
- * Is this a new cluster? It is if every node that votes has answered and none has ever stored a command. The first
+ * Is this a new cluster? It is if every voting node has answered and none has ever stored a command. The first
  * electorate may be stored already, because a first view may have ended early.
  */
 function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): boolean {
@@ -324,8 +325,8 @@ function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): 
 }
 
 /**
- * Returns why the view may not start yet, as a sentence for people, or null if it may. The newest log among the answers
- * holds the electorate that they are counted by.
+ * Returns why the view may not start yet, as a sentence for the operator, or null if it may. The answers are counted
+ * under the electorate of the newest log among them.
  */
 function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers, context: ViewContext): string | null {
   if (counting.length === 0) return explainNoQuorum(electorateOf(replica, context), leadership.answers);
@@ -346,13 +347,12 @@ function explainNoQuorum(electorate: Electorate, answers: ReadonlyMap<number, Do
   if (broken !== '') return `${broken} cannot store the log, and the others have too few votes`;
   const unknowing = [...answers.values()].every((reply) => !reply.valid);
   const absent = names((reply) => reply === undefined);
-  if (unknowing && absent !== '') return `a new cluster starts when all of its nodes are there: ${waitingFor(absent)}`;
+  if (unknowing && absent !== '')
+    return `a new cluster starts only when all its nodes are online: ${waitingFor(absent)}`;
   const lost = names((reply) => reply !== undefined && !reply.valid);
   const remedy = absent === '' ? forceQuorum : waitingFor(absent);
   if (lost !== '') return `the store of ${lost} was lost, and the others have too few votes: ${remedy}`;
-  return absent === ''
-    ? `the votes in the log need a quorum device that does not vote: bring it back, or ${remedy}`
-    : remedy;
+  return absent === '' ? `quorum depends on a quorum device that is not voting: bring it back, or ${remedy}` : remedy;
 }
 
 /** Returns the answer with the newest log: of the latest view, and among those the longest. */

@@ -1,4 +1,4 @@
-/** What a node remembers about second copies of resources. duplicates.ts has the protocol. */
+/** A node's state for duplicate copies of resources. duplicates.ts has the protocol. */
 export interface DuplicateMemory {
   /** The resources that run here although they are not assigned to this node, by id. */
   readonly strays: Map<string, Stray>;
@@ -8,7 +8,7 @@ export interface DuplicateMemory {
   readonly confirmedMs: Map<string, number>;
   /** OCF resources whose monitor seems to see the copy on another node. This node no longer confirms them. */
   readonly notNodeLocal: Set<string>;
-  /** The probes and stops that are under way, by operation id, each with the `uid` of the service when it began. */
+  /** The probes and stops in progress, by operation id, each with the resource's `uid` when it began. */
   readonly operations: Map<number, number>;
   /** Resources for which the driver has reported a change since their last probe. */
   readonly changed: Set<string>;

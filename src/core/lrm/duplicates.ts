@@ -1,15 +1,15 @@
 /**
  * Finds a second copy of a started resource, and stops the copy that the log does not name.
  *
- * Each node probes the resources of the other nodes: when a driver reports a change, and slowly in the background. A copy
- * that it finds may be the only one, for instance after `virsh migrate`. So it is stopped only after three results in a row,
- * all under the same `uid` of the service:
+ * Each node probes the resources of the other nodes: when a driver reports a change, and slowly in the background. A
+ * copy that it finds may be the only one, for instance after `virsh migrate`. So it is stopped only after three
+ * consecutive results, all under the same `uid`:
  *
  * 1. A probe finds it running here. Heartbeats report this sighting.
- * 2. The owner hears of the sighting, monitors its own copy, and confirms in its heartbeats that it runs.
+ * 2. The owner hears of the sighting, monitors its own copy, and confirms in its heartbeats that it is running.
  * 3. Another probe still finds it running here.
  *
- * Every migration or relocation by Holdfast changes the `uid`, so none of them can look like this.
+ * Every migration or relocation by Holdfast changes the `uid`, so none of them can produce this pattern.
  */
 
 import { typeOf } from '../names.js';
@@ -36,14 +36,14 @@ export interface PeerReport {
 /** A round of background probes begins at most this often. */
 const roundMs = 60_000;
 const backgroundGapMs = 5_000;
-/** The shortest time between two probes of a resource that changes all the time. */
+/** The shortest time between two probes of a resource that keeps changing. */
 const changeGapMs = 1_000;
 /** A stray is probed this often, and a failed stop is retried after this time. */
 const strayIntervalMs = 5_000;
 /** A sighting justifies a stop only for this long, which bounds the age of the owner's confirmation. */
 const sightingMs = 30_000;
 
-/** Takes in the sightings and confirmations of the other nodes. Call it before `reconcile`. */
+/** Processes the sightings and confirmations of the other nodes. Call it before `reconcile`. */
 export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { standing }: Permission): void {
   const { rivals, strays } = lrm.duplicates;
   if (peers.length === 0 && rivals.size === 0) return;
@@ -88,18 +88,18 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
   for (const sid of duplicates.changed) {
     const local = lrm.services.get(sid);
     if (local === undefined || !isForeign(lrm, state.services[sid])) duplicates.changed.delete(sid);
-    else if (nowMs >= local.lookedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
+    else if (nowMs >= local.checkedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
   }
   probeInBackground(lrm, state, nowMs, effects);
 }
 
-/** In any state, the manager has to know of a copy here before it has the service started. */
+/** In any state, the manager has to know of a copy here before it starts the resource. */
 function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
   if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
   return !isMine(lrm, service) && !isIncoming(lrm, service);
 }
 
-/** True if the log assigns the service to another node, which runs it or is lost with it. */
+/** True if the log assigns the resource to another node, which runs it or was lost with it. */
 function isElsewhere(lrm: Lrm, service: ServiceRecord | undefined): boolean {
   if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
   const isHeld = service.state === 'started' || service.state === 'fence';
@@ -133,7 +133,7 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
     // Another attempt needs another confirmation.
     stray.sighting = null;
     lrm.duplicates.operations.set(lrm.nextOperationId, service.uid);
-    // By force: a guest that shuts down cleanly writes more to the shared disk.
+    // A forced stop, because a guest that shuts down cleanly writes more to the shared disk.
     begin(lrm, local, service, 'stop', effects, 0);
     noteChange(lrm);
     return;
@@ -158,7 +158,7 @@ function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects
   }
   for (let sid = duplicates.round.pop(); sid !== undefined; sid = duplicates.round.pop()) {
     if (!isElsewhere(lrm, state.services[sid])) continue;
-    // Probes that hang must not use up the workers.
+    // Hung probes must not use up the workers.
     const isWaiting = [...duplicates.operations.keys()].some((id) => isOfType(lrm.operations.get(id)?.sid, sid));
     if (!isWaiting && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
     return;
@@ -173,7 +173,7 @@ function hasWorker({ operations }: Lrm, { options }: ClusterState, sid: string):
   return [...operations.values()].filter((other) => isOfType(other.sid, sid)).length < options.maxWorkers;
 }
 
-/** `reconcile` monitors a service whose condition is unknown. */
+/** `reconcile` monitors a resource whose condition is unknown. */
 function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effect[]): void {
   const local = lrm.services.get(sid);
   const service = services[sid];
@@ -186,7 +186,7 @@ function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effec
 
 // ---- results ----
 
-/** Takes in the result of any monitor operation, which may answer the sightings of other nodes. */
+/** Handles the result of any monitor operation, which may answer the sightings of other nodes. */
 export function answerRivals(
   lrm: Lrm,
   local: LocalService,
@@ -206,8 +206,9 @@ export function answerRivals(
 }
 
 /**
- * A resource agent whose state is on shared storage or on a remote device reports the one copy on every node, and stops it from
- * any. That shows only when this copy ends with the supposed second one. It must not happen again and again.
+ * A resource agent whose state is on shared storage or on a remote device reports the single copy on every node, and
+ * stops it from any. That shows only when this copy stops along with the supposed duplicate, and it must not keep
+ * happening.
  */
 function checkMonitorIsLocal(
   lrm: Lrm,
@@ -224,13 +225,13 @@ function checkMonitorIsLocal(
   if (!isRecent || hasEnded) confirmedMs.delete(sid);
   if (!isRecent || !hasEnded || !isMine(lrm, service) || notNodeLocal.has(sid)) return;
   notNodeLocal.add(sid);
-  const text = `${sid} ended here when its copy on another node was stopped, so further copies are only reported: make its resource agent monitor the local node only`;
+  const text = `${sid} stopped here when its copy on another node was stopped, so further copies are only reported: make its resource agent monitor only the local node`;
   notice(effects, 'service', 'error', text, { sid });
 }
 
 /**
- * Takes in the result of a probe that began under `uid`. Only `running` makes a stray: a resource agent may be missing
- * here, or call a stopped resource broken.
+ * Handles the result of a probe that began under `uid`. Only `running` makes a stray: a resource agent may be missing
+ * here, or report a stopped resource as failed.
  */
 export function afterProbe(
   lrm: Lrm,
@@ -248,7 +249,7 @@ export function afterProbe(
   if (stray === undefined) return;
   noteChange(lrm);
   stray.nextProbeMs = nowMs + strayIntervalMs;
-  // What a failed stop has left of a second copy has to be stopped too.
+  // Whatever a failed stop has left of a second copy has to be stopped too.
   const isSeen = outcome === 'running' || (outcome === 'failed' && stray.isDuplicate);
   const service = lrm.state?.services[sid];
   if (!isSeen || service?.uid !== uid || !isElsewhere(lrm, service)) {
@@ -259,15 +260,15 @@ export function afterProbe(
     return;
   }
   stray.sighting ??= { id: operationId, uid, atMs: nowMs, phase: 'seen', firstProofId: 0 };
-  if (!stray.isReported) tell(lrm, sid, 'found', effects);
+  if (!stray.isReported) announce(lrm, sid, 'found', effects);
   stray.isReported = true;
   if (stray.sighting.phase !== 'confirmed' || operationId < stray.sighting.firstProofId) return;
   stray.sighting.phase = 'proved';
-  if (!stray.isDuplicate) tell(lrm, sid, 'proved', effects);
+  if (!stray.isDuplicate) announce(lrm, sid, 'proved', effects);
   stray.isDuplicate = true;
 }
 
-/** Takes in the result of the stop of a second copy. It answers no request of the manager. */
+/** Handles the result of stopping a second copy. It does not answer any request from the manager. */
 export function afterDuplicateStop(
   lrm: Lrm,
   local: LocalService,
@@ -287,25 +288,25 @@ export function afterDuplicateStop(
   stray.nextProbeMs = nowMs + (result.outcome === 'killed' ? result.waitMs : strayIntervalMs);
   if (stray.failure === result.detail) return;
   stray.failure = result.detail;
-  const text = `the second copy of ${sid} on this node has not stopped (${result.detail}): retrying`;
+  const text = `the second copy of ${sid} on this node failed to stop (${result.detail}): retrying`;
   notice(effects, 'service', 'error', text, { sid });
 }
 
-function forget(lrm: Lrm, sid: string, news: DuplicateUpdate, effects: Effect[]): void {
+function forget(lrm: Lrm, sid: string, update: DuplicateUpdate, effects: Effect[]): void {
   const stray = lrm.duplicates.strays.get(sid);
   lrm.duplicates.strays.delete(sid);
   if (stray?.isReported !== true) return;
   noteChange(lrm);
-  tell(lrm, sid, news, effects);
+  announce(lrm, sid, update, effects);
 }
 
-function tell({ state }: Lrm, sid: string, duplicate: DuplicateUpdate, effects: Effect[]): void {
+function announce({ state }: Lrm, sid: string, duplicate: DuplicateUpdate, effects: Effect[]): void {
   const owner = state?.nodes[state.services[sid]?.nodeId ?? 0]?.name ?? 'another node';
   const texts: Readonly<Record<DuplicateUpdate, string>> = {
-    found: `${sid} runs on this node, but is assigned to ${owner}: it is stopped here if ${owner} confirms that it runs there too`,
-    proved: `${sid} runs both on ${owner} and on this node: stopping the copy on this node`,
+    found: `${sid} is running on this node, but is assigned to ${owner}: this copy will be stopped if ${owner} confirms its own`,
+    proved: `${sid} is running both on ${owner} and on this node: stopping the copy on this node`,
     stopped: `the second copy of ${sid} on this node was stopped: check its data`,
-    gone: `the unassigned copy of ${sid} on this node has ended, or is no longer managed`,
+    gone: `the unassigned copy of ${sid} on this node has stopped, or is no longer managed`,
     assigned: `${sid}, which was found running here, is now assigned to this node`,
   };
   const level = duplicate === 'gone' || duplicate === 'assigned' ? 'info' : 'error';

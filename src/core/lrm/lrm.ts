@@ -6,12 +6,12 @@ import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js'
 import { rightsOf, type Standing } from './standing.js';
 
 /**
- * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a service
+ * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a resource
  * only while this node is protected by a lease and an armed watchdog.
  *
  * `follow` adopts a new committed state, and reconcile.ts begins the operations that are due: monitor, start, stop or
- * migrate. The agent has the driver of the resource's type run them, and outcome.ts says what their results mean. So
- * the LRM knows no types of resources: a new one is a new driver (ports/resource-driver.ts), which daemon/holdfastd.ts
+ * migrate. The agent runs them through the driver of the resource's type, and outcome.ts interprets their results. So
+ * the LRM knows no resource types: a new type is a new driver (ports/resource-driver.ts), which daemon/holdfastd.ts
  * lists.
  */
 export interface Lrm {
@@ -19,10 +19,10 @@ export interface Lrm {
   readonly bootId: string;
   /** A witness probes nothing. It follows only what was assigned to it before it became one. */
   isWitness: boolean;
-  /** Every managed resource of the cluster, by id: it may run on this node wherever it is assigned. */
+  /** Every managed resource of the cluster, by id: any of them may be running on this node, wherever it is assigned. */
   readonly services: Map<string, LocalService>;
   nextOperationId: number;
-  /** Operations under way, by id. */
+  /** Operations in progress, by id. */
   readonly operations: Map<number, { readonly sid: string; readonly operation: Operation }>;
   /** The committed state that this node follows; null until there is one. */
   state: ClusterState | null;
@@ -30,68 +30,68 @@ export interface Lrm {
   index: number;
   /** Log index at which the newest managed resource was added. */
   newestIndex: number;
-  /** Log index at which it was last decided that a service is to be started. */
+  /** Log index of the latest decision to start a resource. */
   newestStartIndex: number;
-  /** Services that are assigned to this boot of the node, and may run here. */
+  /** Resources that are assigned to this boot of the node, and may run here. */
   mine: ServiceRecord[];
-  /** The services that may be warming up or have a migration deadline. Each new record or outcome adds one. */
+  /** The resources that may be warming up or have a migration deadline. Each new record or outcome adds one. */
   readonly timed: Set<string>;
-  /** Services that are being moved here, or were when their node was lost. */
+  /** Resources that are being moved here, or were when their node was lost. */
   incoming: ServiceRecord[];
-  /** For each required service, those that require it. It may list some that no longer do. */
+  /** For each required resource, those that require it. It may list some that no longer do. */
   readonly dependants: Map<string, Set<string>>;
-  /** The number of services here whose monitor is overdue, see queue.ts. */
+  /** The number of resources here whose monitor is overdue, see queue.ts. */
   overdue: number;
-  /** Services that this node has not checked yet. They may run here. */
+  /** Resources that this node has not probed yet. They may be running here. */
   readonly unknown: Set<string>;
-  /** Services that are not known to be stopped here: the unknown ones, and those that run or are broken. */
+  /** Resources that are not known to be stopped here: the unknown, running and broken ones. */
   readonly present: Set<string>;
   /**
-   * Services in the state `stopped`, those first at which this node looked longest ago. Somebody may start one by hand, and
-   * then the others have to know.
+   * Resources in the state `stopped`, least recently probed first. An operator may start one manually, and then the
+   * others have to know.
    */
   readonly off: Set<string>;
-  /** The last time that this node looked at one of them. */
+  /** When this node last probed one of them. */
   probedStoppedMs: number;
   readonly duplicates: DuplicateMemory;
   /** The report to the leader as one string, or null if it may have changed since. See `revisionOf`. */
   answers: string | null;
-  /** Grows whenever there is something new to report to the leader. Read it with `revisionOf`. */
+  /** Increases whenever there is something new to report to the leader. Read it with `revisionOf`. */
   revision: number;
-  /** The report for which the present revision stands. */
+  /** The report that the current revision stands for. */
   reported: { readonly answers: string; readonly probedThrough: number; readonly lookedThrough: number };
-  /** The last look for operations that are due has found none; null if there has to be another look. */
+  /** Set if the last scan found no operation due; null if another scan is needed. */
   idle: Idle | null;
 }
 
-/** Nothing becomes due until then, as long as this node may do the same. */
+/** Nothing becomes due until then, as long as this node's permission stays the same. */
 interface Idle {
   readonly standing: Standing;
   readonly untilMs: number;
-  /** An operation is due, but waits for a worker or for another service. */
+  /** An operation is due, but waits for a worker or for another resource. */
   readonly isHeldBack: boolean;
 }
 
-/** One service as this node sees it. */
+/** One resource as this node sees it. */
 export interface LocalService {
   readonly sid: string;
   /** The committed record that this node follows. */
   service: ServiceRecord;
-  /** `broken`: it may run in part, and has to be stopped before anything else. */
+  /** `broken`: it may be partly running, and has to be stopped before anything else. */
   condition: 'unknown' | 'running' | 'stopped' | 'broken';
-  /** The last condition that was known for sure in this run of the agent; null before the first one. */
+  /** The last condition that this run of the agent knew for certain; null before the first one. */
   lastKnown: Exclude<LocalService['condition'], 'unknown'> | null;
-  /** The operation under way, of which there is one at a time; null if there is none. */
+  /** The operation in progress, at most one at a time; null if there is none. */
   operationId: number | null;
-  /** The progress of the migration under way, for people; null if it is unknown. */
+  /** The progress of the current migration, for display; null if it is unknown. */
   progress: string | null;
-  /** The result of the operation under way will be out of date, so the service has to be monitored again after it. */
+  /** The result of the current operation will be stale, so the resource has to be monitored again after it. */
   pollAgain: boolean;
-  /** The request of the manager to which `attempts`, `failure`, `done` and `giveUpMs` belong. */
+  /** The manager's request to which `attempts`, `failure`, `done` and `giveUpMs` belong. */
   uid: number;
   /** Attempts to start it for this request. */
   attempts: number;
-  /** Times that it stopped by itself and was started again, since it last ran for ten minutes. */
+  /** Crashes and restarts since it last ran for ten minutes. */
   restarts: number;
   runningSinceMs: number;
   /** When its last start here ended, and when it was last found to have crashed; null if that has not happened. */
@@ -109,44 +109,46 @@ export interface LocalService {
   queuedSinceMs: number | null;
   /** When its live migration is cancelled; null if there is none. While the node is drained, all attempts share this time. */
   moveDeadlineMs: number | null;
-  /** That time has passed. */
+  /** That deadline has passed. */
   isOutOfTime: boolean;
-  /** The reason why this node has given up on the request; null if it has not. */
+  /** Why this node has given up on the request; null if it has not. */
   failure: string | null;
-  /** `failure` and `retryMs` are about a failed start or a crash, so they do not hold up a node that stops everything. */
+  /** `failure` and `retryMs` concern a failed start or a crash, so they do not delay a node that stops everything. */
   hasFailedToRun: boolean;
-  /** The start has failed in a way in which it would always fail here. */
+  /** The start has failed, and would always fail on this node. */
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
   done: boolean;
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
   hasVanished: boolean;
-  /** Whether a storage error had paused it when this agent migrated it away; null if this agent has not. */
+  /** Whether it was paused on an I/O error when this agent migrated it away; null if this agent has not. */
   hasLeftPaused: boolean | null;
-  /** It arrives here by a move, and its old node has reported that a storage error paused it. See also `isToResume` in the log. */
+  /**
+   * It is migrating here, and its old node has reported it paused on an I/O error. See also `isToResume` in the log.
+   */
   arrivesPaused: boolean;
-  /** It was to be killed because its storage hung, and was not, because that answers again. */
+  /** It was due to be killed because its storage was hung, but the storage recovered first. */
   isSpared: boolean;
-  /** The time at which this node stops waiting for the target of a move; 0 if it does not wait yet. */
+  /** When this node stops waiting for the target of a move; 0 if it is not waiting yet. */
   giveUpMs: number;
-  /** Since when no operation could begin, or nobody could tell whether it runs; null if that is not so. */
+  /** Since when no operation could begin, or its condition could not be determined; null otherwise. */
   heldUpSinceMs: number | null;
-  /** It has been held up for so long that the manager has to know. */
+  /** That has lasted so long that the manager has to know. */
   isUnanswered: boolean;
   /** The message of the last operation. */
   detail: string;
   nextMonitorMs: number;
-  /** The time of the last result of an operation. */
-  lookedMs: number;
-  /** Something has changed during the operation under way, so there has to be another look soon. */
+  /** When the last operation returned a result. */
+  checkedMs: number;
+  /** Something changed during the current operation, so it has to be monitored again soon. */
   isChanged: boolean;
-  /** Something has changed during the pause before its next start. Somebody may have started it by hand. */
+  /** Something changed during the backoff before its next start. It may have been started manually. */
   isToBeProbed: boolean;
   /** Nothing is tried before this time. */
   retryMs: number;
 }
 
-/** Another service that an operation has to wait for. */
+/** Another resource that an operation has to wait for. */
 export interface Hold {
   readonly sid: string;
   /** A requirement has to be ready, and a dependant has to be stopped. */
@@ -156,20 +158,20 @@ export interface Hold {
 /** What this node may do now. */
 export interface Permission {
   readonly standing: Standing;
-  /** Time at which a stop has to be forced, because the lease of an isolated node ends; null: there is no need. */
+  /** When a stop has to be forced, because the lease of an isolated node is expiring; null if there is no need. */
   readonly forcedStopMs: number | null;
-  /** The target of the service's move has reported in this view that it is protected and ready. */
+  /** The target of the resource's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (service: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
   /** The manager stops dependants on other nodes if this node waits for them. */
   readonly isOrderManaged: boolean;
-  /** This node is in maintenance, or shuts down. */
+  /** This node is in maintenance, or is shutting down. */
   readonly isDraining: boolean;
 }
 
 /**
- * With hundreds of services, there is always one to be monitored next. It may wait this long, so that several are monitored
- * together.
+ * With hundreds of resources, some monitor is always about to be due. It may wait this long, so that monitors are
+ * batched.
  */
 export const monitorGapMs = 500;
 
@@ -205,20 +207,20 @@ export function newLrm(selfId: number, bootId: string): Lrm {
 export function setWitness(lrm: Lrm, isWitness: boolean): void {
   if (lrm.isWitness === isWitness) return;
   lrm.isWitness = isWitness;
-  // The next `follow` then visits all services.
+  // The next `follow` then visits all resources.
   lrm.state = null;
 }
 
 /**
- * To be called after every change of the services, the operations or the committed state. Most are looks at services of
- * other nodes, which change no answer.
+ * Must be called after every change to the resources, the operations or the committed state. Most are probes of other
+ * nodes' resources, which change no answer.
  */
 export function noteChange(lrm: Lrm, changesAnswers = true): void {
   if (changesAnswers) lrm.answers = null;
   lrm.idle = null;
 }
 
-/** To be called after a look at a settled service that still runs. It only becomes due again. */
+/** Must be called after a monitor has found a settled resource still running. That only reschedules it. */
 export function noteRoutine(lrm: Lrm, { nextMonitorMs }: LocalService): void {
   const { idle } = lrm;
   lrm.idle =
@@ -227,18 +229,18 @@ export function noteRoutine(lrm: Lrm, { nextMonitorMs }: LocalService): void {
       : { ...idle, untilMs: Math.min(idle.untilMs, nextMonitorMs) };
 }
 
-/** True if the service is assigned to this boot of the node, and may run here. */
+/** True if the resource is assigned to this boot of the node, and may run here. */
 export function isMine(lrm: Lrm, service: ServiceRecord): boolean {
   return service.nodeId === lrm.selfId && service.bootId === lrm.bootId && mayRun(service.state);
 }
 
-/** True if the service may arrive here by a move, or has arrived by one that was interrupted. */
+/** True if a move may bring the resource here, or an interrupted one has. */
 export function isIncoming(lrm: Lrm, service: ServiceRecord): boolean {
   const moving = service.state === 'migrate' || service.state === 'fence';
   return moving && service.targetId === lrm.selfId && service.targetBootId === lrm.bootId;
 }
 
-/** True if this boot of the node may run the service by the record of the cluster. */
+/** True if, according to the cluster's record, this boot of the node may be running the resource. */
 export function mayBeHere({ selfId, bootId }: Lrm, service: ServiceRecord): boolean {
   const isHost = service.nodeId === selfId && service.bootId === bootId;
   return isHost || (service.targetId === selfId && service.targetBootId === bootId);
@@ -258,7 +260,10 @@ export function follow(lrm: Lrm, state: ClusterState, index: number, since: read
   noteChange(lrm);
 }
 
-/** True if a move may have brought the service here since it had the record `before`, although it is complete by now. */
+/**
+ * True if a move may have brought the resource here since it had the record `before`, although the move is complete by
+ * now.
+ */
 function mayHaveArrived(lrm: Lrm, before: ServiceRecord, since: readonly Entry[] | null): boolean {
   if (since === null) return !isMine(lrm, before);
   return since.some(({ command }) => {
@@ -268,13 +273,13 @@ function mayHaveArrived(lrm: Lrm, before: ServiceRecord, since: readonly Entry[]
 }
 
 /**
- * Looks at the one service that a command has changed. Most commands are about services of other nodes, and change nothing
- * here. Returns false if all services have to be looked at.
+ * Updates only the resource that a command has changed. Most commands concern resources of other nodes, and change
+ * nothing here. Returns false if all resources have to be visited.
  */
 function followCommand(lrm: Lrm, state: ClusterState, command: Command, since: readonly Entry[]): boolean {
   const service = 'sid' in command ? state.services[command.sid] : undefined;
   if (service === undefined || service.state === 'ignored') return false;
-  // This also changes the services that depend on the removed one.
+  // This also changes the resources that depend on the removed one.
   if (command.type === 'resource-remove') return false;
   const known = lrm.services.get(service.sid);
   const wasHere = known !== undefined && isHere(lrm, known);
@@ -285,25 +290,23 @@ function followCommand(lrm: Lrm, state: ClusterState, command: Command, since: r
   return isKept;
 }
 
-/**
- * Does the service run, and is that committed? Then the report does not mention it, and another look at it changes nothing.
- */
+/** Is the resource running, and is that committed? Then the report omits it, and another monitor changes nothing. */
 export function isSettled(local: LocalService, service: ServiceRecord): boolean {
   return service.state === 'started' && service.running && local.condition === 'running';
 }
 
-/** True if this node cannot say whether the service runs, or where. */
+/** True if this node cannot determine whether or where the resource is running. */
 export function isInDoubt({ heldUpSinceMs, hasVanished }: LocalService): boolean {
   return heldUpSinceMs !== null || hasVanished;
 }
 
-/** Does the service run here, or is it to run here? */
+/** Does the resource run here, or should it? */
 export function isHere({ mine, incoming }: Lrm, { sid, condition }: LocalService): boolean {
   const isIt = (service: ServiceRecord): boolean => service.sid === sid;
   return condition === 'running' || mine.some(isIt) || incoming.some(isIt);
 }
 
-/** Returns false if the service has to be added. That is left to `followAll`, because the order is that of the state. */
+/** Returns false if the resource has to be added. That is left to `followAll`, which keeps the order of the state. */
 function keep(list: ServiceRecord[], service: ServiceRecord, belongs: boolean): boolean {
   const at = list.findIndex(({ sid }) => sid === service.sid);
   if (at >= 0) list.splice(at, 1, ...(belongs ? [service] : []));
@@ -367,42 +370,46 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   if (known.operationId === null) known.service = service;
   if (known.uid === service.uid) return;
   newRequest(known, service.uid);
-  // A service that is migrated comes and goes without an operation of this node, which therefore has to look.
+  // A migrating resource comes and goes without an operation by this node, so it has to be probed.
   const isMoving = isIncoming(lrm, service) || (service.state === 'fence' && service.targetBootId !== null);
   const hasMoved = isIncoming(lrm, before) || (isMine(lrm, service) && mayHaveArrived(lrm, before, since));
   const moves = isMoving || hasMoved;
-  // Another node has it now, so this one will not stop it. Without another look, it would never count as stopped here.
+  // Another node owns it now, so this one will not stop it. Without another probe, it would never count as stopped
+  // here.
   const isLeftOpen = known.condition === 'broken' && !isMine(lrm, service);
-  // Somebody may have started it by hand since the last look, or moved it to another node.
+  // It may have been started manually since the last probe, or moved to another node.
   if (moves || isLeftOpen || service.state === 'request_start' || isDueToResume(lrm, service)) pollAgain(lrm, known);
-  // It may have arrived since this node has seen it stopped.
+  // It may have arrived since this node saw it stopped.
   if (moves && known.lastKnown === 'stopped') known.lastKnown = null;
 }
 
-/** True from the beginning of a move to this node until the log says that the service runs here. */
+/** True from the start of a move to this node until the log says that the resource runs here. */
 function isArriving(lrm: Lrm, service: ServiceRecord): boolean {
   return isIncoming(lrm, service) || (isMine(lrm, service) && !service.running);
 }
 
-/** The next probe resumes it. That waits until the service is assigned here, because the source may still correct the log. */
+/**
+ * The next probe resumes it. That waits until the resource is assigned here, because the source may still correct the
+ * log.
+ */
 export function isDueToResume(lrm: Lrm, service: ServiceRecord): boolean {
   return service.isToResume === true && service.state === 'started' && isMine(lrm, service);
 }
 
-/** The service will arrive here paused, because of an error of its storage elsewhere. */
+/** The resource will arrive here paused, because of an I/O error on its old node. */
 export function notePausedOnError({ services }: Lrm, { sid }: ServiceRecord): void {
   const local = services.get(sid);
   if (local !== undefined) local.arrivesPaused = true;
 }
 
-/** Monitors the service again, after the operation under way if there is one. */
+/** Monitors the resource again, after the current operation if there is one. */
 export function pollAgain(lrm: Lrm, local: LocalService): void {
   local.condition = 'unknown';
   local.pollAgain = local.operationId !== null;
   noteCondition(lrm, local);
 }
 
-/** Looks again for all that was seen to be stopped here. Somebody may have started it by hand since. */
+/** Probes everything again that was seen stopped here. It may have been started manually since. */
 export function probeAll(lrm: Lrm): void {
   for (const local of lrm.services.values()) if (local.condition === 'stopped') pollAgain(lrm, local);
   noteChange(lrm);
@@ -416,7 +423,7 @@ export function probeForeign(lrm: Lrm): void {
   noteChange(lrm);
 }
 
-/** To be called after every change of a service's condition. */
+/** Must be called after every change of a resource's condition. */
 export function noteCondition({ unknown, present }: Lrm, { sid, condition }: LocalService): void {
   if (condition === 'unknown') unknown.add(sid);
   else unknown.delete(sid);
@@ -459,7 +466,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isUnanswered: false,
     detail: '',
     nextMonitorMs: 0,
-    lookedMs: 0,
+    checkedMs: 0,
     isChanged: false,
     isToBeProbed: false,
     retryMs: 0,
@@ -469,7 +476,8 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
 }
 
 /**
- * False if the service was added again, or has another agent or other parameters: then all that is known of it is void.
+ * False if the resource was added again, or has another agent or other parameters: all that is known about it is then
+ * void.
  */
 function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
   if (a.addedIndex !== b.addedIndex || a.agent !== b.agent) return false;
@@ -481,7 +489,7 @@ function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
   );
 }
 
-/** If the service returns to this node, its earlier stay does not count. */
+/** If the resource returns to this node, its earlier run does not count. */
 function forgetRun(local: LocalService): void {
   local.hasVanished = false;
   local.restarts = 0;

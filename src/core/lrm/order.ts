@@ -1,11 +1,11 @@
 /**
- * Keeps the order of `requires`. Every start and stop passes through `isHeld`, whatever has caused it: a move, a shutdown, an
- * isolation, a recovery or a local restart.
+ * Enforces the ordering of `requires`. Every start and stop passes through `isHeld`, whatever its cause: a move, a
+ * shutdown, isolation, a recovery or a local restart.
  *
- * - A service starts only while all that it requires is ready.
- * - It is stopped, or started again, only after its dependants have stopped.
+ * - A resource starts only while all its requirements are ready.
+ * - It is stopped or restarted only after its dependants have stopped.
  *
- * This node stops the dependants that it runs when their requirement fails here, or when it stops everything. In all other cases
+ * This node stops its own dependants when their requirement fails here, or when it stops everything. In all other cases
  * the manager does (manager/services/requirements.ts).
  */
 
@@ -17,14 +17,17 @@ import { managesWorkloads } from '../state/needed-version.js';
 import { type Hold, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
 import { rightsOf } from './standing.js';
 
-/** A planned stop waits this long for dependants on other nodes, beyond their own timeouts. After that, no agent acts there. */
+/**
+ * A planned stop waits this long for dependants on other nodes, beyond their own timeouts. After that, the agent there
+ * is assumed not to act.
+ */
 const plannedPatienceMs = 300_000;
 /** A recovery waits only briefly for them. One that has lost its storage server may be unable to stop until that is back. */
 const recoveryPatienceMs = 10_000;
 /** Under `maxBooting`, a VM with neither a health probe nor a start delay counts as booting for this long. */
 const assumedBootS = 30;
 
-/** True if the operation has to wait for another service. Notes which one, for the manager and for `status`. */
+/** True if the operation has to wait for another resource. Records which one, for the manager and for `status`. */
 export function isHeld(
   lrm: Lrm,
   local: LocalService,
@@ -53,14 +56,15 @@ function holdOf(
   const { stopsAll } = rightsOf[permission.standing];
   const isHealthy =
     local.condition === 'running' && !isDoomed(lrm, service) && failedRequirement(lrm, service) === null;
-  // A stop that a failure has made necessary is part of the recovery.
+  // A stop that is caused by a failure is part of the recovery.
   const isPlanned = operation === 'stop' && isHealthy;
   const dependants = dependantsOf(lrm, service.sid);
   const isHere = ([dependant, other]: Dependant): boolean =>
     isMine(lrm, dependant) || (permission.standing === 'isolated' && other.condition !== 'stopped');
   const stuck = dependants.filter((each) => isHere(each) && cannotStop(each));
   const stuckSid = stuck[0]?.[0].sid;
-  // A move can be called off, and a requested stop can wait. A recovery or a shutdown has to proceed without that dependant.
+  // A move can be cancelled, and a requested stop can wait. A recovery or a shutdown has to proceed without that
+  // dependant.
   if (stuckSid !== undefined && isPlanned && !stopsAll) {
     if (service.state === 'relocate') {
       local.failure = `${stuckSid}, which requires it, cannot be stopped`;
@@ -71,7 +75,7 @@ function holdOf(
   }
   const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
   const isPatient = permission.isOrderManaged && waitedMs < patienceMs(dependants, isPlanned);
-  // An older leader moves a service without stopping its dependants.
+  // An older leader moves a resource without stopping its dependants.
   const mayBeOverlooked = waitedMs >= recoveryPatienceMs && lrm.state !== null && !managesWorkloads(lrm.state);
   const awaited = dependants.find((each) => {
     const [dependant, other] = each;
@@ -93,7 +97,7 @@ function holdOf(
   return sid === undefined ? null : { sid, role: 'requirement' };
 }
 
-/** True if the service, or something that it requires, is about to be killed because its storage is hung. */
+/** True if the resource, or one of its requirements, is about to be killed because its storage is hung. */
 function isDoomed({ state }: Lrm, service: ServiceRecord): boolean {
   return (
     isToBeKilled(service) ||
@@ -103,7 +107,7 @@ function isDoomed({ state }: Lrm, service: ServiceRecord): boolean {
 
 type Dependant = readonly [ServiceRecord, LocalService];
 
-/** Returns all that requires the service, directly or through others, the nearest first. */
+/** Returns the direct and indirect dependants of the resource, nearest first. */
 function dependantsOf({ dependants, state, services }: Lrm, requiredSid: string): Dependant[] {
   const found: Dependant[] = [];
   // The loop also visits what it adds to the set.
@@ -146,12 +150,12 @@ function isReady(lrm: Lrm, sid: string, { crashedMs }: LocalService): boolean {
   if (required?.state !== 'started') return required?.state === 'migrate';
   const local = isMine(lrm, required) ? lrm.services.get(sid) : undefined;
   if (local === undefined) return required.running;
-  // A dependant often crashes because its requirement has failed, which only the next monitor shows.
-  const isChecked = crashedMs === null || local.lookedMs >= crashedMs;
+  // A dependant often crashes because its requirement has failed, which only the next monitor reveals.
+  const isChecked = crashedMs === null || local.checkedMs >= crashedMs;
   return local.condition === 'running' && isChecked && !local.isWarmingUp && failedRequirement(lrm, required) === null;
 }
 
-/** Returns what the service requires, directly or through others, and is down here; null if there is nothing. */
+/** Returns a direct or indirect requirement of the resource that is down here; null if there is none. */
 export function failedRequirement(lrm: Lrm, service: ServiceRecord): string | null {
   if (service.requires.length === 0 || lrm.state === null) return null;
   const isDown = (required: ServiceRecord): boolean => {
@@ -161,7 +165,7 @@ export function failedRequirement(lrm: Lrm, service: ServiceRecord): string | nu
   return allRequirementsOf(lrm.state, service).find(isDown)?.sid ?? null;
 }
 
-/** Notes whether the service is still warming up, and returns when its start delay ends. */
+/** Records whether the resource is still warming up, and returns when its start delay ends. */
 export function noteReadiness(lrm: Lrm, local: LocalService, service: ServiceRecord, nowMs: number): number {
   const { maxBooting = 0 } = lrm.state?.options ?? {};
   if (!local.awaitsProbe && !local.isWarmingUp && service.startDelayS + maxBooting === 0)

@@ -1,9 +1,9 @@
 /**
- * Takes in the results of operations, and decides what this node tries next.
+ * Handles the results of operations, and decides what this node tries next.
  *
- * When a start fails, this node stops what may be left of the service and tries again after a pause, as often as
- * `maxRestart` allows. Then it reports the failure to the manager, which has another node try
- * (core/manager/services/failures.ts, `afterFailedStart`).
+ * When a start fails, this node stops whatever is left of the resource and retries after a delay, as often as
+ * `maxRestart` allows. Then it reports the failure to the manager, which tries another node (`afterFailedStart` in
+ * manager/services/failures.ts).
  */
 
 import { type Effect, notice, type Operation } from '../protocol/effects.js';
@@ -28,43 +28,43 @@ import {
 
 export type { OperationOutcome, Outcome };
 
-/** Pause before the second attempt to start. It doubles with each further attempt. */
+/** Delay before the second start attempt. It doubles with each further attempt. */
 const retryMs = 1_000;
 const longestRetryMs = 60_000;
-/** Pause before a service that has stopped by itself for the second time is started again. It doubles each time. */
+/** Delay before restarting a resource that has crashed for the second time. It doubles each time. */
 const restartPauseMs = 5_000;
 const longestRestartPauseMs = 300_000;
-/** A service that has run for this long counts as healthy again. */
+/** A resource that has run for this long counts as healthy again. */
 const stableMs = 600_000;
-/** Pause after an operation that could not begin, or that could not tell whether a service runs here. */
+/** Delay after an operation that could not begin, or could not determine whether a resource is running here. */
 const heldUpRetryMs = 5_000;
 /**
- * A request of the manager that is held up for this long has failed: no operation could begin, or nobody could tell
- * whether the service runs. Most shortages of memory, file descriptors or workers are over long before.
+ * A request from the manager fails if for this long no operation could begin, or the resource's condition could not be
+ * determined. Most shortages of memory, file descriptors or workers end much sooner.
  */
 const patienceMs = 120_000;
-/** Pause before the second look at a service that has vanished. */
+/** Delay before the second probe of a resource that has vanished. */
 const vanishedMs = 2_000;
-/** The shortest time between two looks at a service that changes all the time. */
+/** The shortest time between two monitors of a resource that keeps changing. */
 const changeGapMs = 1_000;
-/** Characters. The detail goes into heartbeats and, as a reason, into the log. Both have limits of their own. */
+/** In characters. The detail goes into heartbeats and, as a reason, into the log. Both have limits of their own. */
 const detailLimit = 1_024;
 
 export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, effects: Effect[]): void {
   const running = lrm.operations.get(reported.operationId);
   const local = running && lrm.services.get(running.sid);
   if (running === undefined || local === undefined) return;
-  const outcome = { ...judged(local, running.operation, reported), detail: reported.detail.slice(0, detailLimit) };
+  const outcome = { ...interpreted(local, running.operation, reported), detail: reported.detail.slice(0, detailLimit) };
   const wasHere = isHere(lrm, local);
   lrm.operations.delete(outcome.operationId);
   local.operationId = null;
   local.progress = null;
-  const isNews = local.detail !== outcome.detail;
+  const isNewDetail = local.detail !== outcome.detail;
   local.detail = outcome.detail;
   const service = lrm.state?.services[local.sid];
   local.nextMonitorMs =
     nowMs + (local.isChanged ? changeGapMs : monitorIntervalOf(service ?? {}, outcome.monitorIntervalMs));
-  local.lookedMs = nowMs;
+  local.checkedMs = nowMs;
   local.isChanged = false;
   lrm.timed.add(local.sid);
   const wasAwaitingProbe = local.awaitsProbe;
@@ -86,7 +86,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   } else if (local.hasVanished && service?.state === 'started' && hasVanished) {
     afterVanishing(local, hadVanished, nowMs, effects);
   } else if (saysNothing(lrm, local, running.operation, outcome)) {
-    holdUp(lrm, local, service, running.operation, nowMs, isNews, effects);
+    holdUp(lrm, local, service, running.operation, nowMs, isNewDetail, effects);
   } else {
     local.heldUpSinceMs = null;
     local.isUnanswered = false;
@@ -104,7 +104,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   }
   local.pollAgain = false;
   noteCondition(lrm, local);
-  // The service has changed during the operation. This makes `follow` adopt the change.
+  // The resource changed during the operation. This makes `follow` adopt the change.
   if (service === undefined || service !== since) lrm.index = -1;
   const isRoutine = running.operation === 'monitor' && wasSettled && isSettled(local, service);
   const isAsBefore = !wasHeldUp && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
@@ -112,7 +112,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   else noteChange(lrm, wasHere || isHere(lrm, local));
 }
 
-/** The driver has told of a change. The service is monitored at once, but not more than once a second. */
+/** The driver has reported a change. The resource is monitored at once, but at most once a second. */
 export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   const local = lrm.services.get(sid);
   if (local === undefined) return;
@@ -126,7 +126,7 @@ export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   lrm.duplicates.changed.add(sid);
   local.isChanged = local.operationId !== null;
   local.isToBeProbed = local.condition === 'stopped' && nowMs < local.retryMs;
-  local.nextMonitorMs = Math.min(local.nextMonitorMs, Math.max(nowMs, local.lookedMs + changeGapMs));
+  local.nextMonitorMs = Math.min(local.nextMonitorMs, Math.max(nowMs, local.checkedMs + changeGapMs));
   noteChange(lrm, false);
 }
 
@@ -139,19 +139,20 @@ export function onProgress(lrm: Lrm, operationId: number, detail: string): void 
 }
 
 /**
- * A stop that this node is unable to carry out has nothing to do if the service was seen to be stopped, and no start has
- * begun since. Otherwise a service whose storage is missing would seem to hang, and its node would be reset.
+ * A stop that this node is unable to carry out has nothing to do if the resource was seen stopped, and no start has
+ * begun since. Otherwise a resource with missing storage would appear unstoppable, and its node would be reset.
  */
-function judged({ condition }: LocalService, operation: Operation, reported: OperationOutcome): OperationOutcome {
+function interpreted({ condition }: LocalService, operation: Operation, reported: OperationOutcome): OperationOutcome {
   const isIdle = operation === 'stop' && reported.outcome === 'unable' && condition === 'stopped';
   return isIdle ? { ...reported, outcome: 'stopped' } : reported;
 }
 
 /**
- * True if the result is no evidence of anything, so that all that was known still holds.
+ * True if the result proves nothing, so that all earlier knowledge still holds.
  *
- * If this node lacks what a look at the service needs, the log is evidence: it names every node on which Holdfast has left
- * the service. Without this, one node without a resource agent would keep the service off on all others.
+ * If this node lacks the prerequisites to probe the resource, the log is the evidence: it names every node on which
+ * Holdfast has left the resource. Without this, one node without a resource agent would block the resource on all
+ * others.
  */
 function saysNothing(lrm: Lrm, local: LocalService, operation: Operation, { outcome }: Outcome): boolean {
   // A move that could not begin has failed: the manager may choose another node.
@@ -163,14 +164,14 @@ function saysNothing(lrm: Lrm, local: LocalService, operation: Operation, { outc
   );
 }
 
-/** Everything stays as it is, and the operation is tried again. What the manager waits for fails if that takes too long. */
+/** Nothing changes, and the operation is retried. A request from the manager fails if that takes too long. */
 function holdUp(
   lrm: Lrm,
   local: LocalService,
   service: ServiceRecord | undefined,
   operation: Operation,
   nowMs: number,
-  isNews: boolean,
+  isNewDetail: boolean,
   effects: Effect[],
 ): void {
   local.nextMonitorMs = nowMs + heldUpRetryMs;
@@ -178,23 +179,23 @@ function holdUp(
   if (operation === 'start') local.attempts--;
   local.heldUpSinceMs ??= nowMs;
   local.isUnanswered = nowMs - local.heldUpSinceMs >= patienceMs;
-  // A service that has been running goes on, whether anybody can look at it or not.
+  // A running resource keeps running, whether it can be monitored or not.
   const isRequest = service !== undefined && service.uid === local.uid && isMine(lrm, service);
   const isAwaited = isRequest && !(service.state === 'started' && service.running);
   if (local.isUnanswered && isAwaited) local.failure ??= `${operation} could not begin: ${local.detail}`;
-  // Nobody can tell for a moment in every migration.
-  if (!isNews || isIncoming(lrm, local.service)) return;
+  // The condition is briefly unclear in every migration.
+  if (!isNewDetail || isIncoming(lrm, local.service)) return;
   const { sid, detail } = local;
   const text =
     operation === 'monitor'
-      ? `it is not clear whether ${sid} runs here (${detail}): it is left alone until that is known`
-      : `the ${operation} of ${sid} could not begin (${detail}): trying again`;
+      ? `cannot determine whether ${sid} is running here (${detail}): leaving it alone until that is known`
+      : `the ${operation} of ${sid} could not begin (${detail}): retrying`;
   notice(effects, 'service', 'warn', text, { sid });
 }
 
 /**
- * The manager is told only after a second look. By then a node to which the service was migrated has reported it, so it can be
- * adopted there without passing through `stopped`, which would stop the services that require it.
+ * This is reported to the manager only after a second probe. By then a node to which the resource was migrated has
+ * reported it, so it can be adopted there without passing through `stopped`, which would stop its dependants.
  */
 function afterVanishing(local: LocalService, isRepeated: boolean, nowMs: number, effects: Effect[]): void {
   local.heldUpSinceMs = null;
@@ -206,15 +207,18 @@ function afterVanishing(local: LocalService, isRepeated: boolean, nowMs: number,
   }
   local.condition = 'unknown';
   local.retryMs = nowMs + vanishedMs;
-  const text = `${local.sid} has left this node (${local.detail}): it is not started before the other nodes have looked for it`;
+  const text = `${local.sid} has vanished from this node (${local.detail}), and will not be started until the other nodes have probed it`;
   notice(effects, 'service', 'warn', text, { sid: local.sid });
 }
 
-/** The service was killed, and may still write to its disks. It counts as stopped only after another look or stop. */
+/**
+ * The resource was killed, and may still have writes in flight. It counts as stopped only after another monitor or
+ * stop.
+ */
 function awaitLastWrites(local: LocalService, waitMs: number, nowMs: number, effects: Effect[]): void {
   if (local.condition !== 'unknown') local.condition = 'broken';
   local.retryMs = nowMs + waitMs;
-  const text = `${local.sid} was killed while its disks did not answer: its last writes may reach them for another ${Math.ceil(waitMs / 1_000)} s, so it does not count as stopped before`;
+  const text = `${local.sid} was killed while its storage was hung, and may have writes in flight, so it counts as stopped only in ${Math.ceil(waitMs / 1_000)} s`;
   notice(effects, 'service', 'warn', text, { sid: local.sid });
 }
 
@@ -230,9 +234,10 @@ function afterMonitor(
   const ours = service !== undefined && isMine(lrm, service);
   const moving = service !== undefined && (service.state === 'migrate' || isIncoming(lrm, service));
   if (before === 'unknown' && (!ours || moving) && outcome.outcome === 'error') {
-    // It may run here, so no node may start it yet. If it were assigned to this node, a stop would settle the question.
+    // It may be running here, so no node may start it yet. If it were assigned to this node, a stop would settle the
+    // question.
     local.retryMs = nowMs + heldUpRetryMs;
-    const text = `it is not clear whether ${local.sid} runs here (${outcome.detail}): checking again in ${heldUpRetryMs / 1_000} s`;
+    const text = `cannot determine whether ${local.sid} is running here (${outcome.detail}): checking again in ${heldUpRetryMs / 1_000} s`;
     notice(effects, 'service', 'warn', text, { sid: local.sid });
     return;
   }
@@ -256,20 +261,20 @@ function afterMonitor(
   const pauseMs = restartPause(local.restarts);
   local.retryMs = nowMs + pauseMs;
   const when = pauseMs === 0 ? '' : ` in ${pauseMs / 1_000} s, since this has happened ${local.restarts} times`;
-  const next = service?.state === 'started' ? `: starting it again${when}` : '';
-  const text = `${local.sid} no longer runs as it should (${outcome.detail})${next}`;
+  const next = service?.state === 'started' ? `: restarting it${when}` : '';
+  const text = `${local.sid} is no longer running properly (${outcome.detail})${next}`;
   notice(effects, 'service', 'warn', text, { sid: local.sid });
 }
 
 function announceFound(local: LocalService, ours: boolean, outcome: OperationOutcome, effects: Effect[]): void {
   if (local.condition === 'running') {
     const text = ours
-      ? `${local.sid} already runs here`
+      ? `${local.sid} is already running here`
       : `${local.sid} was found running here: the manager decides what comes next`;
     notice(effects, 'service', 'info', text, { sid: local.sid });
   }
   if (local.condition === 'broken') {
-    const text = `it is not clear whether ${local.sid} runs here: ${outcome.detail}`;
+    const text = `cannot determine whether ${local.sid} is running here: ${outcome.detail}`;
     notice(effects, 'service', 'warn', text, { sid: local.sid });
   }
 }
@@ -285,7 +290,8 @@ function conditionAfterMonitor(
   // With `unable`, the log is the evidence, see `saysNothing`.
   if (outcome === 'running') return 'running';
   if (outcome === 'stopped' || outcome === 'unable') return 'stopped';
-  // Some resource agents call a stopped resource broken. A stop has succeeded here, and nothing has been started since.
+  // Some resource agents report a stopped resource as failed. A stop has succeeded here, and nothing has been started
+  // since.
   return condition !== 'running' && lastKnown === 'stopped' ? 'stopped' : 'broken';
 }
 
@@ -304,16 +310,16 @@ function afterStart(
     notice(effects, 'service', 'info', `${local.sid} has started`, { sid: local.sid });
     return;
   }
-  // Only a service that is known to be stopped is started. If its start has not begun, it still is.
+  // Only a resource that is known to be stopped is started. If its start has not begun, it still is.
   local.condition = outcome.outcome === 'unable' ? 'stopped' : 'broken';
   local.hasFailedToRun = true;
-  // The manager may have asked for a stop meanwhile. It would take this failure for that of the stop, and have the node reset.
+  // The manager may have requested a stop meanwhile. It would mistake this for a failed stop, and have the node reset.
   const isAsked = service?.state === 'started';
   local.isUnable = isAsked && outcome.outcome === 'unable';
   local.retryMs = nowMs + Math.min(longestRetryMs, retryMs * 2 ** (local.attempts - 1));
   const tries = 1 + (service?.maxRestart ?? 0);
   if (local.isUnable || local.attempts >= tries) local.failure = `start failed: ${outcome.detail}`;
-  const next = isAsked && local.failure === null ? 'trying again' : 'the manager decides what comes next';
+  const next = isAsked && local.failure === null ? 'retrying' : 'the manager decides what comes next';
   const text = `${local.sid} failed to start (${outcome.detail}): ${next}`;
   notice(effects, 'service', 'error', text, { sid: local.sid });
 }
@@ -337,23 +343,23 @@ function afterStop(
     local.condition = 'running';
     local.isSpared = true;
     local.failure = outcome.detail;
-    notice(effects, 'service', 'info', `${local.sid} was not killed, because its storage answers again`, {
+    notice(effects, 'service', 'info', `${local.sid} was not killed, because its storage has recovered`, {
       sid: local.sid,
     });
     return;
   }
   local.retryMs = nowMs + retryMs;
-  // A service that was only to be moved may go on here. A monitor operation finds out whether it still runs.
+  // A resource that was only being moved may keep running here. A monitor finds out whether it still does.
   local.condition = asked && service.state === 'relocate' ? 'unknown' : 'broken';
   local.failure = `stop failed: ${outcome.detail}`;
-  // The manager would otherwise ask for the next stop without a pause.
+  // The manager would otherwise request the next stop without a delay.
   local.moveDeadlineMs = null;
   local.isOutOfTime = false;
-  const text = `${local.sid} failed to stop (${outcome.detail}): it may still run here`;
+  const text = `${local.sid} failed to stop (${outcome.detail}), and may still be running here`;
   notice(effects, 'service', 'error', text, { sid: local.sid });
 }
 
-/** If the result says neither that it has left nor that it has stayed, the next monitor operation finds out. */
+/** If the result does not show whether it has left or stayed, the next monitor finds out. */
 function afterMigrate(
   local: LocalService,
   service: ServiceRecord | undefined,
@@ -365,15 +371,17 @@ function afterMigrate(
   if (outcome.outcome === 'stopped') {
     local.condition = 'stopped';
     local.hasLeftPaused = outcome.isHalted === true;
-    notice(effects, 'service', 'info', `${local.sid} has moved to another node`, { sid: local.sid });
+    notice(effects, 'service', 'info', `${local.sid} has migrated to another node`, { sid: local.sid });
     return;
   }
   local.condition = outcome.outcome === 'running' ? 'running' : 'unknown';
   local.retryMs = outcome.outcome === 'running' ? 0 : nowMs + retryMs;
   if (local.condition === 'running' && service !== undefined && isCalledBack(service)) {
-    notice(effects, 'service', 'info', `${local.sid} stays here, because its move was cancelled`, { sid: local.sid });
+    notice(effects, 'service', 'info', `${local.sid} stays here, because its migration was cancelled`, {
+      sid: local.sid,
+    });
     return;
   }
   if (local.isOutOfTime) local.detail = `it was cancelled after the migrate timeout of ${service?.timeoutMigrateS} s`;
-  notice(effects, 'service', 'error', `${local.sid} failed to move (${local.detail})`, { sid: local.sid });
+  notice(effects, 'service', 'error', `${local.sid} failed to migrate (${local.detail})`, { sid: local.sid });
 }

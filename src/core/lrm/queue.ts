@@ -1,6 +1,7 @@
 /**
- * Shares the workers of a node among the operations that are due. Each type of resource has `maxWorkers` of its own, so a hung
- * libvirt does not hold up units and containers. Urgent operations come first, and equal ones in the order of their arrival.
+ * Shares a node's workers among the operations that are due. Each resource type has its own `maxWorkers`, so a hung
+ * libvirt does not block units and containers. Urgent operations come first, and equally urgent ones in order of
+ * arrival.
  */
 
 import { typeOf } from '../names.js';
@@ -8,7 +9,7 @@ import type { Operation } from '../protocol/effects.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import type { LocalService, Lrm } from './lrm.js';
 
-/** The kinds of operations, the most urgent first. A probe is a monitor of a service whose condition is unknown. */
+/** The kinds of operations, most urgent first. A probe is a monitor of a resource whose condition is unknown. */
 const ranks = { stop: 0, start: 1, migrate: 2, failoverProbe: 3, probe: 4, monitor: 5 } as const;
 type Kind = keyof typeof ranks;
 
@@ -35,7 +36,7 @@ export const overdueMs = 30_000;
 /** An isolated node has to probe every resource before its lease ends. */
 const isolatedWorkers = 32;
 
-/** @param isIsolated the node has no time to stop one service after the other */
+/** @param isIsolated the node has no time to stop its resources one by one */
 export function admit(
   { operations, services }: Lrm,
   due: DueOperation[],

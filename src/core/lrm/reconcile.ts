@@ -20,17 +20,19 @@ import { failedRequirement, isHeld, noteReadiness } from './order.js';
 import { admit, type DueOperation } from './queue.js';
 import { rightsOf } from './standing.js';
 
-/** A stopped service is looked at this often, or less often if there are many: one look at a time costs next to nothing. */
+/**
+ * A stopped resource is probed this often, or less often if there are many: one probe at a time costs next to nothing.
+ */
 const offIntervalMs = 60_000;
 const offGapMs = 1_000;
 
-/** An operation that waits for another service checks this often whether it may begin. */
+/** An operation that waits for another resource checks this often whether it may begin. */
 const heldGapMs = 250;
 
 /** The target of a move has this long to arm its watchdog and report that it is ready. */
 const awaitMs = 30_000;
 
-/** Begins the operations that are due. To be called after every event, and as time passes. */
+/** Begins the operations that are due. Must be called after every event, and as time passes. */
 export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effects: Effect[]): void {
   const { state, idle } = lrm;
   const { standing } = permission;
@@ -39,7 +41,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   let untilMs = Number.POSITIVE_INFINITY;
   const due: DueOperation[] = [];
   let isAnyHeld = false;
-  const look = (sid: string): void => {
+  const visit = (sid: string): void => {
     const local = lrm.services.get(sid);
     const service = state.services[sid];
     if (local === undefined || service === undefined) return;
@@ -62,11 +64,11 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     local.queuedSinceMs = null;
   };
   for (const sid of lrm.timed) untilMs = Math.min(untilMs, followClocks(lrm, sid, permission, nowMs));
-  if (isIsolated) for (const sid of lrm.services.keys()) look(sid);
+  if (isIsolated) for (const sid of lrm.services.keys()) visit(sid);
   else {
-    for (const { sid } of lrm.mine) look(sid);
-    for (const { sid } of lrm.incoming) look(sid);
-    for (const sid of lrm.unknown) if (isForeign(lrm, state.services[sid])) look(sid);
+    for (const { sid } of lrm.mine) visit(sid);
+    for (const { sid } of lrm.incoming) visit(sid);
+    for (const sid of lrm.unknown) if (isForeign(lrm, state.services[sid])) visit(sid);
   }
   const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isIsolated, nowMs);
   for (const { local, service, operation } of admitted) {
@@ -80,7 +82,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   }
   lrm.overdue = overdue;
   untilMs = Math.min(untilMs, nextMs, probeStopped(lrm, state, nowMs, effects));
-  // The wait for another node also ends when that leaves the view, or takes too long.
+  // The wait for another node also ends when that node leaves the view, or takes too long.
   if (isAnyHeld) untilMs = Math.min(untilMs, nowMs + heldGapMs);
   lrm.idle = { standing, untilMs, isHeldBack: isAnyHeld || admitted.length < due.length };
 }
@@ -89,7 +91,7 @@ function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
   return service !== undefined && !isMine(lrm, service) && !isIncoming(lrm, service);
 }
 
-/** Follows the start delay and the migration timeout of a service, and returns when the next of them ends. */
+/** Tracks the start delay and the migration timeout of a resource, and returns when the next of them ends. */
 function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: number): number {
   const [local, service] = [lrm.services.get(sid), lrm.state?.services[sid]];
   if (local === undefined || service === undefined || !isMine(lrm, service)) {
@@ -109,20 +111,20 @@ function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: 
 }
 
 /**
- * Returns how long a stop may take before it is forced; null: as long as usual. A resource agent cannot be forced: it would be
- * killed, and nobody would know whether the service runs.
+ * Returns how long a stop may take before it is forced; null for the usual timeout. A resource agent cannot be forced:
+ * it would be killed, leaving the resource's condition unknown.
  */
 function stopLimitMs({ forcedStopMs }: Permission, sid: string, nowMs: number): number | null {
   return forcedStopMs === null || typeOf(sid) === 'ocf' ? null : Math.max(0, forcedStopMs - nowMs);
 }
 
-/** Begins a look at the stopped service that is due for one, and returns when the next one is due. */
+/** Begins a probe of the stopped resource that is due for one, and returns when the next one is due. */
 function probeStopped(lrm: Lrm, { services }: ClusterState, nowMs: number, effects: Effect[]): number {
   const [sid] = lrm.off;
   const local = sid === undefined ? undefined : lrm.services.get(sid);
   const service = sid === undefined ? undefined : services[sid];
   if (sid === undefined || local === undefined || service === undefined) return Number.POSITIVE_INFINITY;
-  const dueMs = Math.max(lrm.probedStoppedMs + offGapMs, local.lookedMs + offIntervalMs);
+  const dueMs = Math.max(lrm.probedStoppedMs + offGapMs, local.checkedMs + offIntervalMs);
   if (nowMs < dueMs) return dueMs;
   lrm.probedStoppedMs = nowMs;
   // It goes to the end of the queue.
@@ -132,11 +134,11 @@ function probeStopped(lrm: Lrm, { services }: ClusterState, nowMs: number, effec
   return nowMs + offGapMs;
 }
 
-/** Returns when a service for which nothing is due now has to be looked at again, if nothing changes until then. */
+/** Returns when to revisit a resource for which nothing is due now, if nothing changes until then. */
 function nextCheckMs(local: LocalService, service: ServiceRecord, isIsolated: boolean, nowMs: number): number {
   if (nowMs < local.retryMs) return local.retryMs;
   if (isIsolated) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
-  // The target of a move says in its heartbeats when it is ready.
+  // The target of a move reports in its heartbeats when it is ready.
   if (service.state === 'migrate') return nowMs;
   const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
   return isMonitored ? Math.max(local.nextMonitorMs, nowMs + monitorGapMs) : Number.POSITIVE_INFINITY;
@@ -150,7 +152,7 @@ function nextOperation(
   nowMs: number,
 ): Operation | null {
   const { stopsAll, isCurrent } = rightsOf[permission.standing];
-  // The pause before its next start must not hold up what waits for its stop.
+  // The backoff before its next start must not delay operations that wait for its stop.
   const isLeftOver = local.hasFailedToRun && local.condition === 'broken';
   if (isLeftOver && (stopsAll || (isCurrent && isMine(lrm, service) && failedRequirement(lrm, service) !== null)))
     return 'stop';
@@ -159,7 +161,7 @@ function nextOperation(
   if (local.condition === 'unknown') return 'monitor';
   const mayNeedStop = local.condition === 'running' || local.condition === 'broken';
   if (permission.standing === 'isolated') {
-    // Nothing may run here from now on, whoever has started it. So this node also keeps probing.
+    // Nothing may run here from now on, whoever started it. So this node also keeps probing.
     if (mayNeedStop) return local.failure === null ? 'stop' : null;
     return nowMs >= local.nextMonitorMs ? 'monitor' : null;
   }
@@ -174,7 +176,8 @@ function nextOperation(
       if (local.condition === 'broken') return local.failure === null ? 'stop' : null;
       return local.condition === 'running' && !local.done ? nextOfMove(lrm, local, service, permission, nowMs) : null;
     case 'fence':
-      // This node was back before it was fenced. The manager waits until it says whether the service runs here.
+      // This node returned before it was fenced. The manager waits for it to report whether the resource is running
+      // here.
       return local.condition === 'broken' && local.failure === null ? 'stop' : null;
     case 'started':
       return keepStarted(lrm, local, service, permission, nowMs);
@@ -189,7 +192,7 @@ function mayStart({ standing }: Permission, { runningSinceMs }: LocalService): b
 }
 
 /**
- * True if the manager waits for a stop. It is carried out even if the service does not run, since its result is the
+ * True if the manager waits for a stop. It is carried out even if the resource is not running, since its result is the
  * proof.
  */
 function isAskedToStop({ done }: LocalService, { state }: ServiceRecord): boolean {
@@ -197,7 +200,7 @@ function isAskedToStop({ done }: LocalService, { state }: ServiceRecord): boolea
 }
 
 /**
- * Begins the move when the target is ready. Only this node knows whether the move has begun, so only it can give it up.
+ * Begins the move when the target is ready. Only this node knows whether the move has begun, so only it can abandon it.
  */
 function nextOfMove(
   lrm: Lrm,
@@ -235,13 +238,13 @@ function keepStarted(
   if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
     return mayStart(permission, local) ? 'start' : null;
   }
-  // A start would make a second copy. After this failure, the manager assigns the service to the node that runs it.
-  local.failure = 'it was not started, because it already runs on another node';
+  // A start would create a second copy. After this failure, the manager assigns the resource to the node that runs it.
+  local.failure = 'it was not started, because it is already running on another node';
   noteChange(lrm);
   return null;
 }
 
-/** @param limitMs a stop is forced after this time; null: after the usual one */
+/** @param limitMs a stop is forced after this time; null for the usual timeout */
 export function begin(
   lrm: Lrm,
   local: LocalService,
@@ -272,7 +275,7 @@ export function begin(
 
 /** Null: the driver's default. A migration is cancelled by `reconcile` instead. */
 function timeoutOf(service: ServiceRecord, operation: Operation): number | null {
-  // A guest whose storage hangs cannot shut down.
+  // A guest on hung storage cannot shut down.
   if (operation === 'stop' && isToBeKilled(service)) return 0;
   if (operation === 'stop' && service.stopTimeoutS !== null) return service.stopTimeoutS * 1_000;
   const { timeoutStartS: start, timeoutStopS: stop, timeoutMonitorS: monitor } = service;
@@ -292,7 +295,7 @@ function announce(
   const { sid, attempts } = local;
   const attempt = operation === 'start' && attempts > 0 ? ` (attempt ${attempts + 1})` : '';
   const isRequested = operation !== 'stop' || service.state === 'request_stop' || service.state === 'relocate';
-  const reasonToStopAll = standing === 'leaving' ? 'this node shuts down' : 'this node is cut off';
+  const reasonToStopAll = standing === 'leaving' ? 'this node is shutting down' : 'this node is isolated';
   const failed = failedRequirement(lrm, service);
   const reasonToRestart = failed === null ? 'it is not in a clean state' : `it requires ${failed}, which has failed`;
   const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : reasonToRestart;

@@ -1,4 +1,7 @@
-/** The report of the LRM to the leader, which goes out with each heartbeat, and what this node itself asks of it. */
+/**
+ * The LRM's report to the leader, which is sent with each heartbeat, and the queries that this node itself makes of the
+ * LRM.
+ */
 
 import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
@@ -6,15 +9,15 @@ import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere }
 import { rightsOf, type Standing } from './standing.js';
 
 /**
- * Returns a number that grows whenever there is something new to report. While this node still looks for some resources,
- * its progress does not count: with hundreds of new ones, the node would send a heartbeat for each.
+ * Returns a number that increases whenever there is something new to report. Progress through the pending probes does
+ * not count: with hundreds of new resources, the node would send a heartbeat for each.
  */
 export function revisionOf(lrm: Lrm): number {
   lrm.answers ??= answersOf(lrm);
   const { answers } = lrm;
-  const isLooking = lrm.unknown.size > 0;
-  const probedThrough = isLooking ? lrm.reported.probedThrough : lrm.newestIndex;
-  const lookedThrough = isLooking ? lrm.reported.lookedThrough : lrm.newestStartIndex;
+  const isProbing = lrm.unknown.size > 0;
+  const probedThrough = isProbing ? lrm.reported.probedThrough : lrm.newestIndex;
+  const lookedThrough = isProbing ? lrm.reported.lookedThrough : lrm.newestStartIndex;
   const { reported } = lrm;
   const isSame = probedThrough === reported.probedThrough && lookedThrough === reported.lookedThrough;
   if (answers === reported.answers && isSame) return lrm.revision;
@@ -22,7 +25,7 @@ export function revisionOf(lrm: Lrm): number {
   return ++lrm.revision;
 }
 
-/** Does something run here, may it, or is it to run here? Then this node needs a lease and an armed watchdog. */
+/** Is something running here, possibly running, or due to run? Then this node needs a lease and an armed watchdog. */
 export function needsProtection(lrm: Lrm): boolean {
   for (const { operation } of lrm.operations.values()) if (operation !== 'monitor') return true;
   if (lrm.state?.disarm?.phase === 'disarmed') return false;
@@ -35,14 +38,15 @@ export function needsProtection(lrm: Lrm): boolean {
   return false;
 }
 
-/** True if the service was left running here while it was ignored, and every look for it has failed since. */
-function mayBeLeftOver(lrm: Lrm, { service, lastKnown, lookedMs }: LocalService): boolean {
-  return lastKnown === null && lookedMs > 0 && mayBeHere(lrm, service);
+/** True if the resource was left running here while it was ignored, and every probe has failed since. */
+function mayBeLeftOver(lrm: Lrm, { service, lastKnown, checkedMs }: LocalService): boolean {
+  return lastKnown === null && checkedMs > 0 && mayBeHere(lrm, service);
 }
 
 /**
- * True if no managed service runs here, none is being started or stopped, and none may arrive by a move. A routine probe of a
- * stopped service does not count, or a node that has released its services would take that back with each one.
+ * True if no managed resource runs here, none is being started or stopped, and none may arrive by a move. A routine
+ * probe of a stopped resource does not count, or a node that has released its resources would retract that with each
+ * one.
  */
 export function allStopped({ operations, incoming, present }: Lrm, areMovesOver = false): boolean {
   if ((incoming.length > 0 && !areMovesOver) || present.size > 0) return false;
@@ -50,7 +54,7 @@ export function allStopped({ operations, incoming, present }: Lrm, areMovesOver 
   return true;
 }
 
-/** True if a managed service is known to run here, whoever has started it. */
+/** True if a managed resource is known to be running here, whoever started it. */
 export function isSomethingRunning({ services, present }: Lrm): boolean {
   return [...present].some((sid) => ['running', 'broken'].includes(services.get(sid)?.condition ?? 'stopped'));
 }
@@ -65,7 +69,7 @@ export function probedThroughOf({ state, unknown, newestIndex }: Lrm): number {
   return through;
 }
 
-/** This node has looked again for every service that was to be started up to this log index. */
+/** This node has probed again every resource whose start was requested up to this log index. */
 export function lookedThroughOf({ state, unknown, newestStartIndex }: Lrm): number {
   let through = newestStartIndex;
   for (const sid of unknown) {
@@ -75,13 +79,13 @@ export function lookedThroughOf({ state, unknown, newestStartIndex }: Lrm): numb
   return through;
 }
 
-/** Returns the looks that are not finished; null if there are none, or too many for a heartbeat. */
+/** Returns the pending probes; null if there are none, or too many for a heartbeat. */
 export function probingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Looking | null {
   if (unknown.size === 0 || unknown.size > limits.probesListed) return null;
   return { sids: [...unknown], addedIndex: newestIndex, startIndex: newestStartIndex };
 }
 
-/** Returns all that the leader has to hear at once, to be compared. */
+/** Returns everything that the leader has to hear at once, as a string for comparison. */
 export function answersOf(lrm: Lrm): string {
   const all = results(lrm, 'active').map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
     return `${sid} ${uid} ${outcome} ${permanent ?? false} ${hasArrived ?? false} ${detail}`;
@@ -93,7 +97,7 @@ export function answersOf(lrm: Lrm): string {
   return [...strays(lrm), ...left, ...hidden, ...ended, ...all, rest].join('\n');
 }
 
-/** Returns the services here that wait for others, that others wait for, and that have had their time to migrate. */
+/** Returns the resources here that wait for others, that others wait for, and whose migration time is up. */
 export function delaysOf(lrm: Lrm): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime'> {
   const held: HeldService[] = [];
   const warmingUp: string[] = [];
@@ -129,9 +133,7 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
   return { ...(copies.length > 0 ? { copies } : {}), ...(confirmed.length > 0 ? { confirmed } : {}) };
 }
 
-/**
- * Returns the answers to the present requests of the manager, without those that are already in the committed state.
- */
+/** Returns the answers to the manager's current requests, except those that are already in the committed state. */
 export function results(lrm: Lrm, standing: Standing): LrmResult[] {
   const all: LrmResult[] = [];
   for (const service of lrm.mine) {
@@ -168,7 +170,7 @@ function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['o
       return local.done ? 'stopped' : null;
     case 'relocate':
       if (local.failure === null) return local.done ? 'stopped' : null;
-      // It may end at any moment, so it cannot simply go on here.
+      // It may die at any moment, so it cannot simply keep running here.
       if (isToBeKilled(service) && !local.isSpared) return 'error';
       // It could not be stopped. If it still runs, it has stayed. It may also have stopped a moment later.
       if (local.condition === 'unknown') return local.isUnanswered ? 'error' : null;
@@ -191,7 +193,7 @@ function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['o
 
 function answerAsTarget(local: LocalService, service: ServiceRecord, standing: Standing): LrmResult['outcome'] | null {
   if (service.state === 'migrate') return rightsOf[standing].starts === 'all' ? 'ready' : null;
-  // It has arrived, and breaks here. Once it is assigned to this node, it is stopped and started again.
+  // It has arrived, and fails here. Once it is assigned to this node, it is restarted.
   return local.condition === 'broken' ? 'running' : whatIsSeen(local);
 }
 
@@ -200,17 +202,17 @@ function whatIsSeen(local: LocalService): LrmResult['outcome'] | null {
   return local.condition === 'running' || local.condition === 'stopped' ? local.condition : null;
 }
 
-/** Returns the ids of the services that run here but are not assigned to this node. */
+/** Returns the ids of the resources that run here but are not assigned to this node. */
 export function strays(lrm: Lrm): string[] {
   return foreign(lrm, 'running');
 }
 
-/** Returns the ids of the services that run here in part but are not assigned to this node. */
+/** Returns the ids of the resources that are partly running here but are not assigned to this node. */
 export function remains(lrm: Lrm): string[] {
   return foreign(lrm, 'broken');
 }
 
-/** Returns the services of this node that nobody can look at or stop now, with the reason. */
+/** Returns this node's resources that can be neither monitored nor stopped now, with the reason. */
 export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: string }[] {
   return lrm.mine.flatMap(({ sid }) => {
     const local = lrm.services.get(sid);
@@ -218,7 +220,9 @@ export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: strin
   });
 }
 
-/** Returns the services that run here by the log, but have ended and are not restarted yet, with the cause. */
+/**
+ * Returns the resources that run here according to the log, but have crashed and are not restarted yet, with the cause.
+ */
 export function down(lrm: Lrm): DownService[] {
   return lrm.mine.flatMap(({ sid, state, running }) => {
     const local = state === 'started' && running ? lrm.services.get(sid) : undefined;

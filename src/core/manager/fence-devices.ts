@@ -1,6 +1,6 @@
 /**
- * Decides whether the fence devices may switch off the machine of a lost node (§2.7). They may as long as no member hears
- * anything of it. A healthy node is heard by its pulses, even while corosync forms its ring anew or is stopped there.
+ * Decides whether the fence devices may power off a lost node (§2.7). They may as long as no member hears anything from
+ * it. A healthy node is heard through its pulses, even while corosync re-forms its ring or is stopped there.
  */
 
 import { neededSilenceMs } from '../fencing/takeover.js';
@@ -13,21 +13,21 @@ import type { ManagerInput } from './round.js';
 export const switchLimitMs = 60_000;
 /** Members report every second. */
 const freshMs = 1_500;
-/** A device that does not answer at once still has to have this much time, milliseconds. */
+/** The minimum time limit, since a device may not answer at once. */
 export const leastLimitMs = 2_000;
 
 /**
- * `silent`: no member hears anything of the node. `heard`: some may, or have not reported yet. `settled`: it is back or proved dead,
- * or runs nothing.
+ * `silent`: no member hears anything from the node. `heard`: some may, or have not reported yet. `settled`: it is back
+ * or proved dead, or runs nothing.
  */
 export type Presence = 'silent' | 'heard' | 'settled';
 
-/** @param isHolder the node may still run a service */
+/** @param isHolder the node may still be running a resource */
 export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerInput): Presence {
   const { nodeId, bootId } = node;
   const { state, members, newcomers, unheard, silences, fenceSilenceMs } = input;
   if (members.has(nodeId) || newcomers.has(nodeId) || unheard.has(nodeId) || node.state === 'online') return 'settled';
-  // An operator has stopped its agent, so that its services go on without it.
+  // An operator has stopped its agent, and its resources keep running without it.
   if (node.isEnded === true || !isHolder || provedDead(state, nodeId, bootId) || state.disarm?.phase === 'disarmed')
     return 'settled';
   const reports = silences.get(nodeId) ?? [];
@@ -42,9 +42,10 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
 }
 
 /**
- * Returns how long a device may take to switch the node off now, milliseconds; null if the node must not be shot. Soon it resets
- * itself, and the shot would hit its next boot. A view that needs a quorum device begins only after that, so there a shot is
- * allowed for as long as it can shorten the wait.
+ * Returns how long a device may take to power the node off now, in milliseconds; null if it must not be powered off.
+ * Near the end of its lease the node is about to self-fence, and a late power-off would hit its next boot. A view that
+ * needs a quorum device begins only after that, so there power fencing is allowed for as long as it can shorten the
+ * wait.
  */
 export function powerFencingLimitMs(node: NodeRecord, input: ManagerInput): number | null {
   const { state, electorate, members, silences, leaseMs } = input;

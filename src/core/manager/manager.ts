@@ -1,10 +1,11 @@
 /**
- * The manager decides for the whole cluster. It runs on the leader, which calls it again and again. Each call looks at
- * the committed state and at the reports of the members, and returns the next steps as commands for the log. The nodes
- * act on a command only when it is committed.
+ * The manager decides for the whole cluster. It runs on the leader, which calls it repeatedly. Each call reads the
+ * committed state and the members' reports, and returns the next steps as commands for the log. The nodes act on a
+ * command only when it is committed.
  *
- * A round decides about nodes (nodes.ts), then disarming (below), then services (services/services.ts) and degraded nodes
- * (health/evacuation.ts). With nothing else to do, it relieves overfull nodes (memory/shedding.ts) and balances the load (services/moves.ts).
+ * A round decides about nodes (nodes.ts), then disarming (below), then resources (services/services.ts) and degraded
+ * nodes (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and
+ * balances the load (services/moves.ts).
  */
 
 import { selectNode } from '../placement/placement.js';
@@ -36,7 +37,7 @@ const commandsPerRound = 128;
 
 export function decide(input: ManagerInput): Command[] {
   const nodes = decideNodes(input);
-  // Decisions about services depend on the committed states of the nodes, so these are committed first.
+  // Decisions about resources depend on the committed states of the nodes, so these are committed first.
   if (nodes.length > 0) return nodes.slice(0, commandsPerRound);
   const first = newRound(input);
   const disarming = decideDisarm(first);
@@ -50,9 +51,8 @@ export function decide(input: ManagerInput): Command[] {
 }
 
 /**
- * Services choose their nodes in the order of their ids, so a small one may take the room that a large one needs. If
- * memory runs short because of that, all decisions are made again, and the largest services choose first. Returns the
- * round that counts.
+ * Resources are placed in the order of their ids, so a small one may take the room that a large one needs. If memory
+ * runs short because of that, the round is repeated with the largest resources first. Returns the round that counts.
  */
 function decideServices(round: Round): Round {
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
@@ -67,8 +67,8 @@ function decideServices(round: Round): Round {
 }
 
 /**
- * Decides first about services that run or end, because that may make room. Services that need a node come next, by priority:
- * those that leave a node, then those that wait for one. Stopped ones come last.
+ * Decides first about running and stopping resources, because that may make room. Resources that need a node come next,
+ * by priority: those that leave a node, then those that wait for one. Stopped ones come last.
  */
 function decideInOrder(round: Round, largestFirst: boolean): void {
   const { state } = round.input;
@@ -84,7 +84,7 @@ function decideInOrder(round: Round, largestFirst: boolean): void {
     else decideOne(round, service);
   }
   const priorityOf = prioritiesOf([...leaving, ...seeking], state);
-  // A base chooses first, so that its dependants can follow in the same round.
+  // A base is placed first, so that its dependants can follow in the same round.
   leaving.sort((a, b) => priorityOf(b) - priorityOf(a) || a.requires.length - b.requires.length);
   for (const service of leaving) decideOne(round, service);
   const size = new Map(seeking.map(({ sid }) => [sid, largestFirst ? round.placement.memoryOfBundleBytes(sid) : 0]));
@@ -117,9 +117,8 @@ function decideOne(round: Round, service: ServiceRecord): void {
 // ---- disarming ----
 
 /**
- * Disarming takes three steps: everything under way comes to its end, then the manager lets go of all services, and
- * then the nodes may release their watchdogs while services run. Returns null if the services are to be managed as
- * usual.
+ * Disarming takes three steps: all operations in progress finish, then the manager stops managing all resources, and
+ * then the nodes may release their watchdogs while resources run. Returns null if the resources are managed as usual.
  */
 function decideDisarm(round: Round): Command[] | null {
   const { disarm } = round.input.state;
@@ -142,7 +141,7 @@ function isToBeLetGo({ state, requested }: ServiceRecord, mode: 'freeze' | 'igno
 }
 
 function isUnderWay(service: ServiceRecord, round: Round): boolean {
-  // A node out of reach does not learn of the disarm, and nothing could prove it dead afterwards. So the disarm waits
+  // An unreachable node does not learn of the disarm, and nothing could prove it dead afterwards. So the disarm waits
   // until the node is back or fenced.
   if (needsFencing(service.state) && nodeOf(round, service.nodeId)?.state !== 'online') return true;
   switch (service.state) {

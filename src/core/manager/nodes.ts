@@ -1,12 +1,12 @@
 /**
  * Decides about nodes: which are online, which are lost, and which are proved dead.
  *
- * A node that is lost with services goes through three steps:
+ * A node that is lost with resources goes through three steps:
  *
- * 1. It leaves the view and becomes `unknown`. Its services are left as they are, because it may come back in time.
- * 2. No member has granted it anything for as long as a lease lasts. It becomes `fence`, since it cannot go on where it
- *    left off, and its services wait in the state `fence`.
- * 3. Enough members have waited for the takeover time (§2.4). It is declared fenced, and its services are recovered on
+ * 1. It leaves the view and becomes `unknown`. Its resources are left as they are, because it may come back in time.
+ * 2. It has had no grant from any member for a whole lease. It becomes `fence`, since it cannot resume where it left
+ *    off, and its resources wait in the state `fence`.
+ * 3. Enough members have waited for the takeover time (§2.4). It is declared fenced, and its resources are recovered on
  *    other nodes.
  */
 
@@ -26,7 +26,7 @@ import { isVoter, nodeName } from '../state/electorate.js';
 import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './round.js';
 
-/** A node that has been taken out of corosync's node list is remembered for this long, as in Proxmox VE. */
+/** A node that was removed from corosync's node list is remembered for this long, as in Proxmox VE. */
 const forgetGoneMs = 3_600_000;
 
 export function decideNodes(input: ManagerInput): Command[] {
@@ -53,8 +53,8 @@ function presentNodes(input: ManagerInput): Command[] {
       return isProof && !isIdleWitness ? [proof, up] : [up];
     }
     if (heartbeat.lrm.released) {
-      const isNews = known.releasedBootId !== bootId && knowsAllManaged(heartbeat, state);
-      return isNews ? [{ type: 'node-released', nodeId, bootId }] : [];
+      const isNew = known.releasedBootId !== bootId && knowsAllManaged(heartbeat, state);
+      return isNew ? [{ type: 'node-released', nodeId, bootId }] : [];
     }
     if (known.state !== 'online' || known.fenceBoundMs !== fenceBoundMs) return [up];
     const isEnded = heartbeat.lrm.isEnded === true && state.fenceDevices !== undefined;
@@ -65,8 +65,8 @@ function presentNodes(input: ManagerInput): Command[] {
 }
 
 /**
- * True if the node knows every resource that is managed. Its word that it runs nothing does not cover a resource that
- * was added later, which may have been left running there.
+ * True if the node knows every managed resource. Its report that it runs nothing does not cover a resource that was
+ * added later, which may have been left running there.
  */
 function knowsAllManaged(
   { commitIndex }: Pick<Heartbeat, 'commitIndex'>,
@@ -75,7 +75,7 @@ function knowsAllManaged(
   return Object.values(services).every(({ state, addedIndex }) => state === 'ignored' || addedIndex <= commitIndex);
 }
 
-/** A service that was added later and runs elsewhere was started with a proof of its own. */
+/** A resource that was added later and runs elsewhere was started with a proof of its own. */
 function coversAll(
   { commitIndex }: { readonly commitIndex: number },
   nodeId: number,
@@ -85,15 +85,15 @@ function coversAll(
   return later.every((service) => service.state === 'ignored' || (service.running && service.nodeId !== nodeId));
 }
 
-/** True if the node runs nothing without its watchdog any more, and knows that the cluster is armed. */
+/** True if the node no longer runs anything without its watchdog, and knows that the cluster is armed. */
 function isProtectedAgain(known: NodeRecord, { lrm, commitIndex }: Heartbeat, { state }: ManagerInput): boolean {
   if (!known.unprotected || lrm.exposed || state.disarm !== null || commitIndex < state.armedIndex) return false;
   return lrm.mode !== 'disarm' && (lrm.active || (lrm.empty && hasProbedAll(state, commitIndex)));
 }
 
 /**
- * True if the node has looked for every service that the disarm left alone. Until then it reports that it is empty even
- * if it runs one of them.
+ * True if the node has probed every resource that the disarm left alone. Until then it reports being empty even if it
+ * runs one of them.
  */
 function hasProbedAll({ services }: ManagerInput['state'], commitIndex: number): boolean {
   return Object.values(services).every(
@@ -105,7 +105,7 @@ function absentNodes(input: ManagerInput): Command[] {
   const absent = Object.values(input.state.nodes).filter(
     (node) => !input.members.has(node.nodeId) && !input.unheard.has(node.nodeId),
   );
-  // Finding the holders takes milliseconds with 10 000 services, and matters only until a node is proved dead.
+  // Finding the holders takes milliseconds with 10 000 resources, and matters only until a node is proved dead.
   const isDead = ({ nodeId, bootId }: NodeRecord): boolean => provedDead(input.state, nodeId, bootId);
   const holders = absent.every(isDead) ? new Set() : holdersOf(input.state);
   const isReplaced = (nodeId: number): boolean => input.newcomers.has(nodeId) && isWaitedFor(input.state, nodeId);
@@ -120,8 +120,8 @@ function absentNodes(input: ManagerInput): Command[] {
 }
 
 /**
- * Nodes that are lost at the same time sent their last heartbeats up to this far apart. They are declared fenced
- * together all the same, so that the services of all of them are recovered in the order of their priority.
+ * Nodes that are lost at the same time sent their last heartbeats up to this far apart. They are still declared fenced
+ * together, so that all their resources are recovered in order of priority.
  */
 const togetherMs = 2_000;
 
@@ -137,7 +137,7 @@ function isOverdue({ nodeId, fenceBoundMs }: NodeRecord, { electorate, silences 
   return mayDeclareFenced(electorate, silences.get(nodeId) ?? [], fenceBoundMs + togetherMs);
 }
 
-/** @param isHolder it may still run a service */
+/** @param isHolder it may still be running a resource */
 function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): Command | null {
   const { nodeId, bootId } = node;
   if (node.state === 'online') return { type: 'node-state', nodeId, state: 'unknown' };
@@ -149,8 +149,8 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
   if (mayBePowerFenced && presenceOf(node, isHolder, input) === 'silent')
     return { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel: null };
-  // It had no armed watchdog when it was lost, so nothing resets it. It has to come back, or the operator confirms that
-  // it is off.
+  // It had no armed watchdog when it was lost, so nothing resets it. It has to come back, or the operator has to
+  // confirm that it is off.
   if (node.unprotected) return null;
   const reports = input.silences.get(nodeId) ?? [];
   if (mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {

@@ -1,4 +1,4 @@
-/** Says why no other node can take a service that has to leave its node. */
+/** Says why no other node can take a resource that has to leave its node. */
 
 import { headingFor, type PlacementNode } from '../placement/context.js';
 import { whyTooSmall } from '../placement/reasons.js';
@@ -11,15 +11,16 @@ import { nodeOf, type Round } from './round.js';
 export interface Cause {
   /** A clause that could follow "because". */
   readonly reason: string;
-  /** The things that people can do about it, as a clause. Absent if it ends by itself. */
+  /** What the operator can do about it, as a clause. Absent if it resolves by itself. */
   readonly remedy?: string;
-  /** A failed move is tried again within this time. */
+  /** A failed move is retried within this time. */
   readonly retryInS?: number;
 }
 
 /**
- * Returns null if another node can take it, or will be able to in a moment, for instance when a service that has to keep apart
- * has left it. Placement would say the same, but compares all nodes to find the best one. Here the first one settles it.
+ * Returns null if another node can take it, or will be able to in a moment, for instance once a resource with negative
+ * affinity has left that node. Placement would give the same answer, but compares all nodes to find the best one. Here
+ * the first one settles it.
  */
 export function whyNoOtherNode(service: ServiceRecord, round: Round): Cause | null {
   const bundle = round.placement.bundle(service.sid);
@@ -50,7 +51,7 @@ function limitOf({ sid, group }: ServiceRecord, { choice, sids }: Bundle, round:
   if (choice === null) return null;
   const { rules, services } = round.input.state;
   const rule = rules[choice.ruleId];
-  // Placement treats a group as a rule, which has the name of the group at its end.
+  // Placement treats a group as a rule whose id ends with the group's name.
   const isBound = (other: string): boolean =>
     rule?.resources.includes(other) ?? choice.ruleId.endsWith(`-${services[other]?.group}`);
   const bound = isBound(sid) ? undefined : sids.find(isBound);
@@ -64,7 +65,7 @@ function limitOf({ sid, group }: ServiceRecord, { choice, sids }: Bundle, round:
   };
 }
 
-/** Returns what speaks against the node; null if nothing does, or if that is about to end. */
+/** Returns what rules the node out; null if nothing does, or if that is about to end. */
 function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle, round: Round): Cause | null {
   const { name, nodeId, unavailable } = node;
   if (unavailable !== null) return absence(node, unavailable, round);
@@ -82,7 +83,7 @@ function obstacleOn(node: PlacementNode, { sid }: ServiceRecord, bundle: Bundle,
   return null;
 }
 
-/** True if the service is on the node or on its way there, and is neither leaving nor being stopped. */
+/** True if the resource is on the node or moving there, and is neither leaving nor being stopped. */
 function remainsOn(sid: string, nodeId: number, { placement, input }: Round): boolean {
   const service = placement.service(sid);
   return service !== null && headingFor(service) === nodeId && input.state.services[sid]?.state !== 'request_stop';
@@ -97,6 +98,6 @@ function absence({ name, nodeId }: PlacementNode, unavailable: string, round: Ro
   if (unheard.has(nodeId)) return null;
   if (heartbeat === undefined) return { reason, remedy: `bring back ${name}` };
   if (record?.state !== 'online' || record.bootId !== heartbeat.bootId) return null;
-  if (record.maintenance) return { reason, remedy: `end the maintenance of ${name}` };
-  return { reason, remedy: heartbeat.lrm.leaving ? `wait until ${name} is back` : `mend ${name}` };
+  if (record.maintenance) return { reason, remedy: `take ${name} out of maintenance` };
+  return { reason, remedy: heartbeat.lrm.leaving ? `wait until ${name} is back` : `fix ${name}` };
 }

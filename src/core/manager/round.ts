@@ -1,6 +1,6 @@
 /**
- * One round of the manager: what the leader knows when it decides, what it has decided so far, and the questions that
- * several of its decisions ask about nodes and services.
+ * One manager round: what the leader knows when it decides, what it has decided so far, and the queries about nodes and
+ * resources that several decisions share.
  */
 
 import type { SilenceReport } from '../fencing/takeover.js';
@@ -32,64 +32,70 @@ export interface ManagerInput {
   /** The newest protocol version whose features the manager may use (§7). */
   readonly usableVersion: number;
   readonly rules: CompiledRules;
-  /** The ids of all services, in the order in which the manager decides about them. */
+  /** The ids of all resources, in the order in which the manager processes them. */
   readonly order: readonly string[];
   /** The newest heartbeat of each member of the view, if it was sent in this view. */
   readonly members: ReadonlyMap<number, Heartbeat>;
   /**
-   * The heartbeats of members whose node id another machine had before, which may still run services. They count as absent,
-   * but a service that was started there by hand must not be started elsewhere.
+   * The heartbeats of members whose node id used to belong to another host, which may still be running resources. They
+   * count as absent, but a resource that was started there manually must not be started elsewhere.
    */
   readonly newcomers: ReadonlyMap<number, Heartbeat>;
   /** Members of the view that have not sent a heartbeat in it yet. They are present, but their reports are unknown. */
   readonly unheard: ReadonlySet<number>;
-  /** For each node outside the view, how long each member has granted it nothing. */
+  /** For each node outside the view, the time since each member's last grant to it. */
   readonly silences: ReadonlyMap<number, readonly SilenceReport[]>;
-  /** The boots outside the view that have said over the pulse disk that they run nothing. */
+  /** The boots outside the view that have reported over the heartbeat disk that they run nothing. */
   readonly withdrawn: ReadonlyMap<number, { readonly bootId: string; readonly commitIndex: number }>;
   /** The last load report of each node. */
   readonly loads: ReadonlyMap<number, NodeReport>;
-  /** The load of each service, as its node reported last. */
+  /** The load of each resource, as last reported by its node. */
   readonly serviceLoads: ReadonlyMap<string, ServiceLoad>;
-  /** A node that has been lost for longer than this has lost its lease, and cannot go on where it left off. */
+  /** A node that has been lost for longer than this has lost its lease, and cannot resume where it left off. */
   readonly leaseMs: number;
-  /** The nodes in corosync's ring. A machine whose corosync is there lives, whatever its agent does. */
+  /** The nodes in corosync's ring. A node whose corosync is in the ring is alive, whatever its agent does. */
   readonly inRing: readonly number[];
   readonly witnessIds: readonly number[];
-  /** A node that nobody has heard for this long may be switched off. */
+  /** A node that no member has heard for this long may be powered off. */
   readonly fenceSilenceMs: number;
   readonly nowMs: number;
   readonly memory: ManagerMemory;
 }
 
 /**
- * Times that the manager takes by the leader's own clock. A new leader starts with an empty memory, so what depends on
- * these times may happen later after a change of leader, but never earlier.
+ * Times that the manager measures on the leader's own clock. A new leader starts without them, so whatever depends on
+ * them may happen later after a change of leader, but never earlier.
  */
 export interface ManagerMemory {
   /** Epoch of the view to which these times belong. */
   epoch: number;
   /** The last index of the log with which that view began. */
   baseIndex: number;
-  /** The time at which each service was first seen in its present state, which `uid` identifies. */
+  /** When each resource was first seen in its current state, which `uid` identifies. */
   readonly since: Sightings;
   /** Since when the load has been out of balance; null while it is balanced. */
   imbalancedSinceMs: number | null;
   /** Since when each node has been missing from corosync's node list. */
   readonly goneSinceMs: Map<number, number>;
-  /** Since when another node can use what a node cannot, by both nodes and what the one lacks. */
+  /** Since when another node can use what a node cannot, keyed by both nodes and the missing storage or network. */
   readonly lacksSinceMs: Map<string, number>;
-  /** The faults of the last round, by node and name, and those that have just ended, with the time when that was noticed. */
+  /**
+   * The faults of the last round, by node and name, and those that have just ended, with the time when that was
+   * detected.
+   */
   readonly recentFaults: Map<string, { readonly fault: HealthFault; endedMs: number | null }>;
-  /** Like `since`, for services that have left a useless node. It outlasts the view, or each reboot would prolong their hour. */
+  /**
+   * Like `since`, for resources that were evacuated from a degraded node. It outlasts the view, or each reboot would
+   * prolong their hour.
+   */
   readonly evacuatedSince: Sightings;
-  /** The same for services in error, whose pause a new view must not prolong beyond the longest one. */
+  /** The same for resources in error, whose retry delay a new view must not prolong beyond the maximum. */
   readonly failedSince: Sightings;
   /** Since when each member has had no load report. */
   readonly unmeasuredSinceMs: Map<number, number>;
   /** When each node with crashes was first seen in its present boot. It outlasts the view. */
   readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
-  /** The number of services that the last rounds have tried in vain to move away from useless nodes. */
+  /** The number of resources that the last rounds have tried and failed to evacuate from degraded nodes. */
   triedEvacuations: number;
 }
 
@@ -123,7 +129,7 @@ export function forgetAll(memory: ManagerMemory, epoch: number, baseIndex = 0): 
   memory.unmeasuredSinceMs.clear();
 }
 
-/** Returns for how many milliseconds this leader has seen the service in its present state. */
+/** Returns for how many milliseconds this leader has seen the resource in its current state. */
 export function ageMs(
   memory: Pick<ManagerMemory, 'since'>,
   service: { readonly sid: string; readonly uid: number },
@@ -137,40 +143,42 @@ export function ageMs(
 
 export interface Round {
   readonly input: ManagerInput;
-  /** All services, in the order in which the manager decides about them. */
+  /** All resources, in the order in which the manager processes them. */
   readonly services: readonly ServiceRecord[];
-  /** Knows the decisions of this round, so that each one takes account of those before it. */
+  /** Tracks the decisions of this round, so that each one takes the earlier ones into account. */
   readonly placement: PlacementContext;
   readonly commands: Command[];
-  /** The node that has to become empty, because it is reset for a service that it cannot stop. */
+  /** The node that has to be drained, because it will be reset for a resource that it cannot stop. */
   readonly toReset: Unstoppable | null;
-  /** The boots of the nodes that simply run their services, by node id. */
+  /** The boots of the nodes in normal operation, by node id. */
   readonly calmBoots: ReadonlyMap<number, string>;
-  /** True if some service is in the state `fence`. */
+  /** True if some resource is in the state `fence`. */
   readonly isFencing: boolean;
-  /** Services about which this round has already decided. */
+  /** Resources that this round has already decided on. */
   readonly decided: Set<string>;
-  /** Services for which this round has found no node with enough memory. */
+  /** Resources for which this round has found no node with enough memory. */
   readonly withoutRoom: Set<string>;
   /** The strays, each with the node on which it runs. */
   readonly strays: ReadonlyMap<string, number>;
-  /** Services of which parts were left on a node that does not have them, each with that node. */
+  /** Resources with leftovers on a node that does not own them, each with that node. */
   readonly remains: ReadonlyMap<string, number>;
-  /** All members have looked for every resource that was added up to this log index. */
+  /** All members have probed every resource that was added up to this log index. */
   readonly probedThrough: number;
-  /** All members have looked again for every service that was to be started up to this log index. */
+  /** All members have probed again every resource whose start was requested up to this log index. */
   readonly lookedThrough: number;
   /** The reports of all members, and of those that are about to become members. */
   readonly reports: readonly LrmReport[];
-  /** The answers of the members to the requests of the manager, by node and service. */
+  /** The members' answers to the manager's requests, by node and resource. */
   readonly answers: ReadonlyMap<number, ReadonlyMap<string, LrmResult>>;
-  /** For each required service, the services that require it and may still run. */
+  /** For each required resource, the resources that require it and may still be running. */
   readonly dependants: ReadonlyMap<string, readonly string[]>;
-  /** What the nodes report about the services that are assigned to them, by sid. See `LrmReport`. */
+  /** What the nodes report about the resources that are assigned to them, by sid. See `LrmReport`. */
   readonly down: ReadonlyMap<string, DownService>;
   readonly held: ReadonlyMap<string, HeldService>;
   readonly warmingUp: ReadonlyMap<string, string>;
-  /** The VMs that count towards `maxBooting`, with those that this round starts. Empty if there is no such limit. */
+  /**
+   * The VMs that count towards `maxBooting`, including those that this round starts. Empty if there is no such limit.
+   */
   readonly booting: Set<string>;
 }
 
@@ -213,7 +221,7 @@ export function newRound(input: ManagerInput): Round {
   };
 }
 
-/** A report about a service that its node no longer has is out of date. */
+/** A report about a resource that the node no longer owns is stale. */
 function reportedByHosts<Item extends string | { readonly sid: string }>(
   { members, state }: ManagerInput,
   listed: (lrm: LrmReport) => readonly Item[] | undefined,
@@ -239,7 +247,7 @@ function bootingOf(
   return new Set(services.filter(isBooting).map(({ sid }) => sid));
 }
 
-/** With thousands of services, this is ten times faster than `Object.values`. */
+/** With thousands of resources, this is ten times faster than `Object.values`. */
 export function servicesOf({ order, state }: ManagerInput): ServiceRecord[] {
   const services: ServiceRecord[] = [];
   for (const sid of order) {
@@ -259,7 +267,7 @@ function calmBootsOf({ members, state }: ManagerInput): Map<number, string> {
   return boots;
 }
 
-/** Returns the services that the nodes list in their reports, each with the first node that lists it. */
+/** Returns the resources that the nodes list in their reports, each with the first node that lists it. */
 function placesOf(
   { members, newcomers }: ManagerInput,
   listed: (lrm: LrmReport) => readonly string[],
@@ -284,8 +292,8 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
 // ---- placement ----
 
 /**
- * @param mayReset a node that cannot stop a service is about to be reset, which requires all nodes to be present. Otherwise it
- * still takes what can run nowhere else.
+ * @param mayReset a node that cannot stop a resource is about to be reset, which requires all nodes to be present.
+ * Otherwise it still takes what can run nowhere else.
  */
 export function placementOf(
   input: ManagerInput,
@@ -312,7 +320,7 @@ export function placementOf(
   });
 }
 
-/** True if it was stopped only for the sake of what it requires, and is about to wait for a node again. */
+/** True if it was stopped only because of a requirement, and is about to wait for a node again. */
 export function isRestarting(state: ClusterState, service: ServiceRecord): boolean {
   return (
     service.state === 'stopped' &&
@@ -322,7 +330,7 @@ export function isRestarting(state: ClusterState, service: ServiceRecord): boole
   );
 }
 
-/** True if each start looks for the best node, wherever the service was before. */
+/** True if each start selects the best node, wherever the resource was before. */
 export function spreadsStarts({ options }: ClusterState): boolean {
   return options.rebalanceOnStart && options.scheduler !== 'basic';
 }
@@ -340,7 +348,7 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
           memoryBytes: measured?.memoryBytes ?? 0,
         };
   const host = nodeId === null ? undefined : input.members.get(nodeId);
-  // A service that is moving or stopping has been running.
+  // A resource that is moving or stopping has been running.
   const hasRun = mayRun(state) && state !== 'started';
   const measuredSince = input.loads.get(nodeId ?? 0)?.sinceIndex ?? 0;
   return {
@@ -359,9 +367,9 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
 }
 
 /**
- * Returns the node on which a waiting service will most likely start: the one where it was, or the only one that its
- * rules allow. It counts there already, so that services which start before it do not take its place. Returns null if
- * there are several.
+ * Returns the node on which a waiting resource will most likely start: its previous one, or the only one that its rules
+ * allow. It counts there already, so that resources that start before it do not take its place. Returns null if there
+ * are several.
  */
 function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }: ManagerInput): number | null {
   if (nodeId === null || spreadsStarts(state)) return null;
@@ -406,17 +414,19 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[],
   });
 }
 
-/** One crash may be an accident. services/crashes.ts forgets them. */
+/** One crash may be a one-off. services/crashes.ts resets the count. */
 export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null {
   return crashes < 2 ? null : `${name} has crashed ${crashes} times, and has not been up for two hours since`;
 }
 
-/** Returns the load reports of the nodes in reach. */
+/** Returns the load reports of the reachable nodes. */
 export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, NodeReport> {
   return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
 }
 
-/** True if the service has left a useless node within the last hour. health/evacuation.ts ends that hour. */
+/**
+ * True if the resource was evacuated from a degraded node within the last hour. health/evacuation.ts ends that hour.
+ */
 export function hasJustLeft({ rescue }: ServiceRecord): boolean {
   return rescue !== undefined;
 }
@@ -426,13 +436,13 @@ export function evacuationOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
   return rescue === undefined ? {} : { rescue };
 }
 
-/** True if an error of its storage has paused the service, by the last report of its node. */
+/** True if the resource is paused on an I/O error, according to its node's last report. */
 export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord): boolean {
   return loads.get(nodeId ?? 0)?.supplies?.halted?.includes(sid) ?? false;
 }
 
 /**
- * Returns why the node cannot take services now, as the rest of a sentence that begins with its name; null if it can.
+ * Returns why the node cannot take resources now, as the rest of a sentence that begins with its name; null if it can.
  */
 function unavailability(
   record: NodeRecord,
@@ -442,24 +452,24 @@ function unavailability(
   const heartbeat = members.get(record.nodeId);
   if (record.state === 'gone') return 'is no longer part of the cluster';
   if (witnessIds.includes(record.nodeId)) return 'is a witness';
-  if (heartbeat === undefined) return 'is out of reach';
+  if (heartbeat === undefined) return 'is unreachable';
   if (record.state !== 'online' || record.bootId !== heartbeat.bootId) return 'is still joining the cluster';
   // With an earlier log, such a node could get a lease from a quorum device, for which the forced votes do not wait.
   if (electorate.isForced && votesOf(electorate, [record.nodeId]) === 0) return 'has no vote while quorum is forced';
   if (record.maintenance) return 'is in maintenance';
-  if (record.power !== undefined) return 'is being switched off or on';
+  if (record.power !== undefined) return 'is being power-cycled';
   if (heartbeat.lrm.leaving) return 'is shutting down';
   if (stuckSid !== undefined) return `cannot stop ${stuckSid}`;
   if (state.disarm?.phase === 'disarmed') return 'is disarmed';
-  return heartbeat.lrm.canRun ? null : "may not run services ('holdfast status' there says why)";
+  return heartbeat.lrm.canRun ? null : "may not run resources (see 'holdfast status' on that node)";
 }
 
-/** True if the service's node can move it to another one while it runs. */
+/** True if the resource's node can migrate it live. */
 export function movesLive({ sid }: ServiceRecord, host: Heartbeat | undefined): boolean {
   return host?.lrm.migratesLive.includes(typeOf(sid)) ?? false;
 }
 
-// ---- nodes and services ----
+// ---- nodes and resources ----
 
 export function nodeOf(round: Round, nodeId: number | null): NodeRecord | undefined {
   return nodeId === null ? undefined : round.input.state.nodes[nodeId];
@@ -471,19 +481,20 @@ export function nameOf({ input }: Round, nodeId: number | null): string {
 }
 
 /**
- * Returns the heartbeat of the service's node, if the node is in the view and still in the boot that has the service.
+ * Returns the heartbeat of the resource's node, if the node is in the view and still in the boot that owns the
+ * resource.
  */
 export function hostOf({ input }: Round, service: ServiceRecord): Heartbeat | undefined {
   const heartbeat = service.nodeId === null ? undefined : input.members.get(service.nodeId);
   return heartbeat?.bootId === service.bootId ? heartbeat : undefined;
 }
 
-/** Returns how the service's node has answered the present request, if it has. */
+/** Returns the answer of the resource's node to the current request, if any. */
 export function answerOfHost(round: Round, service: ServiceRecord): LrmResult | undefined {
   return hostOf(round, service) === undefined ? undefined : answerOf(round, service, service.nodeId);
 }
 
-/** Returns how the target of the service's move has answered the present request, if it has. */
+/** Returns the answer of the move's target to the current request, if any. */
 export function answerOfTarget(round: Round, service: ServiceRecord): LrmResult | undefined {
   const heartbeat = service.targetId === null ? undefined : round.input.members.get(service.targetId);
   return heartbeat?.bootId === service.targetBootId ? answerOf(round, service, service.targetId) : undefined;
@@ -494,34 +505,37 @@ function answerOf(round: Round, { sid, uid }: ServiceRecord, nodeId: number | nu
   return answer?.uid === uid ? answer : undefined;
 }
 
-/** True if the service may have been left running, unmanaged, on a node that is out of reach now. */
+/** True if the resource may have been left running, unmanaged, on a node that is now unreachable. */
 export function mayRunUnreachable({ nodeId, bootId }: ServiceRecord, { input }: Round): boolean {
   return nodeId !== null && !input.members.has(nodeId) && !unmanagedIsGone(input.state, nodeId, bootId);
 }
 
-/** True if the node holds a lease and has its watchdog armed, so that it cannot run a service after it is lost. */
+/**
+ * True if the node holds a lease and has its watchdog armed, so that it cannot keep running a resource after it is
+ * lost.
+ */
 export function isProtected(nodeId: number, round: Round): boolean {
   return nodeOf(round, nodeId)?.state === 'online' && round.input.members.get(nodeId)?.lrm.active === true;
 }
 
-/** Returns the services that rules keep on one node with this one, which is among them. */
+/** Returns the resources that rules keep on the same node, including this one. */
 export function bundleOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
   return placement.bundle(sid).sids.flatMap((each) => input.state.services[each] ?? []);
 }
 
-/** True if the operator wants the service to run. */
+/** True if the operator wants the resource to run. */
 export function isWanted(service: ServiceRecord): boolean {
   return service.requested === 'started' && !service.removing;
 }
 
 // ---- decisions ----
 
-/** Characters. A reason may name many nodes, and the log limits the length of a command. */
+/** In characters. A reason may name many nodes, and the log limits the length of a command. */
 const reasonLimit = 2_048;
 
 /**
- * The command that puts the service into another state. The reason is shown in the log, in `holdfast status` and in
- * explanations: a short clause that could follow "because" and that calls the service "it".
+ * The command that puts the resource into another state. The reason is shown in the log, in `holdfast status` and in
+ * explanations: a short clause that could follow "because" and that calls the resource "it".
  */
 export function transition(
   service: ServiceRecord,
@@ -544,8 +558,8 @@ export function transition(
 }
 
 /**
- * Removes a service that has stopped for good. If it may run on a node out of reach, it has to wait: when it is added
- * again, only the nodes in reach would be asked whether it runs.
+ * Removes a resource that has stopped for good. If it may be running on an unreachable node, it has to wait: if it were
+ * added again, only the reachable nodes would probe it.
  */
 export function forget(service: ServiceRecord, round: Round): Command | null {
   if (mayRunUnreachable(service, round)) return null;
@@ -560,7 +574,7 @@ export function ignore(service: ServiceRecord): Command {
   return transition(service, 'ignored', service.nodeId, asRequested(service));
 }
 
-/** The reason for what the manager does only because the operator wants it. */
+/** The reason for an action that the manager takes only on the operator's request. */
 export function asRequested({ requested, removing }: ServiceRecord): string {
   return removing ? 'it is being removed' : `the requested state is ${requested}`;
 }
@@ -569,7 +583,7 @@ export function inOrder(state: ClusterState): string[] {
   return Object.keys(state.services).sort(compareSids);
 }
 
-/** Sorts numbers by value and all else by letter: `vm:101` comes before `vm:1000`. */
+/** Sorts numbers by value and everything else alphabetically: `vm:101` comes before `vm:1000`. */
 export function compareSids(a: string, b: string): number {
   const nameAt = a.indexOf(':') + 1;
   const numbers = Number(a.slice(nameAt)) - Number(b.slice(nameAt));

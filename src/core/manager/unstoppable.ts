@@ -1,8 +1,8 @@
 /**
- * A service that cannot be stopped runs nowhere else, because its node may still be running it. Only a reset of that node
- * proves that it is gone. So the manager moves everything else away from the node (services/moves.ts), and then the node resets
- * itself (core/node/shutdown/self-reset.ts). Both ask here which node that is. They know the same log and the same reports, so they
- * agree; if they do not for a moment, the node only waits longer.
+ * A resource that cannot be stopped runs nowhere else, because its node may still be running it. Only a reset of that
+ * node proves that it is gone. So the manager drains the node (services/moves.ts), and then the node resets itself
+ * (node/shutdown/self-reset.ts). Both ask here which node that is. They have the same log and the same reports, so they
+ * agree; if they briefly do not, the node only waits longer.
  */
 
 import type { PlacementContext } from '../placement/context.js';
@@ -29,23 +29,26 @@ export interface Presence {
   readonly usableVersion: number;
 }
 
-/** After this many resets within a day, the service is at fault, and not the nodes. */
+/** After this many resets within a day, the resource is at fault, not the nodes. */
 const resetsPerDay = 2;
 
-/** True if nodes have reset themselves for the service so often that another reset would not help. */
+/** True if nodes have reset themselves for the resource so often that another reset would not help. */
 export function hadItsResets(members: Presence['members'], sid: string): boolean {
   const resets = [...members.values()].flatMap(({ resetFor = [] }) => resetFor);
   return resets.filter((each) => each === sid).length >= resetsPerDay;
 }
 
-/** True if it could not be killed because its storage hung, and that answers again. Then it ends, and can be stopped. */
+/**
+ * True if it could not be killed because its storage was hung, and the storage has recovered. It then dies, and can be
+ * stopped.
+ */
 export function endsByItself(service: ServiceRecord, loads: Presence['loads']): boolean {
   return service.rescue === 'kill' && !lacksStorage(loads, service);
 }
 
-/** True if a stop of the service has failed, although it is to run, and its node may be reset because of that. */
+/** True if the resource should run, a stop of it has failed, and its node may be reset because of that. */
 export function asksForReset(service: ServiceRecord): boolean {
-  // Every round asks this of every service.
+  // Every round asks this of every resource.
   if (service.state !== 'error' || !service.stopFailed) return false;
   const { bootId, requested, removing, onStopFailure, failedStarts, maxRelocate } = service;
   const isWanted = requested === 'started' && !removing;
@@ -55,10 +58,10 @@ export function asksForReset(service: ServiceRecord): boolean {
 }
 
 /**
- * Returns the node that has to be reset next, with the service that it cannot stop; null if there is none. A reset must help
- * and must do no harm: another node could run the service, all others that run there have another place too, the others keep
- * their quorum, and no other node is lost now.
- * If several nodes have such a service, perhaps because their storage hangs, they are reset one after the other.
+ * Returns the node that has to be reset next, with the resource that it cannot stop; null if there is none. A reset
+ * must help and must do no harm: another node could run the resource, everything else on the node has a failover target
+ * too, the others keep quorum, and no other node is lost now. If several nodes have such a resource, perhaps because of
+ * hung storage, they are reset one at a time.
  */
 export function nodeToReset(
   { members, state, electorate, unheard, loads, usableVersion }: Presence,
@@ -69,23 +72,24 @@ export function nodeToReset(
     lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && !endsByItself(service, loads);
   const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
-  // A member that shuts down, is being power cycled, or was declared fenced and resets itself, will be missing in a moment.
+  // A member that is shutting down, is being power-cycled, or was declared fenced and is resetting itself, will be
+  // missing in a moment.
   const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => {
     const member = members.get(nodeId);
     if (member === undefined || state.nodes[nodeId]?.power !== undefined) return true;
     return member.lrm.leaving || isFenced(state, nodeId, member.bootId);
   };
   if (electorate.nodes.some(isMissing)) return null;
-  // Corosync counts by its own configuration, which may give the others fewer votes than the log does.
+  // Corosync counts votes by its own configuration, which may give the others fewer than the log does.
   const votes = fingerprint(electorate);
   if ([...members.values()].some(({ configured }) => configured !== votes)) return null;
-  // An older agent that leads moves nothing away before the reset, and does not start the service after it.
+  // An older leader moves nothing away before the reset, and does not start the resource after it.
   if (usableVersion < resourceSettings.onStopFailure.since) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);
   for (const nodeId of nodeIds) {
     if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
-      // The reset also ends those of its mates that could not leave.
+      // The reset also kills those of its mates that could not leave.
       const withBundle = placement.mates(sid, placement.bundle(sid)).has(nodeId);
       const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId], withBundle }).nodeId;
       return place !== null && place !== nodeId;
@@ -100,7 +104,7 @@ export function nodeToReset(
   return null;
 }
 
-/** True if the other members would keep their quorum without this one. */
+/** True if the other members would keep quorum without this one. */
 export function isQuorateWithout(
   { members, electorate }: Pick<Presence, 'members' | 'electorate'>,
   nodeId: number,

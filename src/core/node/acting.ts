@@ -1,5 +1,5 @@
 /**
- * This node's own part: it watches its lease, arms its watchdog, runs its services, and resets itself if it was
+ * This node's local duties: it watches its lease, arms its watchdog, runs its resources, and resets itself if it was
  * declared fenced.
  */
 
@@ -24,18 +24,20 @@ import { prepareEnd } from './shutdown/agent-end.js';
 import { hasProbed, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 
-/** The target of a move counts as ready for this long after its heartbeat. No machine boots again within that time (§2.4). */
+/**
+ * The target of a move counts as ready for this long after its heartbeat. No node can reboot within that time (§2.4).
+ */
 const readyMs = 2_500;
 
 /** A node that has had no view for this long was absent. An ordinary view change is much shorter. */
 const absenceMs = 3_000;
 
-/** The log tells of a lease that has only this much left. Before that, it is usually renewed. */
+/** A late renewal is logged only when this little of the lease is left. Until then, it is usually still renewed. */
 const nearEndMs = 10_000;
 
 /**
- * Extends the lease. If it is not renewed in time, the reason is written to disk now, since there may be no time for that
- * when the lease ends.
+ * Extends the lease. If it is not renewed in time, the reason is written to disk now, since there may be no time for
+ * that when the lease expires.
  */
 export function watchLease(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
@@ -53,7 +55,7 @@ export function watchLease(turn: Turn): void {
   if (isNearEnd === watch.isNearEnd) return;
   watch.isNearEnd = isNearEnd;
   if (!isNearEnd) {
-    // The lease may also have ended, or nothing enforces it any more.
+    // The lease may also have expired, or may no longer be enforced.
     if (armed) notice(effects, 'lease', 'info', 'the lease was renewed');
     return;
   }
@@ -64,10 +66,10 @@ export function watchLease(turn: Turn): void {
 
 function whyNotRenewed({ cluster, quorate, nowMs }: Turn): string {
   const { heartbeats, selfId, aside } = cluster;
-  if (aside.state !== 'in') return 'its links are bad, and it left the cluster so that the others can go on';
+  if (aside.state !== 'in') return 'its links are bad, and it has left the ring so that the other nodes can continue';
   if (!quorate) return 'this node has no quorum';
   const silent = nowMs - (heartbeats.heardMs.get(selfId) ?? 0) > renewalLateMs / 2;
-  return silent ? 'corosync delivers no messages, not even its own' : 'too few nodes echo its heartbeats';
+  return silent ? 'corosync delivers no messages, not even its own' : 'too few nodes acknowledge its heartbeats';
 }
 
 /** A node that was declared fenced should be dead already. If it is not, it must not live a moment longer. */
@@ -75,12 +77,12 @@ export function resetIfFenced({ node, cluster, effects }: Turn): void {
   const { watchdog } = cluster;
   if (watchdog.declaredFenced || !isFenced(node.log.committed, cluster.selfId, node.options.bootId)) return;
   watchdog.declaredFenced = true;
-  const reason = 'this boot was declared fenced, so other nodes may run its services';
+  const reason = 'this boot was declared fenced, so other nodes may be running its resources';
   notice(effects, 'watchdog', 'error', `${reason}: resetting this node`);
   effects.push({ type: 'last-words' }, { type: 'watchdog-reset', reason });
 }
 
-/** Brings the watchdog and the services of this node in line with what is committed. It is called after every event. */
+/** Brings this node's watchdog and resources in line with the committed state. It is called after every event. */
 export function act(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   const { lrm, watchdog, replica } = cluster;
@@ -127,13 +129,14 @@ export function act(turn: Turn): void {
 }
 
 /**
- * Outside a view, a node does not probe the resources of the others, so it may have missed one that was started here by hand. Its
- * first heartbeat in the next view already lists the probes as pending, which makes a failover wait for them.
+ * Outside a view, a node does not probe the resources of the others, so it may have missed one that was started here
+ * manually. Its first heartbeat in the next view already lists the probes as pending, which makes a failover wait for
+ * them.
  */
 function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
   if (cluster.replica.view === null) return;
   const acting: Acting = cluster.acting;
-  // A node that is going down must not take back its word that it runs nothing.
+  // A node that is going down must not retract its report that it runs nothing.
   if (nowMs - acting.inViewMs > absenceMs && node.shutdown === null) probeForeign(cluster.lrm);
   acting.inViewMs = nowMs;
 }
@@ -150,14 +153,14 @@ function duplicateReports(cluster: ClusterPart): PeerReport[] {
   return reports;
 }
 
-/** Has an error of its storage paused the service on the node that it leaves? Nobody can ask that node later. */
+/** Is the resource paused on an I/O error on the node that it is leaving? That node cannot be asked later. */
 function isHalted({ peers }: ClusterPart, { sid, nodeId }: ServiceRecord): boolean {
   const host = nodeId === null ? undefined : peers.get(nodeId);
   const hasLeftSo = host?.heartbeat?.lrm.results.some((result) => result.sid === sid && result.isHalted) ?? false;
   return hasLeftSo || (host?.load?.supplies?.halted?.includes(sid) ?? false);
 }
 
-/** Has the target of a migration said in this view, a moment ago, that it is protected and waits for the service? */
+/** Has the target of a migration just reported, in this view, that it is protected and waiting for the resource? */
 function isAwaited(cluster: ClusterPart, service: ServiceRecord, nowMs: number): boolean {
   const target = service.targetId === null ? undefined : cluster.peers.get(service.targetId);
   if (target === undefined || nowMs - target.heardMs > readyMs) return false;

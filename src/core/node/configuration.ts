@@ -1,6 +1,6 @@
 /**
- * The consequences of corosync's configuration: the votes, the times, and whether services may run on such a cluster at
- * all. The second half of this file lets the electorate in the log follow a change of the configuration.
+ * What follows from corosync's configuration: the votes, the times, and whether resources may run on such a cluster at
+ * all. The second half of this file makes the electorate in the log follow a configuration change.
  */
 
 import { assert } from '../errors.js';
@@ -51,7 +51,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
     node.cluster = newClusterPart(node, { configuration, configured, otherIds, electorate, refusal });
     if (options.watchdog?.active) {
       const text =
-        'an earlier agent has left the watchdog armed: it is taken over with the first lease, or it resets this node';
+        'a previous agent left the watchdog armed, so this node will be reset unless it gets a lease in time';
       notice(effects, 'watchdog', 'warn', text);
     }
   }
@@ -68,8 +68,8 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
 }
 
 /**
- * Returns the votes in corosync's configuration. Its expected votes may be lower than the votes that exist, but two
- * quorums would then not always share a node. So all votes that exist are expected.
+ * Returns the votes in corosync's configuration. Its expected votes may be lower than the total, but two quorums would
+ * then not always share a node. So the total is used.
  */
 function configuredVotes(configuration: Configuration): Electorate {
   const { nodes, deviceVotes } = configuration;
@@ -115,22 +115,22 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     power: newPowerMemory(),
     hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
-    unstoppable: { lookedMs: 0, due: null, isResetting: false },
+    unstoppable: { checkedMs: 0, due: null, isResetting: false },
     upgrade: null,
     holders: { commitIndex: -1, nodeIds: new Set() },
   };
 }
 
 /**
- * Options of corosync that are not safe. They let two partitions be quorate at the same time, or let quorum move from
- * some nodes to entirely different ones. Nobody could then prove that a lost node is dead (§2.4).
+ * Unsafe corosync options. They let two partitions be quorate at the same time, or let quorum move from some nodes to
+ * entirely different ones. Nothing could then prove that a lost node is dead (§2.4).
  */
 const unsafeOptions = ['auto_tie_breaker', 'last_man_standing', 'allow_downscale', 'device.master_wins'];
 
 function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null {
   if (quorumOptions.includes('two_node')) {
-    const danger = 'so each of the two nodes could go on alone and run the same service';
-    // A device that comes later than the option never votes. Without the option and without a third vote, the loss of
+    const danger = 'so both nodes could continue alone and run the same resource (split brain)';
+    // A device that is added after the option never votes. Without the option and without a third vote, the loss of
     // either node would stop everything.
     const remedy =
       deviceVotes > 0
@@ -144,13 +144,13 @@ function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null
 }
 
 /**
- * Lets the electorate in the log follow corosync's configuration, in two steps. It is called after every event, and
- * only the leader does something.
+ * Makes the electorate in the log follow corosync's configuration, in two steps. It is called after every event, and
+ * only the leader acts.
  *
- * First, the old and the new votes both count: every quorum must be a quorum of each. If the new votes counted alone at
- * once, a node that has not heard of the change could still hold a lease that only the old electorate has given, while
- * a new quorum that it knows nothing of declares it fenced. After a takeover time no such lease is left, and the new
- * votes count alone.
+ * First, the old and the new votes both count: every quorum must be a quorum of each. If only the new votes counted at
+ * once, a node that has not heard of the change could still hold a lease from the old electorate, while a new quorum
+ * that it knows nothing of declares it fenced. After a takeover time no such lease is left, and only the new votes
+ * count.
  */
 export function reconfigure(turn: Turn): void {
   const { node, cluster, effects } = turn;
@@ -165,14 +165,12 @@ export function reconfigure(turn: Turn): void {
   const command = { type: 'electorate', electorate: { ...next, version } } as const;
   if (!propose(cluster.replica, [{ command, origin: null }], turn, effects)) return;
   const text = next.former
-    ? 'the votes are changing: for now, a quorum needs both the old and the new votes'
-    : 'the change of the votes is complete';
+    ? 'the votes are changing: for now, quorum is needed under both the old and the new votes'
+    : 'the vote change is complete';
   notice(effects, 'cluster', 'info', `${text} (${fingerprint(next)})`);
 }
 
-/**
- * Notes when this agent has learned that a change is committed. That is never before the commit, so the wait is safe.
- */
+/** Records when this agent learned that a change is committed. That is never before the commit, so the wait is safe. */
 function watchChange({ node: { log }, cluster, nowMs }: Turn): void {
   const present = log.committed.electorate;
   const version = present?.former ? (present.version ?? '') : null;
@@ -199,9 +197,7 @@ function change(turn: Turn, present: Electorate, leadership: Leadership): Electo
   return agreed && stored !== undefined && stored >= node.log.record.commitIndex ? next : null;
 }
 
-/**
- * Returns the electorate for the second step, or null if a lease may be left that only the old electorate has given.
- */
+/** Returns the electorate for the second step, or null if a lease from the old electorate may still be valid. */
 function completion(
   { node: { log }, cluster, nowMs }: Turn,
   present: Electorate,

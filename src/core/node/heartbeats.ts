@@ -1,6 +1,4 @@
-/**
- * Heartbeats: when this node sends one, what it says, and what this node does with one that it receives.
- */
+/** Heartbeats: when this node sends one, what it contains, and how a received one is handled. */
 
 import { grant, isHeld, noteDelivery, noteEcho, silenceMs, stamp } from '../fencing/lease.js';
 import { neededSilenceMs } from '../fencing/takeover.js';
@@ -56,7 +54,7 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   if (hasChanged || isTakeoverDue(node, cluster, nowMs, sinceMs)) heartbeats.isDue = true;
   const isFirstInView = epoch !== last.epoch;
   if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs : heartbeatMs)) return;
-  // The manager waits for the first heartbeat of each member, and then has to know the sizes of their nodes.
+  // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
   const load = isFirstInView || report !== last.report ? report : null;
   const message = heartbeat(node, cluster, load, nowMs);
   heartbeats.last = { atMs: nowMs, epoch, facts, report, awaitsNone: message.silences.length === 0 };
@@ -88,7 +86,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
 }
 
 /**
- * Has this node been silent towards a lost node for long enough since its last heartbeat? The leader waits to hear
+ * Has this node's silence towards a lost node become long enough since its last heartbeat? The leader waits to hear
  * that, so that it can declare the lost node fenced.
  */
 function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sinceMs: number): boolean {
@@ -112,7 +110,7 @@ function silenceTowards({ grants, electorate, replica }: ClusterPart, nodeId: nu
 
 /**
  * Returns the lost nodes that the leader may declare fenced once they have been silent for long enough. A node that is
- * proved dead, or that runs nothing, is not waited for. So it may be away for months without keeping the others busy. If
+ * proved dead, or that runs nothing, is not waited for, so it may be away for months at no cost to the others. If
  * waiting proves nothing, because it had no watchdog, only its fence devices can prove it dead.
  */
 export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
@@ -126,7 +124,7 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
   return lost.map(({ nodeId }) => nodeId).filter((nodeId) => isHolder(node, cluster, nodeId) || isReplaced(nodeId));
 }
 
-/** May the manager assign services to this node? */
+/** May the manager assign resources to this node? */
 function canRun(node: LocalNode, cluster: ClusterPart): boolean {
   const { refusal, watchdog, selfId } = cluster;
   if (isWitness(cluster, selfId) || lacksDeviceVote(node, cluster)) return false;
@@ -140,7 +138,7 @@ function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
   return isUnfit && node.log.committed.clusterVersion !== undefined;
 }
 
-/** Returns a description for people of how well the watchdog protects this node now. */
+/** Returns a label for how well the watchdog protects this node now. */
 export function protectionOf({ options }: LocalNode, cluster: ClusterPart): string {
   if (isIdleWitness(cluster)) return 'not needed (witness)';
   return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
@@ -220,7 +218,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
   };
 }
 
-/** The loads of services that do not exist any more are dropped only when there are too many. */
+/** The loads of deleted resources are dropped only when there are too many. */
 function noteLoads({ log }: LocalNode, { serviceLoads }: Heartbeats, { load }: Heartbeat): void {
   if (load === null) return;
   for (const service of load.services) serviceLoads.set(service.sid, service);
@@ -229,8 +227,8 @@ function noteLoads({ log }: LocalNode, { serviceLoads }: Heartbeats, { load }: H
 }
 
 /**
- * Is this event a heartbeat that says nothing new to this node, while all is well? Most events are. While a node is missing
- * or this node has no lease, each heartbeat may be the one that is waited for.
+ * Is this event a heartbeat with nothing new for this node, while all is well? Most events are. While a node is missing
+ * or this node has no lease, any heartbeat may be the awaited one.
  */
 export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: number): boolean {
   if (event.type !== 'message' || event.message.type !== 'heartbeat') return false;
@@ -238,7 +236,7 @@ export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: numb
   const last = cluster.peers.get(event.fromId)?.heartbeat ?? null;
   return (
     last !== null &&
-    // Only the leader places services by their load.
+    // Only the leader places resources by their load.
     (message.load === null || cluster.replica.leadership === null) &&
     message.silences.length === 0 &&
     isHeld(cluster.lease, nowMs) &&
@@ -248,8 +246,8 @@ export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: numb
 }
 
 /**
- * Does only the leader have to know what this node has stored, and how its services are? A node from which a service moves
- * away also waits for the report of the target.
+ * Does only the leader need this node's acknowledgements and resource reports? The source of a move also waits for the
+ * target's report.
  */
 function isForLeader({ replica, lrm }: ClusterPart, fromId: number): boolean {
   const { view, leadership } = replica;
@@ -257,7 +255,10 @@ function isForLeader({ replica, lrm }: ClusterPart, fromId: number): boolean {
   return follows && !lrm.mine.some(({ state }) => state === 'migrate');
 }
 
-/** Compares all that lasts until something happens on the node. Written out, because a loop over names is slow here. */
+/**
+ * Compares the fields that change only when something happens on the node. Unrolled, because a loop over names is slow
+ * here.
+ */
 function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
   return (
     a.incarnation === b.incarnation &&

@@ -25,49 +25,49 @@ export interface LocalNode {
   readonly options: NodeOptions;
   readonly log: Log;
   membership: Membership;
-  /** Null until corosync has told this node its id. Until then, nothing can be decided. */
+  /** Null until corosync has reported this node's id. Until then, nothing can be decided. */
   cluster: ClusterPart | null;
-  /** Null unless this agent is about to end. */
+  /** Null unless this agent is about to exit. */
   shutdown: Shutdown | null;
   /** Null unless an operator has stopped this agent. */
   end: AgentEnd | null;
 }
 
-/** Facts that the agent knows about itself and its machine when it starts. */
+/** Facts that the agent knows about itself and its host when it starts. */
 export interface NodeOptions {
   /** See `Heartbeat`. */
   readonly incarnation: string;
   /** `MACHINE.BOOT`, see `Heartbeat`. */
   readonly bootId: string;
-  /** The newest protocol version that this agent speaks. Only the simulator gives another one than `protocolVersion`. */
+  /** The newest protocol version that this agent speaks. Only the simulator passes anything but `protocolVersion`. */
   readonly protocol: number;
   readonly startedMs: number;
   /** The configured bound. The one in force may be longer, see times.ts. */
   readonly fenceBoundMs: number;
   /** Null if there is no watchdog. */
   readonly watchdog: WatchdogFacts | null;
-  /** A description for people of how well the watchdog protects this node. */
+  /** A label for how well the watchdog protects this node. */
   readonly protectionLabel: string;
-  /** The reason why no service may run on this node, whatever corosync says; null if they may. */
+  /** Why no resource may run on this node, whatever corosync says; null if they may. */
   readonly refusal: string | null;
-  /** Types of resources that this node can migrate without stopping them. */
+  /** The resource types that this node can migrate live. */
   readonly migratesLive: readonly string[];
-  /** Not null if this node had stepped aside when its last agent ended (§2.5). */
+  /** Not null if this node had left the ring when its previous agent exited (§2.5). */
   readonly aside: AsideMemory | null;
-  /** Null if this node exchanges no pulses over a disk (§2.6). */
+  /** Null if this node has no heartbeat disk (§2.6). */
   readonly pulseDisk: { readonly lastView: LastView | null } | null;
-  /** Earlier resets of this node for services that it could not stop, oldest first. */
+  /** Earlier resets of this node for resources that it could not stop, oldest first. */
   readonly selfResets: readonly SelfReset[];
 }
 
-/** This node has reset itself because it could not stop the service. */
+/** This node has reset itself because it could not stop the resource. */
 export interface SelfReset {
   readonly sid: string;
-  /** May be before the present boot, and then it is negative. */
+  /** Negative if it was before the current boot. */
   readonly atMs: number;
 }
 
-/** All that the next agent needs to wait for good links while corosync does not run. It survives a reset. */
+/** What the next agent needs to wait for good links while corosync is stopped. It survives a reset. */
 export interface AsideMemory {
   readonly configuration: Configuration;
   readonly returns: number;
@@ -84,7 +84,7 @@ export interface WatchdogFacts {
   readonly active: boolean;
 }
 
-/** The configuration of corosync. */
+/** Corosync's configuration. */
 export interface Configuration {
   readonly localNodeId: number;
   readonly clusterName: string;
@@ -96,12 +96,12 @@ export interface Configuration {
   readonly deviceVotes: number;
   readonly tokenMs: number;
   readonly consensusMs: number;
-  /** Names of the options of votequorum that are on. */
+  /** Names of the enabled votequorum options. */
   readonly quorumOptions: readonly string[];
   /** Corosync's quorum.device.timeout and quorum.device.sync_timeout. If absent, corosync uses its defaults. */
   readonly deviceTimeoutMs?: number;
   readonly deviceSyncTimeoutMs?: number;
-  /** The quorum device votes for the ring of this node now. */
+  /** The quorum device currently votes for this node's ring. */
   readonly deviceIsVoting?: boolean;
 }
 
@@ -117,20 +117,20 @@ export interface ClusterPart {
   configuration: Configuration;
   /** The votes in corosync's configuration. */
   configured: Electorate;
-  /** All nodes in corosync's configuration but this one. */
+  /** All other nodes in corosync's configuration. */
   otherIds: readonly number[];
-  /** The reason why no service is started on this node; null if services may run here. */
+  /** Why no resource is started on this node; null if resources may run here. */
   refusal: string | null;
   /** The electorate in force, see `electorateOf`. step.ts also updates it from the log. */
   electorate: Electorate;
-  /** The change of the electorate that is committed but not yet complete, and since when this agent knows of it. */
+  /** The change of the electorate that is committed but not yet complete, and when this agent learned of it. */
   electorateChange: { readonly version: string; readonly sinceMs: number } | null;
 
   // Written by step.ts.
   /** The agent is connected to corosync, and since when it is or was. */
   connected: boolean;
   connectedMs: number;
-  /** The last time that something happened here that was not routine, see `isCalm`. */
+  /** When something other than routine last happened here, see `isCalm`. */
   busyMs: number;
 
   // The state of the other folders of the core.
@@ -160,11 +160,11 @@ export interface ClusterPart {
   readonly hearing: Hearing;
   readonly deviceChecks: DeviceChecks;
 
-  /** Written by shutdown/self-reset.ts. `due` is the reset that this node has to make, as found at `lookedMs`. */
-  readonly unstoppable: { lookedMs: number; due: SelfReset | null; isResetting: boolean };
+  /** Written by shutdown/self-reset.ts. `due` is the reset that this node has to perform, as found at `checkedMs`. */
+  readonly unstoppable: { checkedMs: number; due: SelfReset | null; isResetting: boolean };
   /** Written by cluster-version.ts. Null unless all voters run a newer version than the log has recorded. */
   upgrade: PendingUpgrade | null;
-  /** Written by members.ts. The nodes that may run services, by the state at this commit index. */
+  /** Written by members.ts. The nodes that may be running resources, by the state at this commit index. */
   holders: { readonly commitIndex: number; readonly nodeIds: ReadonlySet<number> };
 }
 
@@ -175,7 +175,7 @@ export interface PendingUpgrade {
   readonly sinceMs: number;
 }
 
-/** With `restart` only the agent ends, and services go on running. With the others, the machine goes down. */
+/** With `restart` only the agent exits, and resources keep running. With the others, the node goes down. */
 export type ShutdownKind = 'restart' | 'reboot' | 'poweroff';
 
 /** The progress of a shutdown. shutdown/shutdown.ts explains the steps. */
@@ -188,30 +188,30 @@ export interface Shutdown {
   stoppedSinceMs: number | null;
   /** Since when nothing runs here and the cluster knows it; null before that. */
   doneSinceMs: number | null;
-  /** Since when only services that cannot be stopped are left; null if there are others, or none. */
+  /** Since when only unstoppable resources are left; null if there are others, or none. */
   stuckSinceMs: number | null;
-  /** The agent was told that the machine can go down. */
+  /** The agent was notified that the node can go down. */
   prepared: boolean;
 }
 
-/** The end of an agent that nobody starts again soon. shutdown/agent-end.ts explains the steps. */
+/** The exit of an agent that will not be restarted soon. shutdown/agent-end.ts explains the steps. */
 export interface AgentEnd {
   readonly sinceMs: number;
-  /** Heartbeats from this number on say that no watchdog protects this node. */
+  /** Heartbeats from this number on report that no watchdog protects this node. */
   readonly firstSeq: number;
-  /** When the confirmation was last requested; null if it was not yet. */
+  /** When the confirmation was last requested; null if it has not been. */
   requestedMs: number | null;
   /** The log was searched for the confirmation up to this index. */
   searchedIndex: number;
   isConfirmed: boolean;
-  /** The agent can end: the watchdog was released, or has to stay armed. */
+  /** The agent can exit: the watchdog was released, or has to stay armed. */
   isPrepared: boolean;
 }
 
 export type NodeEvent =
   /** Time has passed. */
   | { readonly type: 'tick' }
-  /** `isRemembered`: it does not come from corosync, but from the time before this node stepped aside. */
+  /** `isRemembered`: it does not come from corosync, but was saved before this node left the ring. */
   | { readonly type: 'configuration'; readonly configuration: Configuration; readonly isRemembered?: boolean }
   /** From corosync's quorum service. */
   | { readonly type: 'quorum'; readonly quorate: boolean; readonly ring: RingId; readonly members: readonly number[] }
@@ -228,30 +228,30 @@ export type NodeEvent =
   /** A message could not be decoded; `detail` says why. */
   | { readonly type: 'malformed'; readonly fromId: number; readonly detail: string }
   | { readonly type: 'pulse'; readonly fromId: number; readonly pulse: Pulse }
-  /** A node has written a new pulse into its slot on the pulse disk. */
+  /** A node has written a new pulse into its slot on the heartbeat disk. */
   | { readonly type: 'disk-pulse'; readonly fromId: number; readonly pulse: DiskPulse }
   /** Answers to a `save` effect. */
   | { readonly type: 'saved'; readonly record: DurableRecord }
   | { readonly type: 'save-failed'; readonly detail: string }
-  /** An operation on a resource has ended. */
+  /** An operation on a resource has finished. */
   | { readonly type: 'outcome'; readonly outcome: OperationOutcome }
-  /** A migration goes on; `detail` says how far it is. */
+  /** A migration is in progress; `detail` says how far it has got. */
   | { readonly type: 'progress'; readonly operationId: number; readonly detail: string }
-  /** The driver has told that a resource may have changed. */
+  /** The driver has reported that a resource may have changed. */
   | { readonly type: 'changed'; readonly sid: string }
   | { readonly type: 'watchdog'; readonly event: WatchdogEvent }
   /** A fence device has answered. */
   | { readonly type: 'powered'; readonly callId: number; readonly answer: PowerAnswer }
-  /** A user of this node asks for a change. */
+  /** A user on this node requests a change. */
   | { readonly type: 'request'; readonly requestId: string; readonly command: Command }
   /** The agent has built a new report of this node. */
   | { readonly type: 'report'; readonly report: NodeReport }
-  /** An operator has stopped the agent. What runs here is to go on without it. */
+  /** An operator has stopped the agent. The resources here keep running without it. */
   | { readonly type: 'end' }
-  /** The agent is about to end. */
+  /** The agent is about to exit. */
   | { readonly type: 'shutdown'; readonly kind: ShutdownKind };
 
-/** `bootMs` is CLOCK_BOOTTIME, which all leases and timeouts go by. `wallMs` is printed, and orders forced quorums. */
+/** `bootMs` is CLOCK_BOOTTIME, which all leases and timeouts use. `wallMs` is printed, and orders forced quorums. */
 export interface Now {
   readonly bootMs: number;
   readonly wallMs: number;

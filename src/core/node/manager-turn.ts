@@ -1,4 +1,4 @@
-/** This file calls the manager at the right times, with all that it may know. The decisions are in `core/manager`. */
+/** Calls the manager at the right times, with its input. The decisions are in `core/manager`. */
 
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
@@ -21,16 +21,16 @@ import { reportsNoDeviceVote } from './quorum-device/vote.js';
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;
 const roundGapAfterCommitMs = 5;
-/** A round takes up to 2 µs for each resource. With this gap, the manager uses about a tenth of a core at most. */
+/** A round takes up to 2 µs for each resource. With this gap, the manager uses at most about a tenth of a core. */
 const roundGapPerServiceMs = 0.015;
 /** Some decisions become due by time alone, such as the next attempt after a failed move. They may be this late. */
 const idleGapMs = 5_000;
 
 /**
- * Lets the manager decide if this node leads. It is called after every event.
+ * Runs the manager if this node leads. It is called after every event.
  *
- * A round takes up to 0.1 s in a cluster with 10 000 resources. So the manager is not asked again while nothing was
- * committed and the members report the same as in the last round, which has led to no decision.
+ * A round takes up to 0.1 s in a cluster with 10 000 resources. So it is skipped if the last round decided nothing,
+ * nothing was committed since, and the members report the same.
  */
 export function manage(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
@@ -51,7 +51,7 @@ export function manage(turn: Turn): void {
   propose(cluster.replica, proposals, turn, effects);
 }
 
-/** A decision about a lost node becomes due by time alone, and must not be late. It needs no look at placement. */
+/** A decision about a lost node becomes due by time alone, and must not be late. It needs no placement. */
 function isFencingDue({ node, cluster, nowMs }: Turn): boolean {
   const manager: Managing = cluster.manager;
   if (nowMs - manager.nodesCheckedMs < roundGapOf(manager, false) || awaitedNodes(node, cluster).length === 0)
@@ -76,13 +76,13 @@ function reportsOf(cluster: ClusterPart): string | null {
     if (heartbeat === null) return null;
     const { lrm, fenceBoundMs } = heartbeat;
     const able = `${lrm.canRun}${lrm.active}${lrm.exposed}${lrm.mode}${lrm.released}${lrm.empty}${fenceBoundMs}`;
-    const looks = `${lrm.probedThrough} ${lrm.lookedThrough} ${JSON.stringify(lrm.looking)}`;
-    reports += ` ${nodeId} ${lrm.revision} ${looks} ${able}`;
+    const probes = `${lrm.probedThrough} ${lrm.lookedThrough} ${JSON.stringify(lrm.looking)}`;
+    reports += ` ${nodeId} ${lrm.revision} ${probes} ${able}`;
   }
   return reports;
 }
 
-/** Returns what the manager may know. members.ts says whose reports count. */
+/** Returns the manager's input. members.ts says whose reports count. */
 export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: number): ManagerInput {
   const { view } = cluster.replica;
   const members = new Map<number, Heartbeat>();
@@ -99,7 +99,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     const ageMs = nowMs - (cluster.heartbeats.heardMs.get(nodeId) ?? 0);
     const isDisregarded = heartbeat.stored?.epoch !== heartbeat.epoch || reportsNoDeviceVote(cluster, nodeId);
     for (const report of heartbeat.silences) {
-      // Another machine had this node id before. The silence of the new one says nothing about what the old one granted.
+      // Another host had this node id before. The new one's silence says nothing about what the old one granted.
       if (report.nodeId === nodeId) continue;
       const reports = silences.get(report.nodeId) ?? [];
       const { nodeId: _, ...silence } = report;
@@ -131,8 +131,8 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
 }
 
 /**
- * Returns the compiled rules. They are compiled again only when rules, resources or nodes have changed. Compiling them
- * in every round costs the simulator 8 % of its time, with no rules and six resources.
+ * Returns the compiled rules. They are recompiled only when rules, resources or nodes have changed. Compiling them in
+ * every round costs the simulator 8 % of its time, with no rules and six resources.
  */
 function compiled({ log }: LocalNode, manager: Managing): Pick<CompiledRulesOf, 'rules' | 'order'> {
   const { committed } = log;

@@ -1,6 +1,7 @@
 /**
- * The one answer to "who counts?" (§2.8). A participant is a reachable agent that can read the log (log/compatibility.ts). Views
- * are formed from participants, and a member of the view counts with the report that it has sent in this view.
+ * The single answer to "who counts?" (§2.8). A participant is a reachable agent that can read the log
+ * (log/compatibility.ts). Views are formed from participants, and a member of the view counts with the report that it
+ * has sent in this view.
  */
 
 import type { Heartbeat } from '../protocol/messages.js';
@@ -12,7 +13,10 @@ export type Role =
   | 'absent'
   /** It is in the view, and has not reported in it yet. Nothing is decided about it. */
   | 'unheard'
-  /** It has reported, but another machine may still run resources under its node id. It counts as absent until that is fenced. */
+  /**
+   * It has reported, but another host may still be running resources under its node id. It counts as absent until that
+   * host is fenced.
+   */
   | 'newcomer'
   | 'member';
 
@@ -26,7 +30,7 @@ export function isWitness(
   return configuration.witnessIds?.includes(nodeId) ?? false;
 }
 
-/** True if this node is a witness, and nothing is left on it from its time as a server. */
+/** True if this node is a witness, and nothing is left on it from before it became one. */
 export function isIdleWitness({ lrm }: Pick<ClusterPart, 'lrm'>): boolean {
   return lrm.isWitness && lrm.mine.length === 0;
 }
@@ -62,7 +66,10 @@ export function isMissing(node: LocalNode, cluster: Known, nodeId: number): bool
   return role === 'absent' || role === 'newcomer';
 }
 
-/** True if the committed log has resources on this node. The set is kept until the next commit, because most events ask. */
+/**
+ * True if the committed log has resources on this node. The set is cached until the next commit, because most events
+ * need it.
+ */
 export function isHolder({ log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   const { commitIndex } = log.record;
   if (cluster.holders.commitIndex !== commitIndex) cluster.holders = { commitIndex, nodeIds: holdersOf(log.committed) };

@@ -23,7 +23,7 @@ export interface Heartbeats {
   report: NodeReport | null;
   /** When corosync delivered the last heartbeat of each node. */
   readonly heardMs: Map<number, number>;
-  /** The load of each service, as last reported by the node that ran it. It is still needed when that node is lost. */
+  /** The load of each resource, as last reported by the node that ran it. It is still needed when that node is lost. */
   readonly serviceLoads: Map<string, ServiceLoad>;
 }
 
@@ -56,7 +56,7 @@ export interface Times {
   /** The fence bound that this node announces. It follows the budget as `followTimes` allows. */
   boundMs: number;
   /** When this node last checked whether pulses are blocked, and since when the answer differs from `budgetInput`. */
-  readonly pulseWatch: { lookedMs: number; sinceMs: number };
+  readonly pulseWatch: { checkedMs: number; sinceMs: number };
 }
 
 export function newTimes(budgetInput: BudgetInput, startedMs: number): Times {
@@ -66,7 +66,7 @@ export function newTimes(budgetInput: BudgetInput, startedMs: number): Times {
     // `setBudget` logs only problems that are new, and has to log the first ones too.
     budget: { ...budget, problems: [] },
     boundMs: budget.fenceBoundMs,
-    pulseWatch: { lookedMs: startedMs, sinceMs: startedMs },
+    pulseWatch: { checkedMs: startedMs, sinceMs: startedMs },
   };
 }
 
@@ -109,8 +109,8 @@ export interface Acting {
   /** What this node may do with its resources, see standing.ts. */
   standing: Standing;
   /**
-   * This agent has at least once known everything that was committed. Before that, it cannot know which services an earlier agent
-   * was given.
+   * This agent has at least once known every committed entry. Before that, it cannot know which resources an earlier
+   * agent was given.
    */
   hasKnownAll: boolean;
   /** When this node was last in a view; the start of the agent if it has not been. */

@@ -1,6 +1,7 @@
 /**
- * The one answer to "can the cluster decide?" (§2.8): it can if this node has lately seen it commit, or seen that nothing waits
- * for a commit. Neither a view nor corosync's quorum shows that, because both outlive a leader that has stopped.
+ * The single answer to "can the cluster decide?" (§2.8): it can if this node has recently seen it commit, or seen that
+ * no commit is pending. Neither a view nor corosync's quorum shows that, because both outlive a leader that has
+ * stopped.
  */
 
 import { lastIndex } from '../log/log.js';
@@ -13,7 +14,10 @@ import { reportOf } from './members.js';
 import type { Progress } from './memory.js';
 import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 
-/** From this time without progress, changes are refused and the status says so. A busy leader or a slow disk is back by then. */
+/**
+ * After this time without progress, changes are refused and the status says so. A busy leader or a slow disk has
+ * recovered by then.
+ */
 export const stalledAfterMs = 10_000;
 
 /** Must be called after every event that may have changed the view or the log. */
@@ -25,7 +29,7 @@ export function noteProgress({ node, cluster, nowMs }: Turn): void {
   const isIdle = leadership === null ? lastIndex(record) === record.commitIndex : isSettledLeader(replica);
   const isWorking =
     hasCaughtUp(replica) && !awaitsDeviceView(cluster) && (isIdle || record.commitIndex !== progress.commitIndex);
-  // A view shows nothing beyond the last heartbeat of its leader.
+  // A view proves nothing beyond the last heartbeat of its leader.
   if (isWorking && view?.epoch === record.enteredEpoch && reportOf(cluster, view.leaderId) !== null)
     progress.atMs = Math.max(progress.atMs, heartbeats.heardMs.get(view.leaderId) ?? 0);
   progress.commitIndex = record.commitIndex;
@@ -42,19 +46,19 @@ export function awaitsDeviceView({ replica: { view }, electorate, peers }: Clust
 
 export interface Stall {
   readonly cause: 'no-quorum' | 'no-device-vote' | 'no-view' | 'no-commit';
-  /** A clause for people. */
+  /** A clause for the operator. */
   readonly text: string;
 }
 
 /** Returns why this node cannot get anything committed now; null if it can, as far as it knows. */
 export function stallOf(node: LocalNode, cluster: ClusterPart): Stall | null {
   if (lacksDeviceVote(node, cluster) && followsDeviceVote(node, cluster))
-    return { cause: 'no-device-vote', text: 'this node does not reach the quorum device: use another node' };
+    return { cause: 'no-device-vote', text: 'this node cannot reach the quorum device: use another node' };
   if (!isQuorate(node.membership)) return { cause: 'no-quorum', text: 'there is no quorum' };
   const { replica, progress } = cluster;
   if (!hasCurrentView(cluster))
-    return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming, try again' };
+    return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming: try again' };
   if (progress.stalledMs < stalledAfterMs) return null;
-  const text = `the cluster has committed nothing for ${Math.round(progress.stalledMs / 1_000)} s: check corosync and the disks of the nodes`;
+  const text = `the cluster has committed nothing for ${Math.round(progress.stalledMs / 1_000)} s: check corosync and the nodes' disks`;
   return { cause: 'no-commit', text: replica.waitingFor ?? text };
 }

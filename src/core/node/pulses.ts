@@ -1,5 +1,5 @@
 /**
- * Pulses keep the leases alive while corosync's ring does not settle (§2.5). This file sends and receives them, and lets
+ * Pulses keep the leases alive while corosync's ring is unstable (§2.5). This file sends and receives them, and lets
  * `links/aside.ts` decide whether this node has to leave the ring.
  */
 
@@ -40,7 +40,7 @@ import type { BadLinkWatch } from './memory.js';
 
 /**
  * Once a second, sends a pulse to every other node and considers whether this node should be in the ring.
- * @returns the number of the pulses, see `stamp`; null if none were due
+ * @returns the sequence number of the pulses, see `stamp`; null if none were due
  */
 export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): number | null {
   const { links, aside } = cluster;
@@ -60,12 +60,12 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
 
 const sentences: Readonly<Record<AsideCommand | 'restart', string>> = {
   stop:
-    "corosync cannot form a ring because of this node's links: it is stopped here, so that the other nodes can go on, " +
-    'and started again when the links are good',
+    "corosync cannot form a ring because of this node's bad links: stopping it here, so that the other nodes can continue, " +
+    'until the links recover',
   restart:
-    'corosync delivers nothing, because large packets are lost between the nodes: it is restarted here, so that all nodes ' +
-    'begin anew with small ones',
-  start: 'corosync is started again on this node',
+    'corosync delivers nothing, because large packets are lost between the nodes: restarting it here, so that all nodes ' +
+    'fall back to small packets',
+  start: 'starting corosync again on this node',
 };
 
 function situation(
@@ -92,9 +92,9 @@ function situation(
 }
 
 /**
- * A voter that is missing in corosync.conf of this node gets no pulses from it, and reports their link as bad. While
- * corosync is stopped, this node cannot learn that the file has been corrected. So once it has no lease to lose, such links
- * do not keep it from returning: if the file is still wrong, it steps aside again, and waits twice as long.
+ * A voter that is missing from this node's corosync.conf gets no pulses from it, and reports their link as bad. While
+ * corosync is stopped, this node cannot learn that the file has been corrected. So once it has no lease to lose, such
+ * links do not keep it from rejoining: if the file is still wrong, it leaves the ring again, and waits twice as long.
  */
 function withoutUnlisted({ selfId, otherIds }: ClusterPart, reports: readonly LinkReport[]): LinkReport[] {
   return reports.map((report) => {
@@ -103,15 +103,18 @@ function withoutUnlisted({ selfId, otherIds }: ClusterPart, reports: readonly Li
   });
 }
 
-/** One end of a bad link leaves the ring within this time. A corosync that then stays silent for a whole new ring hangs. */
+/**
+ * One end of a bad link leaves the ring within this time. If corosync then stays silent for the time a new ring needs,
+ * it is hung.
+ */
 const hungAfterMs = 20_000;
 
-/** Returns what is known of the links now, this node's own report first. */
+/** Returns the current link reports, this node's own first. */
 export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
   const { links, selfId, otherIds, lease, lrm, connected, aside, connectedMs, replica } = cluster;
   const { budget } = cluster.times;
   const { heardMs } = cluster.heartbeats;
-  // Corosync delivers heartbeats to their sender, too. Where a quorum device votes, perhaps nobody else is left.
+  // Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left.
   const stuckMs = connected ? nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) : 0;
   const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
   const own: LinkReport = {
@@ -132,7 +135,7 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
   return presentReports(links, own, nowMs);
 }
 
-/** Returns the number of the pulses, see `stamp`. */
+/** Returns the sequence number of the pulses, see `stamp`. */
 function sendPulses(
   node: LocalNode,
   cluster: ClusterPart,
@@ -148,7 +151,7 @@ function sendPulses(
   // The lease counts from here, before the pulse is sent.
   const seq = stamp(lease, nowMs);
   const version = electorate.version ?? '';
-  const told = reportsToSend(reports);
+  const outgoing = reportsToSend(reports);
   for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
     const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
     const isOdd = nodesToExclude(reports, electorate, toId).includes(toId);
@@ -164,7 +167,7 @@ function sendPulses(
         echo,
         ...(isOdd && { isOdd }),
         ...forcedIndexField(node.log),
-        reports: told,
+        reports: outgoing,
       },
     });
   }
@@ -173,17 +176,18 @@ function sendPulses(
 }
 
 /**
- * Handles the pulse of another node. It counts for the leases like a heartbeat.
+ * Handles another node's pulse. For leases, it counts like a heartbeat.
  *
- * This node ignores pulses of nodes that its corosync.conf does not list, and reports of those that are no voters either. A
- * voter may be missing in the file of this node only. Then corosync forms no stable ring, and this node has to know of the
- * bad link, because it may be the one that should leave. But a node that was added while corosync is stopped here is unknown:
- * it misses the pulses of this node although the link is good.
+ * This node ignores pulses from nodes that its corosync.conf does not list, and reports of those that are not voters
+ * either. A voter may be missing from this node's file only. Corosync then forms no stable ring, and this node has to
+ * know of the bad link, because it may be the one that should leave. But a node that was added while corosync is
+ * stopped here is unknown: it misses this node's pulses although the link is good.
  */
 export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, pulse: Pulse, nowMs: number): void {
   const { links, selfId, otherIds, electorate, lease, grants } = cluster;
   if (!otherIds.includes(fromId)) {
-    // Nodes that were removed after a forced quorum may be a quorum by their own files. They have to hear of it.
+    // Nodes that were removed after a forced quorum may be a quorum according to their own files. They have to hear of
+    // it.
     if ((pulse.forcedIndex ?? 0) < forcedIndexOf(node.log)) links.outdatedIds.add(fromId);
     return;
   }
@@ -196,13 +200,13 @@ export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, p
 }
 
 /**
- * May this node grant the sender of a heartbeat or pulse a lease? The sender must be a member of the last view that this
- * node was in, and the log must not declare its boot fenced. So a view can declare only those nodes fenced that its
- * members grant nothing (§2.4). It does not matter whether this node is still in that view: as long as no other view
- * begins, nobody takes over the services of its members.
+ * May this node grant a lease to the sender of a heartbeat or pulse? The sender must be a member of the last view that
+ * this node was in, and the log must not declare its boot fenced. So a view can only declare nodes fenced to which its
+ * members grant nothing (§2.4). It does not matter whether this node is still in that view: until another view begins,
+ * no member's resources fail over.
  *
- * While links are bad, corosync's rings and so the views may leave out healthy nodes for a while. They keep their leases
- * until they are back, or until they stop their corosync (§2.5).
+ * While links are bad, corosync's rings, and so the views, may leave out healthy nodes for a while. They keep their
+ * leases until they are back, or until they stop their corosync (§2.5).
  */
 export function mayGrant(
   node: LocalNode,
@@ -220,17 +224,17 @@ export function mayGrant(
   return known.present && sender.reports?.[0]?.inRing === true && isGranting(grants, fromId, incarnation, nowMs);
 }
 
-/** True if this boot must not be granted anything, whatever else speaks for it. */
+/** True if this boot must not be granted anything, whatever else would allow it. */
 export function isBarred({ log, cluster }: LocalNode, nodeId: number, bootId: string): boolean {
   if (cluster !== null && isTooOld(cluster.replica, cluster.peers, nodeId)) return true;
-  // The silence towards a node id has to count for the machine that had it before.
+  // The silence towards a node id has to count for the host that had it before.
   return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
 }
 
-/** A node that has died looks like one with bad links for a moment. So only lasting trouble is logged. */
+/** A node that has died briefly resembles one with bad links. So only persistent faults are logged. */
 const lastingMs = 8_000;
 
-/** Logs it once when links become bad, and once when all are good again. */
+/** Logs once when links go bad, and once when all are good again. */
 function logBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs: number, effects: Effect[]): void {
   const { electorate } = cluster;
   const known: BadLinkWatch = cluster.badLinks;
@@ -244,10 +248,10 @@ function logBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs
     return;
   }
   const names = links.map(({ a, b }) => `${nodeName(electorate, a)}-${nodeName(electorate, b)}`);
-  notice(effects, 'cluster', 'warn', `messages are lost between nodes: check the network on ${list(names)}`);
+  notice(effects, 'cluster', 'warn', `packets are being lost between nodes: check the network on ${list(names)}`);
 }
 
-/** Logs it when links begin to lose large packets, and when all sizes pass again. */
+/** Logs when links begin to lose large packets, and when all sizes pass again. */
 function logLargePackets(
   { links, electorate }: ClusterPart,
   reports: readonly LinkReport[],
@@ -257,8 +261,8 @@ function logLargePackets(
   const { largeProblem: known } = links;
   const text = textsOf(largePacketProblems(reports, electorate)).join('; ');
   if (text !== known.text) Object.assign(known, { text, sinceMs: nowMs });
-  if (text === known.told || nowMs - known.sinceMs < lastingMs) return;
-  known.told = text;
+  if (text === known.logged || nowMs - known.sinceMs < lastingMs) return;
+  known.logged = text;
   if (text === '') notice(effects, 'cluster', 'info', 'large packets pass between all nodes again');
   else notice(effects, 'cluster', 'warn', text);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds out whether the cluster could bear the loss of one more node. If not, that loss ends the quorum: every node that
- * runs services is reset, and no other node takes them over.
+ * Checks whether the cluster could survive the loss of one more node. If not, that loss ends quorum: every node that
+ * runs resources is reset, and nothing fails over.
  */
 
 import { isTooOld } from '../log/compatibility.js';
@@ -30,7 +30,7 @@ function votingNodes({ membership }: LocalNode, { replica, peers }: ClusterPart)
   return (membership.quorum?.members ?? []).filter((nodeId) => !isTooOld(replica, peers, nodeId));
 }
 
-/** Returns what is at risk and what to do about it, as sentences. Empty if any node may be lost. */
+/** Returns each risk with its remedy. Empty if the cluster survives the loss of any node. */
 export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
   const { membership } = node;
   const { electorate, configuration } = cluster;
@@ -47,7 +47,7 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
   const spareVotes = votesOf(electorate, reachableIds) + deviceVotes - quorumVotes(electorate);
   const needed = present.filter(({ votes }) => votes > spareVotes);
   const device = problem(
-    'the quorum device does not vote',
+    'the quorum device is not voting',
     'check corosync-qdevice on the nodes and corosync-qnetd on its host',
   );
   if (needed.length === 0 || voters.length < 2) return isDeviceGone ? [device] : [];
@@ -57,21 +57,21 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
     ? device.text
     : absent.length > 0
       ? `bring back ${list(absent)}`
-      : `add a witness, a quorum device or a ${voters.length === 2 ? 'third' : 'further'} node`;
-  return [problem(`if ${loss} fails now, the others have no quorum and all services stop`, remedy)];
+      : `add a witness, a quorum device or ${voters.length === 2 ? 'a third' : 'another'} node`;
+  return [problem(`if ${loss} fails now, the others lose quorum and all resources stop`, remedy)];
 }
 
 function forcedRisk({ nodes }: Electorate): Problem {
   const absent = nodes.filter(({ votes }) => votes === 0).map(({ name }) => name);
   if (absent.length === 0)
-    return problem('quorum was forced, and the votes of corosync.conf are not in force again yet');
+    return problem('quorum was forced, and the votes in corosync.conf are not back in force yet');
   return problem(
     `quorum was forced without ${list(absent)}, and resources can run twice if a node boots that cannot reach this one`,
     "connect each node before you power it on, or wipe it and run 'holdfast cluster remove' for it",
   );
 }
 
-/** While the votes change, the nodes in reach also need a quorum of the former votes. */
+/** While the votes change, the reachable nodes also need a quorum of the former votes. */
 function changeRisks(former: Votes, reachableIds: readonly number[], deviceIsVoting: boolean): Problem[] {
   const deviceVotes = deviceIsVoting ? (former.deviceVotes ?? 0) : 0;
   const spareVotes = votesOf(former, reachableIds) + deviceVotes - quorumVotes(former);
@@ -80,7 +80,7 @@ function changeRisks(former: Votes, reachableIds: readonly number[], deviceIsVot
   if (spareVotes < 0) {
     return [
       problem(
-        `nothing can be decided, because the votes were changing when ${list(absent)} was lost`,
+        `the cluster cannot commit, because the votes were changing when ${list(absent)} was lost`,
         `bring it back, or ${forceQuorum}`,
       ),
     ];
@@ -89,19 +89,22 @@ function changeRisks(former: Votes, reachableIds: readonly number[], deviceIsVot
   if (needed.length === 0) return [];
   const names = list(needed.map(({ name }) => name));
   return [
-    problem(`the votes are changing, and until then nothing can be decided without ${names}`, 'wait about a minute'),
+    problem(
+      `the votes are changing, and until that is complete the cluster cannot commit without ${names}`,
+      'wait about a minute',
+    ),
   ];
 }
 
-/** A resource that no node has taken by then finds none. A failover waits up to 15 s for probes. */
+/** A resource that no node has taken by then will not find one. A failover waits up to 15 s for probes. */
 const failoverMs = 20_000;
 
 /**
- * Returns why this node is not switched off yet, although it is empty and about to go down; null if it can be. Without its
- * vote, nodes that run services would have no quorum, and would be reset.
+ * Returns why this node has to stay up, although it is empty and about to go down; null if it need not. Without its
+ * vote, nodes that run resources would lose quorum, and would be reset.
  *
- * Of several nodes that go down, each counts on those that the log released after it, and on none that it released before.
- * So no two of them count on each other and both go.
+ * When several nodes go down, each relies on those that the log released after it, and on none that it released before.
+ * So no two of them rely on each other and both go down.
  */
 export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): Problem | null {
   const { committed } = log;
@@ -118,7 +121,7 @@ export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): 
   if (hasQuorum(electorate, staying, cluster.configuration.deviceIsVoting)) return null;
   const services = Object.values(committed.services);
   const holders = new Set(services.map((each) => (mayRun(each.state) ? each.nodeId : null)));
-  // What this node has just given up may start on any of them in a moment.
+  // What this node has just released may start on any of them in a moment.
   const isFailingOver = services.some((each) => each.state === 'recovery' && each.nodeId === selfId);
   const mayTake = (nodeId: number): boolean =>
     isFailingOver &&
@@ -130,8 +133,8 @@ export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): 
   const back = absent.length === 0 ? '' : `bring back ${list(absent.map(({ name }) => name))}, `;
   const names = list(inNeed.map((nodeId) => nodeName(electorate, nodeId)));
   return problem(
-    `this node is not switched off yet, because ${names} would have no quorum without it, and be reset`,
-    `${back}shut down the others too, or run 'holdfast disarm' to let their services go on without protection`,
+    `this node is delaying its shutdown, because ${names} would lose quorum without it and be reset`,
+    `${back}shut down the others too, or run 'holdfast disarm' to let their resources keep running unprotected`,
   );
 }
 
@@ -140,10 +143,10 @@ function hasQuorum(electorate: Electorate, nodeIds: readonly number[], deviceIsV
   return isQuorum(electorate, nodeIds) || (deviceIsVoting && isDeviceQuorum(electorate, nodeIds));
 }
 
-/** The quorum of the other nodes if one is switched off: it bears a further loss, it bears none, or there is none. */
+/** The quorum of the other nodes if one is powered off: it survives a further loss, it survives none, or it is lost. */
 export type QuorumLeft = 'spare' | 'bare' | 'none';
 
-/** Returns null as long as this node has no quorum itself, and cannot tell. */
+/** Returns null while this node has no quorum itself, and cannot know. */
 export function quorumWithout(node: LocalNode, cluster: ClusterPart, nodeId: number): QuorumLeft | null {
   if (!isQuorate(node.membership)) return null;
   const { electorate, configuration } = cluster;
@@ -154,8 +157,8 @@ export function quorumWithout(node: LocalNode, cluster: ClusterPart, nodeId: num
 }
 
 /**
- * Returns the warning that the nodes in maintenance cannot all be switched off at the same time, as a sentence; null if they
- * can. `nodeId` is about to enter maintenance.
+ * Returns a warning if the nodes in maintenance cannot all be powered off at the same time; null if they can. `nodeId`
+ * is about to enter maintenance.
  */
 export function riskOfMaintenance({ nodes, electorate }: ClusterState, nodeId: number): string | null {
   if (electorate === undefined) return null;
@@ -165,15 +168,15 @@ export function riskOfMaintenance({ nodes, electorate }: ClusterState, nodeId: n
   const busy = present.filter((voter) => !idle.includes(voter)).map((voter) => voter.nodeId);
   if (busy.length === 0 || hasQuorum(electorate, busy)) return null;
   const names = list(idle.map(({ name }) => name));
-  const remedy = "run 'holdfast disarm' before you switch off the last of them, or wait until other nodes are back";
-  const what = idle.length === 1 ? `${names} is switched off` : `${names} are switched off together`;
-  return `if ${what}, the other nodes have no quorum and all services stop: ${remedy}`;
+  const remedy = "run 'holdfast disarm' before you power off the last of them, or wait until other nodes are back";
+  const what = idle.length === 1 ? `${names} is powered off` : `${names} are powered off together`;
+  return `if ${what}, the other nodes lose quorum and all resources stop: ${remedy}`;
 }
 
-/** A node that reboots, or a device that connects, is back before that. */
+/** A rebooting node, or a reconnecting device, is back before that. */
 const lastingMs = 120_000;
 
-/** Logs a risk that lasts, and at once what a shutdown waits for. */
+/** Logs a risk once it persists, and at once if a shutdown is waiting for it. */
 export function logRisks({ node, cluster, nowMs, effects }: Turn): void {
   const risks: RiskWatch = cluster.risks;
   const text = textsOf(risksOf(node, cluster)).join('; ');

@@ -1,4 +1,4 @@
-/** Works out the standing of this node, which says whether it may start a resource (§2.8). lrm/standing.ts has the table. */
+/** Computes this node's standing, which says whether it may start a resource (§2.8). lrm/standing.ts has the table. */
 
 import { isHeld } from '../fencing/lease.js';
 import { declaresReleased, registeredBoundMs } from '../log/log.js';
@@ -18,9 +18,9 @@ export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number)
 }
 
 /**
- * True if whatever starts here now ends before the others fail it over. The node must hold a lease with its watchdog armed on
- * it. And it must not have said that it starts nothing more: a lease proves that this boot was not fenced, but not that it has
- * kept its resources.
+ * True if whatever starts here now is dead before the others fail it over. The node must hold a lease with its watchdog
+ * armed on it. And it must not have announced that it starts nothing more: a lease proves that this boot was not
+ * fenced, but not that it has kept its resources.
  */
 function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   return (
@@ -41,7 +41,10 @@ export function isBoundKnown({ log, options }: LocalNode, { selfId, times }: Clu
   return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= times.boundMs;
 }
 
-/** True if no view is heard of although the network is down here, or the others have a view and `isolated=keep` leaves the resources here (§2.6). */
+/**
+ * True if the network is down here and no other view is known, or if the others have a view and `isolated=keep` leaves
+ * the resources here (§2.6).
+ */
 function isKept({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (options.pulseDisk === null || cluster.replica.view !== null) return false;
   if (othersView(cluster, nowMs) !== null) return log.committed.options.isolated === 'keep';

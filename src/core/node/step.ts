@@ -41,7 +41,7 @@ import { onShutdown } from './shutdown/shutdown.js';
 import { followTimes } from './times.js';
 
 /**
- * The core of one node. It changes the state of the node by one event, and returns what the agent has to do about that.
+ * The core of one node. It applies one event to the node's state, and returns the effects for the agent to carry out.
  * The time comes from the caller. The core has no clock, no randomness and no I/O, so the same events always have the
  * same result, in production as in the simulator.
  */
@@ -51,7 +51,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   const { cluster } = node;
   if (cluster === null) return beforeConfiguration(event, effects);
   if (event.type === 'pulse') {
-    // Nothing else can have become due: the next tick looks, which comes soon.
+    // Nothing else can have become due, and the next tick checks soon.
     beforeHearing(node, cluster, now.bootMs);
     onPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
     return effects;
@@ -88,13 +88,13 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   return effects;
 }
 
-/** Corosync delivers the acknowledgements of all nodes to all nodes, but only the leader needs them. */
+/** Corosync delivers every acknowledgement to all nodes, but only the leader needs them. */
 function isAckForOther({ replica }: ClusterPart, event: NodeEvent): boolean {
   const isAck = event.type === 'message' && event.message.type === 'ack';
   return isAck && replica.leadership === null && replica.refusedView === null;
 }
 
-/** Is this effect part of every second of a healthy cluster? */
+/** Is this effect part of a healthy cluster's once-a-second routine? */
 function isRoutine(effect: Effect): boolean {
   if (effect.type === 'operate') return effect.operation === 'monitor';
   return (
@@ -105,7 +105,7 @@ function isRoutine(effect: Effect): boolean {
   );
 }
 
-/** The work that an event has left is done by then: all gaps between two turns of the same work are shorter. */
+/** Follow-up work from an event is done by then, since all gaps between two turns of the same work are shorter. */
 const calmAfterMs = 400;
 
 /**
@@ -127,12 +127,12 @@ function isCalm(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   );
 }
 
-/** A tick comes this often while there is something to do. */
+/** The tick interval while there is something to do. */
 const busyTickMs = 250;
 
 /**
- * Returns when the core needs its next tick, in milliseconds from now. When all is well, that is the next heartbeat or pulse.
- * If both are due within one short tick, they wait for each other, so that they have one tick together from then on.
+ * Returns when the core needs its next tick, in milliseconds from now. When all is well, that is the next heartbeat or
+ * pulse. If both are due within one short tick, they wait for each other, and share a tick from then on.
  */
 export function nextTickMs(node: LocalNode, nowMs: number): number {
   const { cluster } = node;
@@ -155,7 +155,7 @@ const changesMembership: ReadonlySet<NodeEvent['type']> = new Set<NodeEvent['typ
 /** Corosync has not answered yet, so this node does not even know its id. */
 function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
   if (event.type === 'request') {
-    const why = 'nothing was changed: corosync has not answered yet, see corosync-quorumtool -s';
+    const why = 'nothing was changed, because corosync has not answered yet: check corosync-quorumtool -s';
     refuse(event.requestId, 'HF_NO_QUORUM', why, effects);
   }
   return effects;
@@ -293,7 +293,7 @@ function onMessage(turn: Turn, fromId: number, message: Message): void {
   }
 }
 
-/** Passes a change that a user of this node asks for to the leader. */
+/** Forwards a local user's request to the leader. */
 function onLocalRequest(
   { node, cluster, effects }: Turn,
   { requestId, command }: NodeEvent & { type: 'request' },
@@ -310,7 +310,7 @@ function onQuorum({ node, cluster, effects }: Turn, event: NodeEvent & { type: '
   node.membership.quorum = event;
   const members = event.members.join(' ');
   if (before?.quorate !== event.quorate || before.members.join(' ') !== members) {
-    const text = `this node has ${event.quorate ? 'quorum' : 'no quorum'} (node ids in reach: ${members})`;
+    const text = `this node has ${event.quorate ? 'quorum' : 'no quorum'} (reachable node ids: ${members})`;
     notice(effects, 'cluster', event.quorate ? 'info' : 'error', text, { quorate: event.quorate, members });
   }
 }
@@ -320,7 +320,7 @@ function onGroup({ node, cluster, nowMs }: Turn, event: NodeEvent & { type: 'gro
   for (const member of event.joined) joined(cluster.peers, member.nodeId, nowMs);
 }
 
-/** Keeps one peer for each agent in reach. */
+/** Keeps one peer for each reachable agent. */
 function syncPeers(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
   const present = node.membership.reach;
   for (const nodeId of cluster.peers.keys()) if (!present.includes(nodeId)) cluster.peers.delete(nodeId);
@@ -333,10 +333,10 @@ function onDisconnected({ node, cluster, effects }: Turn, reason: string): void 
   leaveView(cluster.replica);
   breakHold(cluster.replica.hold);
   cluster.peers.clear();
-  notice(effects, 'cluster', 'error', `the connection to corosync is lost (${reason}): reconnecting`);
+  notice(effects, 'cluster', 'error', `the connection to corosync was lost (${reason}): reconnecting`);
 }
 
-/** Does everything that may have become due, whatever the event was. Each comment names what fixes the place of a call. */
+/** Does everything that may have become due, whatever the event was. Each comment explains the position of its call. */
 function afterEvent(turn: Turn): void {
   // First: all other calls read the view or the electorate.
   updateView(turn);
@@ -359,7 +359,7 @@ function afterEvent(turn: Turn): void {
   watchLease(turn);
   // Before `act`, which starts nothing once `declaredFenced` is set.
   resetIfFenced(turn);
-  // No later call depends on it. It reads the services of the LRM as the previous `act` has left them.
+  // No later call depends on it. It reads the LRM's resources as the previous `act` has left them.
   resetIfUnstoppable(turn);
   // Before `act`, which derives the standing and the need for the watchdog from the phase of the isolation.
   considerIsolation(turn);

@@ -1,6 +1,6 @@
 /**
- * The fence bound of this node may change while services run: corosync's times are changed, the cluster grows, or pulses
- * are blocked. This file lets the bound and the lease follow, so that the others never wait too short (§2.3).
+ * This node's fence bound may change while resources run: corosync's times change, the cluster grows, or pulses are
+ * blocked. This file adjusts the bound and the lease so that the others always wait long enough (§2.3).
  */
 
 import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';
@@ -36,7 +36,7 @@ export function budgetInputOf(
   };
 }
 
-/** Derives the budget again, and logs what has become wrong with it. */
+/** Derives the budget again, and logs any new problems with it. */
 export function setBudget(times: Times, input: BudgetInput, effects: Effect[]): void {
   const before = textsOf(times.budget.problems);
   times.budgetInput = input;
@@ -44,20 +44,21 @@ export function setBudget(times: Times, input: BudgetInput, effects: Effect[]): 
   const { problems } = times.budget;
   for (const { text } of problems) if (!before.includes(text)) notice(effects, 'cluster', 'warn', text);
   if (before.length > 0 && problems.length === 0) {
-    notice(effects, 'cluster', 'info', 'the times of corosync fit the configured fence bound again');
+    notice(effects, 'cluster', 'info', "corosync's times fit the configured fence bound again");
   }
 }
 
 /**
- * Lets the bound and the lease follow the budget. It must be called before the lease is renewed.
+ * Adjusts the bound and the lease to the budget. It must be called before the lease is renewed.
  *
- * `boundMs` is the bound that this node tells the others. The leader registers it in the log, and whoever judges this
- * node goes by the log. Three rules keep every lease within the registered bound:
+ * `boundMs` is the bound that this node announces. The leader registers it in the log, and fencing decisions about this
+ * node use the registered value. Three rules keep every lease within it:
  *
  * 1. A lease is never longer than the registered bound allows. So a longer bound is used only after its commit.
- * 2. A shorter bound is told only when no longer lease is left. Everybody who stores it has then granted this node a
+ * 2. A shorter bound is announced only when no longer lease is left. Every node that stores it has then granted a
  *    heartbeat that was sent later, and counts the shorter wait from there.
- * 3. The next change is told only after the last one is registered. So an earlier change can never take effect late.
+ * 3. The next change is announced only after the last one is registered. So an earlier change can never take effect
+ *    late.
  */
 export function followTimes(turn: Turn): void {
   watchPulses(turn);
@@ -67,32 +68,32 @@ export function followTimes(turn: Turn): void {
   const { budget } = times;
   const leaseOf = (boundMs: number): number => boundMs - afterLeaseMs(budget.effectiveMs);
   const registeredMs = registeredBoundMs(node.log, selfId, node.options.bootId);
-  // Outside a view, the log may be an old one of an earlier agent.
+  // Outside a view, the log may be a stale one from an earlier agent.
   const isRegistered = replica.view !== null && registeredMs === times.boundMs;
   if (isRegistered && lease.deadlineMs - nowMs <= leaseOf(budget.fenceBoundMs)) times.boundMs = budget.fenceBoundMs;
   lease.leaseMs = leaseOf(Math.min(budget.fenceBoundMs, times.boundMs, registeredMs ?? times.boundMs));
 }
 
-/** The longest time for which a lease of this node can last from now on. */
+/** The longest that a lease of this node can last from now on. */
 export function longestLeaseMs({ times: { boundMs, budget } }: ClusterPart): number {
   return boundMs - afterLeaseMs(budget.effectiveMs);
 }
 
-const lookMs = 1_000;
-/** Pulses that are missing for a moment mean nothing: an agent may have just started. */
+const checkGapMs = 1_000;
+/** Briefly missing pulses mean nothing: an agent may have just started. */
 const blockedAfterMs = 10_000;
-/** The bound does not go up and down all the time. */
+/** Keeps the bound from flapping. */
 const freeAfterMs = 60_000;
 
 /**
- * Notes whether pulses are blocked between agents that hear each other through corosync. All agents see the same, since
- * they tell each other which links are bad.
+ * Records whether pulses are blocked between agents that hear each other through corosync. All agents see the same,
+ * since they exchange their link reports.
  */
 function watchPulses({ node, cluster, nowMs, effects }: Turn): void {
   const { times, peers, selfId } = cluster;
   const watch = times.pulseWatch;
-  if (nowMs - watch.lookedMs < lookMs) return;
-  watch.lookedMs = nowMs;
+  if (nowMs - watch.checkedMs < checkGapMs) return;
+  watch.checkedMs = nowMs;
   const hears = (nodeId: number): boolean => {
     const peer = peers.get(nodeId);
     return peer !== undefined && peer.heartbeat !== null && isLive(peer, selfId, nowMs);

@@ -1,4 +1,4 @@
-/** Automatic balancing: finds the move that evens out the load of the nodes best. */
+/** Automatic balancing: finds the move that best evens out the load of the nodes. */
 
 import { compareText } from '../names.js';
 import type { ServiceLoad } from '../state/load.js';
@@ -15,7 +15,7 @@ import { closeness, criteriaWeights, type NodeUsage, Ratios, withoutNoise } from
 export type BalancingMethod = ClusterOptions['autoRebalanceMethod'];
 
 export interface BalancingMove {
-  /** All services of a bundle, sorted. */
+  /** All resources of a bundle, sorted. */
   readonly sids: readonly string[];
   readonly sourceNodeId: number;
   readonly targetNodeId: number;
@@ -36,8 +36,8 @@ export function imbalance(context: PlacementContext): number | null {
 
 /**
  * Returns the best move that the rules allow. Equal moves are ordered by sid, then by the name of the target. Returns
- * null if there is none, if a service is moving already, or if no move lowers the imbalance by the fraction `margin` of
- * it. Each move lowers the imbalance, even if `margin` is 0, so a series of moves comes to an end.
+ * null if there is none, if a resource is moving already, or if no move lowers the imbalance by the fraction `margin`
+ * of it. Each move lowers the imbalance, even if `margin` is 0, so a series of moves terminates.
  */
 export function findMove(context: PlacementContext, method: BalancingMethod, margin: number): BalancingMove | null {
   const before = imbalance(context);
@@ -65,7 +65,7 @@ interface MovableBundle {
   /** The class of nodes that it is in. Balancing does not move it to another class. */
   readonly nodes: readonly PlacementNode[];
   readonly situation: Situation;
-  /** The present usage with `dynamic` scheduling, otherwise the upper limits. */
+  /** The current usage with `dynamic` scheduling, otherwise the upper limits. */
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly maxMemoryBytes: number;

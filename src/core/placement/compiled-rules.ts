@@ -1,6 +1,6 @@
 /**
- * Compiles the operator's rules into the form that placement uses, without the rules that contradict each other, and
- * tells an operator beforehand what a change of the rules would break.
+ * Compiles the operator's rules into the form that placement uses, dropping those that contradict each other, and
+ * reports in advance what a change of the rules would break.
  */
 
 import { compareText, nodeNameInLog } from '../names.js';
@@ -53,7 +53,7 @@ function isBound({ sids, choice, separations, failback }: Bundle): boolean {
   return sids.length > 1 || choice !== null || separations.length > 0 || !failback;
 }
 
-/** Leaves out the rules that contradict each other. The later checks rely on what the earlier ones have left. */
+/** Drops the rules that contradict each other. The later checks rely on what the earlier ones have left. */
 function consistentRules(enabled: SortedRules): {
   rules: SortedRules;
   sets: TogetherSet[];
@@ -170,7 +170,7 @@ export interface RuleProblems {
 }
 
 /**
- * Checks a rule that is to be added, or to replace the rule with the same id. A disabled rule is checked as if it were
+ * Checks a rule before it is added, or replaces the rule with the same id. A disabled rule is checked as if it were
  * enabled, but yields only warnings.
  */
 export function checkRule(input: RuleInput, changed: Rule): RuleProblems {
@@ -219,7 +219,9 @@ function unknownNames(input: RuleInput, rule: Rule): string[] {
   const missing = rule.resources.filter((sid) => !resources.has(sid));
   const unknown = namedNodes.filter((name) => !nodes.has(name));
   return [
-    ...(missing.length === 0 ? [] : [`there is no resource ${list(missing)} yet: the rule ignores it until there is`]),
+    ...(missing.length === 0
+      ? []
+      : [`there is no resource ${list(missing)} yet: the rule ignores it until it is added`]),
     ...(unknown.length === 0 ? [] : [`there is no node ${list(unknown)} in the cluster: check the name`]),
   ];
 }

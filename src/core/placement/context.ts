@@ -1,7 +1,7 @@
 /**
- * What placement knows in one round of the manager: which nodes are available, where each service is or is moving to,
- * and what that uses. The manager adds each of its decisions (`assign`, `move`, `release`), so that the next one takes
- * them into account.
+ * What placement knows in one manager round: which nodes are available, where each resource is or is moving to, and
+ * what it uses. The manager adds each of its decisions (`assign`, `move`, `release`), so that the next one takes them
+ * into account.
  */
 
 import { compareText } from '../names.js';
@@ -12,12 +12,12 @@ import { type Scheduling, Usage } from './usage.js';
 export interface PlacementNode {
   readonly nodeId: number;
   readonly name: string;
-  /** Null if it can take services now. Otherwise why not, to follow its name: `is in maintenance`. */
+  /** Null if it can take resources now. Otherwise the reason, to follow its name: `is in maintenance`. */
   readonly unavailable: string | null;
   /** Null if unknown. */
   readonly load: NodeLoad | null;
   /**
-   * Returns the memory that managed resources may have here. Absent if they may have any amount. A result of at least
+   * Returns the memory that managed resources may use here. Absent if there is no limit. A result of at least
    * `enoughBytes` may be only a lower bound, which is much cheaper.
    */
   readonly usableBytes?: (enoughBytes: number) => number;
@@ -25,18 +25,21 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
   readonly barred: ReadonlyMap<string, string>;
-  /** The resources for which the node is the last resort, each with the reason. Mostly it lacks a supply that another node has. */
+  /**
+   * The resources for which the node is the last resort, each with the reason. Usually it lacks storage or a network
+   * that another node has.
+   */
   readonly lacking: ReadonlyMap<string, string>;
-  /** Says why a service that runs elsewhere should come here only if it has no other place; null if it is welcome. */
+  /** Says why a resource that runs elsewhere should move here only as a last resort; null if there is no objection. */
   readonly doubtAbout: (sid: string) => string | null;
 }
 
-/** A service that runs or is to run. Services that are stopped and stay stopped are left out. */
+/** A resource that runs or should run. Resources that are stopped and stay stopped are omitted. */
 export interface PlacedService {
   readonly sid: string;
-  /** The node that it is on, or was on last; null if it was on none yet. */
+  /** Its current or last node; null if it has never had one. */
   readonly nodeId: number | null;
-  /** It may run on that node. False while it waits for a node. */
+  /** It may be running on that node. False while it waits for a node. */
   readonly occupies: boolean;
   /** The node on which it will most likely start. Its load counts there already. */
   readonly expectedNodeId?: number | null;
@@ -45,7 +48,7 @@ export interface PlacedService {
   readonly running: boolean;
   /** The measured load of its node includes it. */
   readonly measured: boolean;
-  /** The node that it left because of maintenance, and to which it returns. */
+  /** The node that it left for maintenance, and to which it returns. */
   readonly originNodeId: number | null;
   readonly load: ServiceLoad | null;
   /** Automatic balancing may move it now. */
@@ -59,18 +62,18 @@ export interface PlacementInput {
   readonly scheduling: Scheduling;
 }
 
-/** The services by sid. The manager derives each one only when it is asked for, since it needs few of thousands. */
+/** The resources by sid. The manager derives each one lazily, since it needs few out of thousands. */
 export interface PlacedServices {
   get(sid: string): PlacedService | undefined;
   values(): Iterable<PlacedService>;
 }
 
-/** Numbers of services, by node id. */
+/** Resource counts, by node id. */
 type Counts = Map<number, number>;
 
 const nothing: ReadonlyMap<number, number> = new Map();
 
-/** Steps that the searches of one round may take, see room.ts. All together take some 20 ms. */
+/** The step budget for the searches of one round, see room.ts. Using all of it takes about 20 ms. */
 const stepsOfRound = 100_000;
 
 /** Nothing runs yet, or any more, and nothing moves. */
@@ -79,30 +82,30 @@ const atRest = { expectedNodeId: null, targetNodeId: null, running: false, measu
 export class PlacementContext {
   /** All nodes of the cluster, sorted by name. */
   readonly nodes: readonly PlacementNode[];
-  /** The nodes that can take services now, sorted by name. */
+  /** The nodes that can take resources now, sorted by name. */
   readonly available: readonly PlacementNode[];
   readonly usage: Usage;
   readonly scheduling: Scheduling;
-  /** What room.ts has found out, and the work that it may still do. */
+  /** The cached results of room.ts, and its remaining step budget. */
   readonly rivals = new Map<Bundle, readonly Bundle[]>();
   stepsLeft = stepsOfRound;
   private readonly rules: CompiledRules;
   private readonly byId: ReadonlyMap<number, PlacementNode>;
   private readonly given: PlacedServices;
-  /** The services that were asked for or changed. */
+  /** The resources that were queried or changed. */
   private readonly known = new Map<string, PlacedService | null>();
   private readonly classesOf = new Map<NodeChoice | null, readonly (readonly PlacementNode[])[]>();
-  /** The number of services of a bundle that will be on each node once all moves are done. */
+  /** The number of a bundle's resources that will be on each node once all moves are done. */
   private readonly heading = new Map<Bundle, Counts>();
-  /** The number of services of a bundle or separation on each node. One that is moving counts on both nodes. */
+  /** The number of resources of a bundle or separation on each node. A moving one counts on both nodes. */
   private readonly present = new Map<Bundle | Separation, Counts>();
-  /** The number of services of a bundle or separation that are expected to start on each node. */
+  /** The number of resources of a bundle or separation that are expected to start on each node. */
   private readonly expected = new Map<Bundle | Separation, Counts>();
 
-  /** The sum of the sizes of the services on each node, in bytes. One that is moving counts on both nodes. */
+  /** The total size of the resources on each node, in bytes. A moving one counts on both nodes. */
   private readonly reserved: Counts = new Map();
 
-  /** Room that is kept for services that wait for their turn: the node of each, and the bytes on each node. */
+  /** Memory reserved for resources that wait for their turn: the node of each, and the bytes on each node. */
   private readonly booked = new Map<string, number>();
   private readonly bookedBytes: Counts = new Map();
 
@@ -129,12 +132,12 @@ export class PlacementContext {
     return service;
   }
 
-  /** All that were given to this context, as they are now. */
+  /** All resources that were given to this context, in their current state. */
   *allServices(): Generator<PlacedService> {
     for (const service of this.given.values()) yield this.known.get(service.sid) ?? service;
   }
 
-  /** True if no rule is about the service, and its node can keep it. */
+  /** True if no rule applies to the resource, and its node can keep it. */
   mayStay(sid: string, nodeId: number): boolean {
     return !this.rules.bundles.has(sid) && this.byId.get(nodeId)?.unavailable === null;
   }
@@ -153,14 +156,14 @@ export class PlacementContext {
     return classes;
   }
 
-  /** Returns how many other services of the bundle each node has or will have. */
+  /** Returns how many other resources of the bundle each node has or will have. */
   mates(sid: string, bundle: Bundle): ReadonlyMap<number, number> {
     if (bundle.sids.length === 1) return nothing;
     const own = this.service(sid);
     const mates = new Map(this.heading.get(bundle));
     const at = own === null ? null : headingFor(own);
     if (at !== null) add(mates, at, -1);
-    // A running service does not move to a node only because others are expected to start there.
+    // A running resource does not move to a node only because others are expected to start there.
     if (own?.occupies) return mates;
     for (const [nodeId, count] of this.expected.get(bundle) ?? []) add(mates, nodeId, count);
     const awaited = own === null ? null : expectedAt(own);
@@ -168,25 +171,25 @@ export class PlacementContext {
     return mates;
   }
 
-  /** Returns how many services of a bundle with rules each node has. One that is moving counts on both nodes. */
+  /** Returns how many resources of a bundle with rules each node has. A moving one counts on both nodes. */
   placesOf(bundle: Bundle): ReadonlyMap<number, number> {
     return this.present.get(bundle) ?? nothing;
   }
 
-  /** True if a service that a rule keeps apart from the bundle is on the node, or is moving there or away. */
+  /** True if a resource that a rule keeps apart from the bundle is on the node, or is moving to or from it. */
   isKeptApart(bundle: Bundle, nodeId: number): boolean {
     return hasOthers(this.present, bundle, nodeId);
   }
 
   /**
-   * True if such a service is expected to start on the node. This service must not wait for that, because the other one
-   * may be waiting for this one.
+   * True if such a resource is expected to start on the node. This resource must not wait for that, because the other
+   * one may be waiting for this one.
    */
   isExpectedApart(bundle: Bundle, nodeId: number): boolean {
     return hasOthers(this.expected, bundle, nodeId);
   }
 
-  /** Returns how much memory the service may use together with those that rules keep on the same node. */
+  /** Returns how much memory the resource may use together with those that rules keep on the same node. */
   memoryOfBundleBytes(sid: string): number {
     return this.bundle(sid).sids.reduce((sum, each) => sum + (this.service(each)?.load?.maxMemoryBytes ?? 0), 0);
   }
@@ -207,8 +210,8 @@ export class PlacementContext {
   }
 
   /**
-   * Returns how much memory the service may have on the node. Infinite if memory is no limit, or unknown. Bookings give way to
-   * one that has a booking there itself, or two of them could wait for each other.
+   * Returns how much memory the resource may use on the node. Infinite if memory is not a limit, or unknown.
+   * Reservations give way to a resource that has one there itself, or two of them could wait for each other.
    * @param neededBytes a result of at least this may be only a lower bound
    */
   spareBytes(nodeId: number, sid: string, neededBytes = Number.POSITIVE_INFINITY): number {
@@ -217,7 +220,7 @@ export class PlacementContext {
     return (this.byId.get(nodeId)?.usableBytes?.(takenBytes + neededBytes) ?? Number.POSITIVE_INFINITY) - takenBytes;
   }
 
-  /** Keeps room on the node for a service that cannot start yet. With null, gives that room up. */
+  /** Reserves memory on the node for a resource that cannot start yet. Null cancels the reservation. */
   book(sid: string, nodeId: number | null): void {
     const bytes = this.service(sid)?.load?.maxMemoryBytes ?? 0;
     const before = this.booked.get(sid);
@@ -229,18 +232,18 @@ export class PlacementContext {
     }
   }
 
-  /** The service will run on this node, and no longer occupies another one. */
+  /** The resource will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
     this.book(sid, null);
     this.change(sid, { nodeId, occupies: true, ...atRest });
   }
 
-  /** The service moves to this node. It counts on both nodes until it has arrived. */
+  /** The resource moves to this node. It counts on both nodes until it has arrived. */
   move(sid: string, targetNodeId: number): void {
     this.change(sid, { targetNodeId });
   }
 
-  /** The service occupies no node any more. */
+  /** The resource no longer occupies any node. */
   release(sid: string): void {
     this.change(sid, { occupies: false, ...atRest });
   }
@@ -271,7 +274,7 @@ export class PlacementContext {
   }
 }
 
-/** True if the node has services of a separation that are not of the bundle itself. */
+/** True if the node has resources of a separation that are not in the bundle itself. */
 function hasOthers(counts: ReadonlyMap<Bundle | Separation, Counts>, bundle: Bundle, nodeId: number): boolean {
   return bundle.separations.some((separation) => {
     const all = counts.get(separation)?.get(nodeId) ?? 0;
@@ -283,7 +286,7 @@ function expectedAt({ expectedNodeId }: PlacedService): number | null {
   return expectedNodeId ?? null;
 }
 
-/** Returns the node on which the service will be once its move is done, or null if that is not decided. */
+/** Returns the node on which the resource will be once its move is done, or null if that is not decided. */
 export function headingFor(service: PlacedService): number | null {
   return service.targetNodeId ?? (service.occupies ? service.nodeId : null);
 }

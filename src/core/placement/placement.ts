@@ -1,9 +1,9 @@
 /**
- * Decides on which node a service should run, and says why: see `selectNode`.
+ * Decides on which node a resource should run, and says why: see `selectNode`.
  *
- * Strict rules are never broken. If no preferred node can take the service, the next class of nodes is tried. A node
- * without enough memory is chosen only with `overcommit`, and if there is no other. Ties are broken by name, so that equal input gives
- * equal answers.
+ * Strict rules are never broken. If no preferred node can take the resource, the next class of nodes is tried. A node
+ * without enough memory is selected only with `overcommit`, and only if there is no other. Ties are broken by name, so
+ * that the result is deterministic.
  */
 
 import { compareText } from '../names.js';
@@ -27,9 +27,9 @@ export interface NodeSelection {
   readonly nodeId: number | null;
   /** The reason for this node, or for none, as a clause that could follow "because". */
   readonly reason: string;
-  /** No node that it may use has enough free memory, so this one has too little as well, or there is none. */
+  /** No allowed node has enough free memory, so this one has too little as well, or there is none. */
   readonly lacksMemory: boolean;
-  /** Every node of the cluster, by name; empty unless asked for. */
+  /** Every node of the cluster, by name; empty unless requested. */
   readonly considered: readonly ConsideredNode[];
 }
 
@@ -64,7 +64,7 @@ function choose(situation: Situation): Choice | null {
   };
 }
 
-/** A service that may not stay, and that no other node can take, tries a node where it failed to start before. */
+/** A resource that must leave, and that no other node can take, tries a node where it failed to start before. */
 function whereItFailed(context: PlacementContext, query: PlacementQuery): Choice | null {
   if (query.preference !== 'none' || query.failedNodeIds.length === 0) return null;
   const choice = choose(situationOf(context, { ...query, failedNodeIds: [] }));
@@ -76,7 +76,7 @@ function whereItFailed(context: PlacementContext, query: PlacementQuery): Choice
   );
 }
 
-/** The usual case, decided quickly: the service is on a node of the best class, and no rule binds it to others. */
+/** The fast path: the resource is on a node of the best class, and no rule binds it to others. */
 function unmoved(situation: Situation): Choice | null {
   const { query, current, mates, originNodeId, classes } = situation;
   if (query.preference !== 'none' || current === null || originNodeId !== null || mates.size > 0) return null;
@@ -91,7 +91,7 @@ function settled(situation: Situation): Choice | null {
   const home = homeAmong(situation, openNodes(situation, classes.flat()));
   if (home !== null) return joining(situation, home);
   if (query.preference !== 'none' || current === null || !isOpen(situation, current)) return null;
-  return { node: current, reason: `it was on ${current.name} before, and does not fail back by itself` };
+  return { node: current, reason: `it was on ${current.name} before, and does not fail back automatically` };
 }
 
 /** Chooses from the best class that has a node with enough free memory. */
@@ -109,7 +109,7 @@ function asLastResort(situation: Situation): Choice | null {
   const home = homeAmong(situation, open.flat());
   if (home !== null) return joining(situation, home);
   const choice = best(situation, open.find((nodes) => nodes.length > 0) ?? []);
-  return choice && { node: choice.node, reason: `${choice.reason}; no node that it may use has enough free memory` };
+  return choice && { node: choice.node, reason: `${choice.reason}; no allowed node has enough free memory` };
 }
 
 function openNodes(situation: Situation, nodes: readonly PlacementNode[]): PlacementNode[] {
@@ -140,7 +140,7 @@ function staying(current: PlacementNode): Choice {
 }
 
 function joining({ bundle }: Situation, home: PlacementNode): Choice {
-  return { node: home, reason: `${rulesKeep(bundle.ruleIds)} it together with services on ${home.name}` };
+  return { node: home, reason: `${rulesKeep(bundle.ruleIds)} it together with resources on ${home.name}` };
 }
 
 function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
@@ -160,7 +160,7 @@ function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | n
 function merit({ context, bundle, query }: Situation, node: PlacementNode, by: Scheduling): string {
   const services = context.usage.services(node.nodeId);
   const lightest =
-    by === 'basic' ? `${node.name} runs the fewest services (${services})` : `${node.name} balances the load best`;
+    by === 'basic' ? `${node.name} runs the fewest resources (${services})` : `${node.name} balances the load best`;
   const merit = query.preference === 'try-next' ? `${node.name} is the next node to try` : lightest;
   const preferred = bundle.choice?.classes[0]?.includes(node.name) ?? true;
   return preferred ? merit : `${merit}; no node that rule ${bundle.choice?.ruleId} prefers can take it`;

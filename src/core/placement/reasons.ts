@@ -1,4 +1,4 @@
-/** Explains to people what speaks for and against each node, or why no node can take a service. */
+/** Explains to the operator the pros and cons of each node, or why no node can take a resource. */
 
 import { capitalized, counted, list } from '../text.js';
 import { headingFor, type PlacedService, type PlacementContext, type PlacementNode } from './context.js';
@@ -105,14 +105,14 @@ function remarksOn(situation: Situation, node: PlacementNode): string[] {
   return remarks;
 }
 
-/** The end of a sentence that begins with the service. */
+/** The end of a sentence that begins with the resource. */
 export function lackOfRoom(situation: Situation, node: PlacementNode): string {
   const { neededBytes, freeBytes } = room(situation, node);
   const left = gibibytes(Math.max(0, freeBytes ?? 0));
   return `may need ${gibibytes(neededBytes)} of memory, and ${node.name} has ${left} free`;
 }
 
-/** Returns how the memory limit keeps the service off the node, as a clause; null if it does not. */
+/** Returns how the memory limit keeps the resource off the node, as a clause; null if it does not. */
 export function whyTooSmall(context: PlacementContext, sid: string, node: PlacementNode): string | null {
   const lack = lackOfMemory(context, sid, node);
   if (lack !== null && node.load === null) return `${node.name} has not reported its memory yet`;
@@ -122,7 +122,7 @@ export function whyTooSmall(context: PlacementContext, sid: string, node: Placem
   );
 }
 
-/** Returns a clause if only the memory limit keeps the service from starting on some node; null if not. */
+/** Returns a clause if only the memory limit keeps the resource from starting on some node; otherwise null. */
 export function whyNoRoom(situation: Situation): string | null {
   const { context, query, bundle, classes, mates } = situation;
   const isTooSmall = (node: PlacementNode): boolean =>
@@ -136,12 +136,10 @@ export function whyNoRoom(situation: Situation): string | null {
     .flat()
     .filter(isTooSmall)
     .sort((a, b) => rank(b) - rank(a));
-  return best === undefined
-    ? null
-    : `no node that it may use has enough memory (${whyTooSmall(context, query.sid, best)})`;
+  return best === undefined ? null : `no allowed node has enough memory (${whyTooSmall(context, query.sid, best)})`;
 }
 
-/** Returns why no node can take the service, as a clause that could follow "because". */
+/** Returns why no node can take the resource, as a clause that could follow "because". */
 export function whyNone(situation: Situation): string {
   const { classes, bundle, query } = situation;
   const held = holdingMate(situation);
@@ -155,19 +153,19 @@ export function whyNone(situation: Situation): string {
     return `${first}it cannot start on ${barred.name}, because ${barredBy(situation, barred)}`;
   }
   const separated = able.filter((node) => !isFailed(situation, node));
-  if (separated.length === 0) return `it failed to start on every node that it may use (${names(usable)})`;
+  if (separated.length === 0) return `it failed to start on every allowed node (${names(usable)})`;
   const keepApart = rulesKeep(bundle.separations.map((separation) => separation.ruleId));
   const failed = query.preference === 'try-next' && separated.length < usable.length;
-  return `every node that it may use (${names(separated)}) has a service that ${keepApart} it apart from${
+  return `every allowed node (${names(separated)}) has a resource that ${keepApart} it apart from${
     failed ? '; on the other nodes it failed to start' : ''
   }`;
 }
 
 function whyNoneAllowed({ context, bundle }: Situation): string {
-  if (context.available.length === 0) return 'no node can take services now';
+  if (context.available.length === 0) return 'no node can take resources now';
   const allowed = bundle.choice?.classes.flat() ?? [];
   if (allowed.length === 0) return `rule ${bundle.choice?.ruleId} allows no node`;
-  return `rule ${bundle.choice?.ruleId} allows only ${list(allowed)}, and no such node can take services now`;
+  return `rule ${bundle.choice?.ruleId} allows only ${list(allowed)}, and no such node can take resources now`;
 }
 
 function names(nodes: readonly PlacementNode[]): string {
@@ -175,7 +173,7 @@ function names(nodes: readonly PlacementNode[]): string {
 }
 
 function services(count: number): string {
-  return counted(count, 'service');
+  return counted(count, 'resource');
 }
 
 function gibibytes(bytes: number): string {

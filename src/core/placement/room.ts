@@ -1,8 +1,9 @@
 /**
- * Makes room for services that rules keep apart from many others. Where few nodes are left for that, services that are apart
- * from the same others share a node (`sparingNodes`). If a service still finds none, others move out of its way (`findRoom`).
+ * Makes room for resources that rules keep apart from many others. When few nodes are left for that, resources that are
+ * kept apart from the same others share a node (`sparingNodes`). If a resource still finds none, others move out of its
+ * way (`findRoom`).
  *
- * Finding the best arrangement may take for ever, so all searches of a round share a number of steps. What they do not find
+ * Finding the best arrangement may take forever, so all searches of a round share a step budget. What they do not solve
  * stays as it is.
  */
 
@@ -26,7 +27,7 @@ function nodesFor(context: PlacementContext, bundle: Bundle): readonly Placement
   return context.classes(bundle.choice).flat();
 }
 
-/** Returns the nodes on which the service leaves its rivals the most choice, if one of them has little. */
+/** Returns the nodes on which the resource leaves its rivals the most choice, if one of them has little. */
 export function sparingNodes(
   { context, bundle }: Situation,
   nodes: readonly PlacementNode[],
@@ -47,7 +48,8 @@ export function sparingNodes(
 }
 
 /**
- * Counts the work of one look at all that a bundle is kept apart from. Returns false if this round has done enough.
+ * Charges for one pass over everything that a bundle is kept apart from. Returns false if this round's budget is used
+ * up.
  * @param reserve steps that are left for others
  */
 function takeSteps(context: PlacementContext, { separations }: Bundle, reserve = 0): boolean {
@@ -55,21 +57,22 @@ function takeSteps(context: PlacementContext, { separations }: Bundle, reserve =
   return context.stepsLeft > reserve;
 }
 
-/** The services that have to leave their nodes, with their targets. */
+/** The resources that have to leave their nodes, with their targets. */
 export type RoomMoves = ReadonlyMap<string, number>;
 
-/** A plan with more moves would disturb too much. */
+/** A plan with more moves would be too disruptive. */
 const mostMoves = 6;
-/** A look whether a service finds a node takes as long as this many steps. */
+/** Checking whether a resource finds a node costs this many steps. */
 const stepsForPlace = 300;
-/** The search for moves comes first, and leaves this many steps for the services that start in the same round. */
+/** The search for moves comes first, and leaves this many steps for the resources that start in the same round. */
 const stepsForStarts = 50_000;
 
 /**
- * Finds the fewest moves after which a waiting service can start, and returns those that can begin now. The others follow in
- * later rounds, and there are fewer of them each time. Returns an empty map if all find a node, or if there is no way. Two
- * services that would have to change places stay where they are, because one of them would have to stop for that.
- * @param isMovable tells whether a running service can be moved now
+ * Finds the fewest moves after which a waiting resource can start, and returns those that can begin now. The others
+ * follow in later rounds, and there are fewer of them each time. Returns an empty map if all find a node, or if there
+ * is no solution. Two resources that would have to swap nodes stay where they are, because one of them would have to
+ * stop for that.
+ * @param isMovable whether a running resource can be moved now
  */
 export function findRoom(
   context: PlacementContext,
@@ -101,7 +104,7 @@ export function needsNode(context: PlacementContext, bundle: Bundle, nodeId: num
   return isUsable && !rivalsOf(context, bundle).some((rival) => rival.sids.some(stays));
 }
 
-/** True if a service of the bundle could start now, on another node than this one. */
+/** True if a resource of the bundle could start now, on a node other than this one. */
 function hasPlace(context: PlacementContext, bundle: Bundle, exceptNodeId: number | null = null): boolean {
   const sid = bundle.sids[0] ?? '';
   const situation = situationOf(context, { sid, preference: 'none', failedNodeIds: [] });
@@ -111,7 +114,7 @@ function hasPlace(context: PlacementContext, bundle: Bundle, exceptNodeId: numbe
 interface Search {
   readonly context: PlacementContext;
   readonly isMovable: (sid: string) => boolean;
-  /** The most bundles that may move. */
+  /** The maximum number of bundles that may move. */
   readonly limit: number;
 }
 
@@ -131,7 +134,7 @@ function arrange(search: Search, queue: readonly Bundle[], plan: Plan): RoomMove
       const planned = plan.get(rival);
       return planned === undefined ? context.placesOf(rival).has(nodeId) : planned === nodeId;
     });
-    // The first bundle in the plan does not move but start.
+    // The first bundle in the plan is started, not moved.
     if (plan.size - 1 + inTheWay.length > limit) continue;
     if (inTheWay.some((rival) => plan.has(rival) || !canMove(search, rival))) continue;
     const next = new Map([...plan, [bundle, nodeId] as const, ...inTheWay.map((rival) => [rival, null] as const)]);
@@ -146,8 +149,8 @@ function canMove({ context, isMovable }: Search, { sids }: Bundle): boolean {
 }
 
 /**
- * Returns the moves of the plan that can begin now. Returns null if the plan cannot be carried out to its end, because some
- * of them wait for each other.
+ * Returns the moves of the plan that can begin now; null if the plan cannot be completed, because some of its moves
+ * wait for each other.
  */
 function firstMoves(context: PlacementContext, plan: Plan): RoomMoves | null {
   const left = new Set([...plan.keys()].filter((bundle) => context.placesOf(bundle).size > 0));

@@ -1,6 +1,6 @@
 /**
- * Finds rules that contradict each other or cannot be kept. Every check names all the rules involved, so the result
- * does not depend on the order of the rules.
+ * Finds rules that contradict each other or cannot be satisfied. Every check names all the rules involved, so the
+ * result does not depend on the order of the rules.
  */
 
 import { sortedUnique } from '../names.js';
@@ -23,14 +23,14 @@ export function checkOneNodeRuleEach(rules: readonly NodeAffinityRule[]): RuleNo
   });
 }
 
-/** A resource-affinity rule is about two resources or more. */
+/** A resource-affinity rule needs at least two resources. */
 export function checkTwoResources(rules: readonly ResourceAffinityRule[]): RuleNote[] {
   return rules
     .filter((rule) => rule.resources.length < 2)
     .map((rule) => {
       const existing = rule.resources[0] === undefined ? 'none' : `only ${rule.resources[0]}`;
       const reason =
-        `a resource-affinity rule needs two resources that exist, but this one has ${existing}: ` +
+        `a resource-affinity rule needs two existing resources, but this one has ${existing}: ` +
         'add a resource or remove the rule';
       return { ruleId: rule.id, reason };
     });
@@ -64,7 +64,7 @@ export function checkOneNodeRulePerStack(
 ): RuleNote[] {
   return stacks.flatMap(({ id, resources }) => {
     const [first, ...others] = rules.filter((rule) => rule.resources.some((sid) => resources.includes(sid)));
-    const reason = `${id} follows the node-affinity rule ${first?.id} already: name its parts in only one of the two rules`;
+    const reason = `${id} already follows the node-affinity rule ${first?.id}: name its parts in only one of the two rules`;
     return others.map((rule) => ({ ruleId: rule.id, reason }));
   });
 }
@@ -113,8 +113,8 @@ export function checkStrictlyApart(separation: Separation, bundles: readonly Bun
   const nodeRules = sortedUnique(strict.flatMap((bundle) => bundle.choice?.ruleId ?? []));
   const reason =
     `it keeps ${strict.length} resources apart that ${list(nodeRules)} ${nodeRules.length > 1 ? 'restrict' : 'restricts'} ` +
-    `to certain nodes, and there only ${possible} of them can have a node of their own: ` +
-    'allow more nodes there, or remove resources from this rule';
+    `to certain nodes, on which only ${possible} of them can have a node of their own: ` +
+    'allow more nodes, or remove resources from this rule';
   return [{ ruleId: separation.ruleId, reason }];
 }
 

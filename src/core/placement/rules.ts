@@ -1,5 +1,5 @@
 /**
- * The meaning of the operator's rules and groups for placement: which services share a node, which are kept apart, and
+ * What the operator's rules and groups mean for placement: which resources share a node, which are kept apart, and
  * which nodes each may use. `compileRules` in compiled-rules.ts puts the parts together.
  */
 
@@ -25,11 +25,11 @@ export interface RuledService {
 }
 
 export interface CompiledRules {
-  /** By sid, without the resources that no rule or group is about. */
+  /** By sid, without the resources to which no rule or group applies. */
   readonly bundles: ReadonlyMap<string, Bundle>;
-  /** Rules that are not in force, because they contradict another rule or cannot be kept. Sorted by rule. */
+  /** Rules that are not in force, because they contradict another rule or cannot be satisfied. Sorted by rule. */
   readonly dropped: readonly RuleNote[];
-  /** Rules that are in force but cannot be kept completely at present. Sorted by rule. */
+  /** Rules that are in force but cannot be fully satisfied at present. Sorted by rule. */
   readonly warnings: readonly RuleNote[];
 }
 
@@ -43,7 +43,7 @@ export interface Bundle {
   readonly choice: NodeChoice | null;
   /** Rules that keep resources of this bundle apart from others. */
   readonly separations: readonly Separation[];
-  /** Whether it moves back to a better node by itself. True only if that is true of all its resources. */
+  /** Whether it fails back to a better node automatically. True only if that is true of all its resources. */
   readonly failback: boolean;
 }
 
@@ -116,7 +116,7 @@ function rulesOfStacks(services: RuleInput['services']): ResourceAffinityRule[] 
   );
 }
 
-/** No rule of an operator has a colon in its id. */
+/** No operator-defined rule has a colon in its id. */
 export function isOfStack({ id }: Pick<Rule, 'id'>): boolean {
   return id.startsWith('stack:');
 }

@@ -1,6 +1,6 @@
 /**
- * A service that needs a node, with everything that the context knows about it; and the checks whether a node can take
- * the service.
+ * A resource that needs a node, with everything that the context knows about it, and the checks of whether a node can
+ * take it.
  */
 
 import { compareText } from '../names.js';
@@ -8,8 +8,8 @@ import { headingFor, type PlacementContext, type PlacementNode } from './context
 import type { Bundle } from './rules.js';
 
 /**
- * `none`: the service stays where it is if it may. `best-score`: the best node, wherever the service is now.
- * `try-next`: the service has failed to start, and tries the next node in the order of `best-score`.
+ * `none`: the resource stays where it is if it may. `best-score`: the best node, wherever the resource is now.
+ * `try-next`: the resource has failed to start, and tries the next node in the order of `best-score`.
  */
 export type Preference = 'none' | 'best-score' | 'try-next';
 
@@ -20,7 +20,7 @@ export interface PlacementQuery {
   readonly failedNodeIds: readonly number[];
   /** The rest of its bundle moves with it, so it need not join them. */
   readonly withBundle?: boolean;
-  /** Also explain every node to people. This takes time. */
+  /** Also explain every node, for display. This takes time. */
   readonly explain?: boolean;
 }
 
@@ -32,11 +32,14 @@ export interface Situation {
   readonly classes: readonly (readonly PlacementNode[])[];
   /** The node that it is on, if that is one of them. */
   readonly current: PlacementNode | null;
-  /** The node that it left because of maintenance. */
+  /** The node that it left for maintenance. */
   readonly originNodeId: number | null;
-  /** The number of other services of its bundle on each node, by node id. */
+  /** The number of other resources of its bundle on each node, by node id. */
   readonly mates: ReadonlyMap<number, number>;
-  /** Also avoid a node that may lack a supply, or where a service is expected to start that a rule keeps apart from this one. */
+  /**
+   * Also avoid a node that may be degraded, or where a resource that a rule keeps apart from this one is expected to
+   * start.
+   */
   readonly isChoosy: boolean;
 }
 
@@ -66,8 +69,8 @@ function findNode(classes: Situation['classes'], nodeId: number | null): Placeme
 }
 
 /**
- * True if nothing prevents the service from starting on the node, it has not failed there, and no service is there that a
- * rule keeps apart from it.
+ * True if nothing prevents the resource from starting on the node, it has not failed there, and no resource is there
+ * that a rule keeps apart from it.
  */
 export function isOpen(situation: Situation, node: PlacementNode): boolean {
   const { context, bundle, isChoosy } = situation;
@@ -79,8 +82,8 @@ export function isOpen(situation: Situation, node: PlacementNode): boolean {
 }
 
 /**
- * Returns why the service cannot start on the node; null if nothing is known to prevent it, or if it is there. A rule that
- * keeps it together with others on the node weighs more: the start will show whether the check is still true.
+ * Returns why the resource cannot start on the node; null if nothing is known to prevent it, or if it is there. A rule
+ * that keeps it together with others on the node takes precedence: the start will show whether the check still holds.
  */
 export function barredBy(situation: Situation, node: PlacementNode): string | null {
   const { query, current, mates } = situation;
@@ -91,7 +94,9 @@ export function barredBy(situation: Situation, node: PlacementNode): string | nu
   return node.barred.get(query.sid) ?? (doubt !== null && avoidsDoubt(situation) ? doubt : null);
 }
 
-/** A service avoids a node that is in doubt if it can stay where it is. If it has to leave, it tries the others with room first. */
+/**
+ * A resource avoids a suspect node if it can stay where it is. If it has to leave, it first tries the others with room.
+ */
 function avoidsDoubt(situation: Situation): boolean {
   const { context, query, bundle, current, classes, isChoosy } = situation;
   const canStay = (node: PlacementNode): boolean =>
@@ -105,21 +110,22 @@ function avoidsDoubt(situation: Situation): boolean {
 }
 
 /**
- * A service that has a node never moves to one that lacks a supply, not even to join its mates: it would have to leave again and
- * again. A service that waits for a node tries the others first, unless its mates are on this one.
+ * A resource that has a node never moves to one that lacks its storage or network, not even to join its mates: it would
+ * have to leave again and again. A resource that waits for a node tries the others first, unless its mates are on this
+ * one.
  */
 function avoidsLack({ context, query, bundle, isChoosy }: Situation, { nodeId }: PlacementNode): boolean {
   const service = context.service(query.sid);
   return service?.occupies ? service.nodeId !== nodeId : isChoosy && !context.placesOf(bundle).has(nodeId);
 }
 
-/** True if the service has failed to start on the node and that counts for this query. */
+/** True if the resource has failed to start on the node and that counts for this query. */
 export function isFailed({ query, current }: Situation, node: PlacementNode): boolean {
   if (query.preference === 'best-score' || !query.failedNodeIds.includes(node.nodeId)) return false;
   return query.preference === 'try-next' || node !== current;
 }
 
-/** Returns the node with the most services of the bundle, or null if none of these nodes has any. */
+/** Returns the node with the most resources of the bundle, or null if none of these nodes has any. */
 export function homeAmong({ mates }: Situation, nodes: readonly PlacementNode[]): PlacementNode | null {
   if (mates.size === 0) return null;
   const count = (node: PlacementNode): number => mates.get(node.nodeId) ?? 0;
@@ -128,8 +134,8 @@ export function homeAmong({ mates }: Situation, nodes: readonly PlacementNode[])
 }
 
 /**
- * True if the whole bundle can return to the node that this service left because of maintenance: the others are there,
- * are moving there, or have left it for the same reason.
+ * True if the whole bundle can return to the node that this resource left for maintenance: the others are there, are
+ * moving there, or have left it for the same reason.
  */
 export function returnsTogether({ context, query, bundle, mates, originNodeId }: Situation): boolean {
   if (mates.size === 0) return true;
@@ -141,8 +147,8 @@ export function returnsTogether({ context, query, bundle, mates, originNodeId }:
 }
 
 /**
- * Returns a service of the bundle that runs on a node where this one failed to start. This one can then run nowhere: on
- * any other node it would break the rule that keeps them together.
+ * Returns a resource of the bundle that runs on a node where this one failed to start. This one can then run nowhere:
+ * on any other node it would break the rule that keeps them together.
  */
 export function holdingMate({ context, query, bundle, classes }: Situation): string | null {
   if (query.preference !== 'try-next' || query.withBundle || bundle.sids.length === 1) return null;
@@ -154,7 +160,7 @@ export function holdingMate({ context, query, bundle, classes }: Situation): str
   return bundle.sids.find(holds) ?? null;
 }
 
-/** Returns the figures if the memory limit keeps the service off the node; null if it does not. */
+/** Returns the figures if the memory limit keeps the resource off the node; null if it does not. */
 export function lackOfMemory(
   context: PlacementContext,
   sid: string,

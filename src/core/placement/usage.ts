@@ -1,11 +1,11 @@
-/** Keeps account of the load of each node, and scores the nodes for a service that is to be started. */
+/** Tracks the load of each node, and scores the nodes for a resource that is about to start. */
 
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import type { ClusterOptions } from '../state/settings.js';
 
 /**
- * How nodes are compared. `basic`: by the number of services. `static`: by the CPUs and memory that services may use at
- * most. `dynamic`: by what is in use now.
+ * How nodes are compared. `basic`: by the number of resources. `static`: by the resources' maximum CPUs and memory.
+ * `dynamic`: by current usage.
  */
 export type Scheduling = ClusterOptions['scheduler'];
 
@@ -15,7 +15,7 @@ export interface UsageNode {
   readonly otherGuests: number;
 }
 
-/** `measured`: the node's measured load includes the service. `arriving`: it is moving there from another node. */
+/** `measured`: the node's measured load includes the resource. `arriving`: it is moving there from another node. */
 export type Presence = 'measured' | 'starting' | 'arriving';
 
 /** The figures are meaningless if the node's load is unknown. */
@@ -36,8 +36,8 @@ export interface Scores {
 }
 
 /**
- * The usage of all available nodes. A round of the manager updates it with each of its decisions, so that the next
- * decision takes them into account.
+ * The usage of all available nodes. A manager round updates it with each of its decisions, so that the next decision
+ * takes them into account.
  */
 export class Usage {
   readonly nodes: readonly NodeUsage[];
@@ -47,7 +47,7 @@ export class Usage {
   private readonly byId: ReadonlyMap<number, NodeUsage>;
 
   constructor(nodes: readonly UsageNode[], scheduling: Scheduling) {
-    // Static scheduling adds up what the services may use. The others start from the measured load.
+    // Static scheduling adds up the resources' limits. The others start from the measured load.
     const fromZero = scheduling === 'static';
     this.scheduling = scheduling;
     this.known = nodes.every(({ load }) => load !== null && load.cpus > 0 && load.memoryBytes > 0);
@@ -62,7 +62,7 @@ export class Usage {
     this.byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
   }
 
-  /** Adds a service to a node, or takes it away if `sign` is -1. */
+  /** Adds a resource to a node, or removes it if `sign` is -1. */
   change(nodeId: number, load: ServiceLoad | null, presence: Presence, sign: 1 | -1): void {
     const node = this.byId.get(nodeId);
     if (node === undefined) return;
@@ -73,13 +73,13 @@ export class Usage {
     node.memoryBytes += sign * (asMeasured ? load.memoryBytes : load.maxMemoryBytes);
   }
 
-  /** Returns null if unknown. Negative if services may use more than the node has. */
+  /** Returns null if unknown. Negative if the resources may use more than the node has. */
   freeMemoryBytes(nodeId: number): number | null {
     const node = this.byId.get(nodeId);
     return node === undefined || node.maxMemoryBytes === 0 ? null : node.maxMemoryBytes - node.memoryBytes;
   }
 
-  /** Returns how much memory the nodes would need in addition, so that all services could use what they may. */
+  /** Returns how much more memory the nodes would need for all resources to use their full limits. */
   lackingMemoryBytes(): number {
     return this.nodes.reduce((sum, { nodeId }) => sum + Math.max(0, -(this.freeMemoryBytes(nodeId) ?? 0)), 0);
   }
@@ -88,7 +88,7 @@ export class Usage {
     return this.byId.get(nodeId)?.services ?? 0;
   }
 
-  /** Scores each node by how the cluster would look if the service were started there. */
+  /** Scores each node by the state of the cluster if the resource were started there. */
   scores(service: ServiceLoad | null): Scores {
     if (this.scheduling === 'basic' || !this.known || !isKnown(service)) {
       return { by: 'basic', byNode: new Map(this.nodes.map((node) => [node.nodeId, node.services])) };
@@ -98,7 +98,7 @@ export class Usage {
     return { by: this.scheduling, byNode };
   }
 
-  /** Returns one row per node: the criteria of the whole cluster if the service were started on that node. */
+  /** Returns one row per node: the criteria of the whole cluster if the resource were started on that node. */
   private criteriaIfStarted(service: ServiceLoad): number[][] {
     const cpu = new Ratios(this.nodes.map((node) => node.cpus / node.maxCpus));
     const memory = new Ratios(this.nodes.map((node) => node.memoryBytes / node.maxMemoryBytes));
@@ -110,7 +110,7 @@ export class Usage {
   }
 }
 
-/** A service without a limit may use all CPUs of the node. */
+/** A resource without a limit may use all CPUs of the node. */
 function maxCpusOn(node: NodeUsage, load: ServiceLoad): number {
   return load.maxCpus === 0 ? node.maxCpus : load.maxCpus;
 }
@@ -125,7 +125,7 @@ function isKnown(load: ServiceLoad | null): load is ServiceLoad {
  */
 export const criteriaWeights = [1, 2, 5, 10] as const;
 
-/** The share of one resource, CPU or memory, that is in use on each node. */
+/** The share of CPU or of memory that is in use on each node. */
 export class Ratios {
   private readonly squares: number;
   private readonly fullestFirst: readonly number[];
@@ -137,7 +137,7 @@ export class Ratios {
 
   /**
    * Returns the root mean square and the maximum if one or two nodes, given by index, had other ratios. Both are
-   * increased by 1, because on a cluster that is almost idle twice the load is still not a relevant difference.
+   * increased by 1, because on an almost idle cluster twice the load is still not a relevant difference.
    */
   meanAndMost(index: number, value: number, otherIndex = index, otherValue = value): [number, number] {
     let squares = this.squares + value * value - (this.values[index] ?? 0) ** 2;

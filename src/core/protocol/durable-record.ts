@@ -1,8 +1,8 @@
 import type { Entry, Snapshot } from './messages.js';
 
-/** The part of the log that is kept on disk. It is immutable, so it can be written while the log goes on. */
+/** The part of the log that is kept on disk. It is immutable, so it can be written while the log keeps growing. */
 export interface DurableRecord {
-  /** The newest epoch that this node has entered. It takes no part in earlier views any more. */
+  /** The newest epoch that this node has entered. It no longer takes part in earlier views. */
   readonly enteredEpoch: number;
   /**
    * The candidate that the epoch was entered for. Two may ask for the same epoch, and this node follows only this one.
@@ -15,12 +15,14 @@ export interface DurableRecord {
    * together they know the newest log, however long they were down (device-views.ts).
    */
   readonly storingIds?: readonly number[];
-  /** A forced quorum that this node has heard of while its log lacked it, and the node that told it (forced-quorum.ts). */
+  /**
+   * A forced quorum that this node heard of while its log lacked it, and the node that reported it (forced-quorum.ts).
+   */
   readonly lastForced?: { readonly index: number; readonly nodeId: number };
   /** This node still has everything that it ever acknowledged. */
   readonly valid: boolean;
   /**
-   * The store was damaged, and this record was begun after that. It may look like that of a new node, but the node may
+   * The store was damaged, and this record was created after that. It may resemble that of a new node, but the node may
    * have acknowledged entries before. Never true together with `valid`.
    */
   readonly lost: boolean;

@@ -7,17 +7,17 @@ import type { DurableRecord } from './durable-record.js';
 import type { Entry, Message, ViewMember } from './messages.js';
 
 /**
- * A thing that the core asks the agent to do. The core has no I/O of its own: `step` returns a list of effects, and the
- * agent carries them out in that order.
+ * Something that the core asks the agent to do. The core has no I/O of its own: `step` returns a list of effects, and
+ * the agent carries them out in that order.
  */
 export type Effect =
-  /** Send the message to all agents, this one included. */
+  /** Send the message to all agents, including this one. */
   | { readonly type: 'send'; readonly message: Message }
   /** Send the pulse to that node, directly and not through corosync. */
   | { readonly type: 'pulse'; readonly toId: number; readonly pulse: Pulse }
-  /** Write the pulse into this node's slot on the pulse disk. */
+  /** Write the pulse into this node's slot on the heartbeat disk. */
   | { readonly type: 'disk-pulse'; readonly pulse: DiskPulse }
-  /** Store the view for the next agent (`LastView`). If that fails, it is only missing. */
+  /** Store the view for the next agent (`LastView`). A failure only means that it is missing. */
   | { readonly type: 'remember-view'; readonly epoch: number; readonly members: readonly ViewMember[] }
   /** Stop corosync on this node. `returns` has to survive a reset, together with corosync's configuration. */
   | { readonly type: 'corosync-stop'; readonly returns: number }
@@ -26,7 +26,7 @@ export type Effect =
   | { readonly type: 'save'; readonly record: DurableRecord }
   /** A command was committed and applied on this node. */
   | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult }
-  /** A request of this node was not taken and will never be in the log. */
+  /** A request from this node was refused, and will never be in the log. */
   | { readonly type: 'refused'; readonly requestId: string; readonly code: ErrorCode; readonly message: string }
   /** Start, stop, monitor or migrate a resource. Then report the `outcome`. */
   | {
@@ -34,21 +34,21 @@ export type Effect =
       readonly operationId: number;
       readonly operation: Operation;
       readonly service: ServiceRecord;
-      /** Longest time that the operation may take; null for the default of the resource agent. */
+      /** The operation's timeout; null for the default of the resource agent. */
       readonly timeoutMs: number | null;
       /** The node to migrate to; null for other operations. */
       readonly targetId: number | null;
-      /** The service has arrived by a move while an error of its storage had paused it, and has to go on. */
+      /** The resource has arrived by a migration while paused on an I/O error, and has to be resumed. */
       readonly isToResume: boolean;
     }
   /** Cancel a migration. Its `outcome` is still expected. This may come more than once. */
   | { readonly type: 'cancel'; readonly operationId: number }
-  /** This node is ready to go down. `clean` tells that nothing runs on it any more. */
+  /** This node is ready to go down. `clean` means that nothing runs on it any more. */
   | { readonly type: 'prepared'; readonly clean: boolean }
   | { readonly type: 'watchdog-arm'; readonly leaseDeadlineMs: number }
   | { readonly type: 'watchdog-extend'; readonly leaseDeadlineMs: number }
   | { readonly type: 'watchdog-release' }
-  /** Have a fence device switch a machine, or read its state. Then report `powered`. */
+  /** Have a fence device power a node off or on, or read its power state. Then report `powered`. */
   | {
       readonly type: 'power';
       readonly callId: number;
@@ -56,9 +56,9 @@ export type Effect =
       readonly action: PowerAction;
       readonly limitMs: number;
     }
-  /** Reset this machine now. */
+  /** Reset this node now. */
   | { readonly type: 'watchdog-reset'; readonly reason: string }
-  /** Write down why this node may be reset soon, while there is still time. */
+  /** Record why this node may be reset soon, while there is still time. */
   | { readonly type: 'last-words' }
   | { readonly type: 'notice'; readonly notice: Notice };
 

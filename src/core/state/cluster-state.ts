@@ -1,7 +1,7 @@
 /**
- * The replicated state: the configuration and the manager's decisions. It is the sum of the commands in the log, and
- * therefore the same on every node. This file has its types, the commands that change it, and its limits; the apply-*
- * files carry the commands out.
+ * The replicated state: the configuration and the manager's decisions. It is the result of the commands in the log, and
+ * therefore the same on every node. This file has its types, the commands that change it, and its limits; the files in
+ * apply/ carry the commands out.
  */
 
 import type { ErrorCode } from '../errors.js';
@@ -11,7 +11,7 @@ import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
 import { type ClusterOptions, defaultOptions, type ResourceSettings } from './settings.js';
 
-/** Plain data that survives JSON. Commands replace the records in it and never change one in place. */
+/** Plain data that survives a JSON round trip. Commands replace the records in it and never change one in place. */
 export interface ClusterState {
   /** By node id. */
   readonly nodes: Record<string, NodeRecord>;
@@ -34,7 +34,7 @@ export interface ClusterState {
   armedIndex: number;
   /** Log index of the last change of rules, groups, options or settings. Placement depends on them. */
   configurationIndex: number;
-  /** Log index of the last change of where services run. Loads that were measured before it are out of date. */
+  /** Log index of the last change of where resources run. Loads that were measured before it are stale. */
   placedIndex: number;
 }
 
@@ -45,9 +45,9 @@ export function copyState(state: ClusterState): ClusterState {
 }
 
 export interface Disarm {
-  /** `freeze`: services stay as they are. `ignore`: the operator may also move them by hand. */
+  /** `freeze`: resources stay as they are. `ignore`: the operator may also move them manually. */
   readonly mode: 'freeze' | 'ignore';
-  /** `disarmed`: no service is managed now, and nodes may release their watchdogs although services run. */
+  /** `disarmed`: no resource is managed now, and nodes may release their watchdogs although resources run. */
   readonly phase: 'disarming' | 'disarmed';
   /** Log index of the `disarm` command. */
   readonly index: number;
@@ -59,53 +59,59 @@ export type NodeState = 'online' | 'unknown' | 'fence' | 'gone';
 export interface NodeRecord {
   readonly nodeId: number;
   readonly name: string;
-  /** The kernel's id of the boot in which services may be assigned to the node. */
+  /** The kernel's id of the boot in which resources may be assigned to the node. */
   readonly bootId: string;
-  /** The node's own fence bound. The others wait by this value, not by their own. */
+  /** The node's own fence bound. The others wait according to this value, not their own. */
   readonly fenceBoundMs: number;
   readonly state: NodeState;
   /** Boots that were declared fenced, newest last, at most `limits.fencedBootsKept`. */
   readonly fencedBootIds: readonly string[];
-  /** The operator wants the node empty. This outlasts reboots. */
+  /** The operator wants the node drained. This survives reboots. */
   readonly maintenance: boolean;
-  /** The boot in which the node said that it runs nothing and will start nothing more; null once it is online again. */
+  /**
+   * The boot in which the node reported that it runs nothing and will start nothing more; null once it is online again.
+   */
   readonly releasedBootId: string | null;
   /**
-   * Services may run in this boot without a watchdog, because the cluster was disarmed or the watchdog has gone. Waiting
-   * then proves nothing, so the node cannot be declared fenced by waiting.
+   * Resources may run in this boot without a watchdog, because the cluster was disarmed or the watchdog has gone.
+   * Waiting then proves nothing, so the node cannot be declared fenced by waiting.
    */
   readonly unprotected: boolean;
-  /** An operator has stopped its agent, and what runs there is to go on. Absent if not. */
+  /** An operator has stopped its agent, and its resources should keep running. Absent if not. */
   readonly isEnded?: true;
-  /** Absent unless fence devices switch its machine off and on. */
+  /** Absent unless fence devices are power-cycling it. */
   readonly power?: PowerCycle;
-  /** How often it was lost without a clean shutdown since it last was stable (manager/services/crashes.ts). Absent if never. */
+  /**
+   * How often it was lost without a clean shutdown since it was last stable (manager/services/crashes.ts). Absent if
+   * never.
+   */
   readonly crashes?: number;
 }
 
 /** Earlier failures and moves that later decisions take into account. */
 export interface ServiceMemo {
-  /** Nodes on which it failed to start in a row. A successful start sets this to 0. */
+  /** The number of nodes in a row on which it failed to start. A successful start resets this to 0. */
   readonly failedStarts: number;
   /** The nodes on which it failed to start. They are kept after a successful start, so that it does not move back. */
   readonly failedNodeIds: readonly number[];
-  /** The node that it left because of maintenance, and to which it returns. */
+  /** The node that it left for maintenance, and to which it returns. */
   readonly maintenanceNodeId: number | null;
-  /** Moves that failed in a row. The pause before the next one grows with each. */
+  /** Consecutive failed moves. The delay before the next one grows with each. */
   readonly failedMoves: number;
   /**
-   * Its last move has taken it away from a node that lived but was of no use to it: in the usual way, or by cutting its
-   * power because its storage hung. Absent if not, and an hour later.
+   * Its last move evacuated it from a degraded node: by an ordinary move, or by killing it because its storage was
+   * hung. Absent if not, and an hour later.
    */
   readonly rescue?: Rescue;
   /**
-   * It has vanished from its node, and may run on one that could not be asked (manager/services/adoption.ts). It lasts until the service
-   * is assigned again, or the operator stops it while it waits. Absent if not.
+   * It has vanished from its node, and may be running on one that could not be probed (manager/services/adoption.ts).
+   * The flag lasts until the resource is assigned again, or the operator stops it while it waits. Absent if not.
    */
   readonly hasVanished?: true;
   /**
-   * If a live migration has delivered it paused, a storage error was the cause, so its new node resumes it (manager/services/pauses.ts).
-   * It lasts until the service is reported to run. A command clears it with false, which is never stored.
+   * If a live migration has delivered it paused, an I/O error was the cause, so its new node resumes it
+   * (manager/services/pauses.ts). The flag lasts until the resource is reported running. A command clears it with
+   * false, which is never stored.
    */
   readonly isToResume?: boolean;
 }
@@ -113,12 +119,12 @@ export interface ServiceMemo {
 export const rescues = ['move', 'kill'] as const;
 export type Rescue = (typeof rescues)[number];
 
-/** Is its power to be cut, because its storage hangs there and works elsewhere? */
+/** Must it be killed, because its storage is hung on its node and works elsewhere? */
 export function isToBeKilled({ state, rescue }: ServiceRecord): boolean {
   return state === 'relocate' && rescue === 'kill';
 }
 
-/** A move that the operator asked for. */
+/** A move that the operator has requested. */
 export interface Order {
   readonly kind: 'migrate' | 'relocate';
   readonly nodeId: number;
@@ -128,31 +134,34 @@ export interface Order {
 export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly sid: string;
   readonly state: ServiceState;
-  /** The node that runs it, may run it, or ran it last. Never null in a state in which it may run. */
+  /** The node that runs it, may be running it, or ran it last. Never null in a state in which it may be running. */
   readonly nodeId: number | null;
   /**
-   * The boot of that node in which it was assigned. If that boot is fenced, the service does not run there. In a state
-   * that runs nowhere this is null, with one exception: after a service was ignored, this boot may still run it.
+   * The boot of that node in which it was assigned. If that boot is fenced, the resource does not run there. In a state
+   * that runs nowhere this is null, with one exception: after a resource was ignored, this boot may still be running
+   * it.
    */
   readonly bootId: string | null;
-  /** The node that it is moving to. In `migrate`, and in `fence` after a `migrate`, it may run on either node. */
+  /**
+   * The node that it is moving to. In `migrate`, and in `fence` after a `migrate`, it may be running on either node.
+   */
   readonly targetId: number | null;
   readonly targetBootId: string | null;
-  /** Log index of the last change of `state`. It names one request to a node, which the node answers once. */
+  /** Log index of the last change of `state`. It identifies one request to a node, which the node answers once. */
   readonly uid: number;
-  /** The node has reported since `uid` that the service runs. */
+  /** The node has reported since `uid` that the resource is running. */
   readonly running: boolean;
   /** The reason for this state, as a clause that could follow "because". */
   readonly reason: string;
   /** The operator has removed it. It is stopped first, then forgotten. */
   readonly removing: boolean;
-  /** A stop has failed, so it may still run on its node. */
+  /** A stop has failed, so it may still be running on its node. */
   readonly stopFailed: boolean;
-  /** Seconds that the next stop may take; null: the time that the resource agent states. */
+  /** The timeout of the next stop, in seconds; null for the one that the resource agent states. */
   readonly stopTimeoutS: number | null;
   /** A move that has not begun yet. */
   readonly order: Order | null;
-  /** Log index since which it is managed. Before its first start, every node checks whether it runs already. */
+  /** Log index since which it is managed. Before its first start, every node checks whether it is already running. */
   readonly addedIndex: number;
   /** Where the data of its disks is. Absent until a node has recorded that. */
   readonly diskLocations?: readonly RecordedLocation[];
@@ -165,9 +174,11 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
 
 /** A change of a definition that an agent has found on its node. */
 export interface DefinitionEdit {
-  /** What has changed, for people. */
+  /** What has changed, for display. */
   readonly summary: string;
-  /** Refused if the service has changed state since then. Null: the owner has made the edit, so that does not matter. */
+  /**
+   * Refused if the resource has changed state since then. Null: the owner has made the edit, so that does not matter.
+   */
   readonly expectUid: number | null;
 }
 
@@ -178,8 +189,8 @@ export interface NodePriority {
 }
 
 /**
- * Is the service to stay where it is, although it is moving? The operator cancels a move by ordering the service back to the
- * node that it has not left yet.
+ * Should the resource stay where it is, although it is moving? The operator cancels a move by requesting a move back to
+ * the node that it has not left yet.
  */
 export function isCalledBack({ state, order, nodeId }: ServiceRecord): boolean {
   return state === 'migrate' && order !== null && order.nodeId === nodeId;
@@ -217,7 +228,7 @@ export interface Group {
   readonly nodes: readonly NodePriority[];
   /** The resources never run on other nodes. */
   readonly restricted: boolean;
-  /** The resources do not move back to a preferred node by themselves. */
+  /** The resources do not fail back to a preferred node automatically. */
   readonly nofailback: boolean;
   readonly comment: string;
 }
@@ -240,7 +251,7 @@ export type Command =
     }
   /** `purge`: also remove it from rules, and from `requires` and `after` of other resources. */
   | { readonly type: 'resource-remove'; readonly sid: string; readonly purge: boolean }
-  /** Sets the requested state to `stopped`. A timeout of 0 stops it at once, by force. */
+  /** Sets the requested state to `stopped`. A timeout of 0 force-stops it at once. */
   | { readonly type: 'resource-stop'; readonly sid: string; readonly timeoutS: number | null }
   | { readonly type: 'resource-move'; readonly sid: string; readonly kind: Order['kind']; readonly nodeId: number }
   | { readonly type: 'group-set'; readonly group: Group; readonly mode: 'add' | 'set' }
@@ -251,13 +262,16 @@ export type Command =
   | { readonly type: 'node-maintenance'; readonly nodeId: number; readonly enabled: boolean }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
-  /** Ends an upgrade: features of this version may be used, and older agents are left out. */
+  /** Finishes an upgrade: features of this version may be used, and older agents are excluded. */
   | { readonly type: 'cluster-version'; readonly version: number }
-  /** An operator has confirmed that these nodes are off. It only records that: the snapshot before it has the consequences. */
+  /**
+   * An operator has confirmed that these nodes are off. This is only a record: the snapshot before it has the
+   * consequences.
+   */
   | { readonly type: 'quorum-forced'; readonly offIds: readonly number[] }
   /** Corosync's configuration has changed, or a change of the electorate is complete. */
   | { readonly type: 'electorate'; readonly electorate: Electorate }
-  /** No node manages a service any more, so the cluster is disarmed. `expectIndex` is that of the `disarm` command. */
+  /** No node manages a resource any more, so the cluster is disarmed. `expectIndex` is that of the `disarm` command. */
   | { readonly type: 'disarmed'; readonly expectIndex: number }
   | {
       readonly type: 'node-up';
@@ -273,13 +287,16 @@ export type Command =
       readonly bootId: string;
       /**
        * `takeover`: enough nodes have waited for the takeover time (§2.4). `reboot`: the node came back with another
-       * boot id. `operator`: somebody has seen that the machine is off. `device`: its fence devices have switched it off.
+       * boot id. `operator`: an operator has confirmed that the node is off. `device`: its fence devices have powered
+       * it off.
        */
       readonly proof: FencingProof;
     }
   | { readonly type: 'fence-device-set'; readonly device: DeviceSettings; readonly mode: 'add' | 'set' }
   | { readonly type: 'fence-device-remove'; readonly id: string }
-  /** The devices were validated for this machine; or `machine` is null, and `problem` says why they prove nothing. */
+  /**
+   * The devices were validated for this machine id; or `machine` is null, and `problem` says why they prove nothing.
+   */
   | {
       readonly type: 'fence-device-judged';
       readonly ids: readonly string[];
@@ -287,19 +304,19 @@ export type Command =
       readonly problem: string;
     }
   | ({ readonly type: 'node-power' } & PowerStep)
-  /** The node said in this view that it runs nothing and will start nothing more in this boot. */
+  /** The node reported in this view that it runs nothing and will start nothing more in this boot. */
   | { readonly type: 'node-released'; readonly nodeId: number; readonly bootId: string }
   /** The node has armed its watchdog again, after the cluster was disarmed or the watchdog had gone. */
   | { readonly type: 'node-protected'; readonly nodeId: number; readonly bootId: string }
   /**
-   * The node has said that no watchdog resets it, although something may run there. `isEnded` is only used where there are fence
-   * devices, because older agents do not know it.
+   * The node has reported that no watchdog will reset it, although something may be running there. `isEnded` is only
+   * used where there are fence devices, because older agents do not know it.
    */
   | { readonly type: 'node-unprotected'; readonly nodeId: number; readonly bootId: string; readonly isEnded?: true }
   | { readonly type: 'node-forget'; readonly nodeId: number }
   /** The node has been up for so long that its earlier crashes no longer count. */
   | { readonly type: 'node-stable'; readonly nodeId: number }
-  /** Refused if the service has changed state since `expectUid`. */
+  /** Refused if the resource has changed state since `expectUid`. */
   | {
       readonly type: 'service-state';
       readonly sid: string;
@@ -317,12 +334,15 @@ export type Command =
       readonly expectUid: number;
       readonly reason: string;
     }
-  /** A node found the service running although it is not assigned there. It is not started anywhere else. */
+  /** A node found the resource running although it is not assigned there. It is not started anywhere else. */
   | { readonly type: 'service-found'; readonly sid: string; readonly expectUid: number; readonly nodeId: number }
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
-  /** The service has stayed for an hour since it left a useless node. Older agents could not read that move either. */
+  /**
+   * An hour has passed since the resource was evacuated from a degraded node. Older agents could not read that move
+   * either.
+   */
   | { readonly type: 'service-rescue-expired'; readonly sid: string; readonly expectUid: number }
-  /** The node of the service records where its disks are. Refused if the service has changed state since `expectUid`. */
+  /** The resource's node records where its disks are. Refused if the resource has changed state since `expectUid`. */
   | {
       readonly type: 'service-disks-located';
       readonly sid: string;
@@ -363,8 +383,8 @@ export function isFenced(state: ClusterState, nodeId: number, bootId: string): b
 }
 
 /**
- * A boot id names a machine and one boot of it: `MACHINE.BOOT`. A node id does not name a machine. When a node is removed
- * from the cluster, corosync may give its id to the next one, while the old machine still runs services.
+ * A boot id identifies a host and one boot of it: `MACHINE.BOOT`. A node id does not identify a host. When a node is
+ * removed from the cluster, corosync may give its id to the next one, while the old host is still running resources.
  */
 export function isSameMachine(bootId: string, otherBootId: string): boolean {
   const machineOf = (id: string): string => id.slice(0, Math.max(0, id.indexOf('.')));
@@ -372,8 +392,8 @@ export function isSameMachine(bootId: string, otherBootId: string): boolean {
 }
 
 /**
- * True if another machine had the node's id before, and may still run services. The node has to wait until that machine is
- * proved dead. Its own boot id proves nothing about the other machine.
+ * True if another host had the node's id before, and may still be running resources. The node has to wait until that
+ * host is proved dead. Its own boot id proves nothing about the other host.
  */
 export function isHeldByOther(state: ClusterState, nodeId: number, bootId: string): boolean {
   const node = state.nodes[nodeId];
@@ -383,14 +403,14 @@ export function isHeldByOther(state: ClusterState, nodeId: number, bootId: strin
   return Object.values(state.services).some((service) => {
     const isHost = service.nodeId === nodeId && service.bootId === otherId;
     const isTarget = service.targetId === nodeId && service.targetBootId === otherId;
-    // No watchdog guards a service that is not managed.
+    // No watchdog guards an unmanaged resource.
     return isHost && !mayRun(service.state) ? true : (isHost || isTarget) && !isDead;
   });
 }
 
 /**
- * True if this boot of the node runs none of the services that were assigned to it: it was declared fenced, it said
- * that it runs nothing, or the machine has booted again since.
+ * True if this boot of the node runs none of the resources that were assigned to it: it was declared fenced, it
+ * reported that it runs nothing, or the host has rebooted since.
  */
 export function provedDead(state: ClusterState, nodeId: number | null, bootId: string | null): boolean {
   if (nodeId === null || bootId === null) return false;
@@ -399,7 +419,7 @@ export function provedDead(state: ClusterState, nodeId: number | null, bootId: s
   return node.bootId !== bootId || node.releasedBootId === bootId || node.fencedBootIds.includes(bootId);
 }
 
-/** Returns the nodes that may run a service and so have to be proved dead before it can run elsewhere. */
+/** Returns the nodes that may be running a resource, and so have to be proved dead before it can run elsewhere. */
 export function holdersOf({ services, options }: ClusterState): ReadonlySet<number> {
   const holders = new Set<number>();
   for (const sid in services) {
@@ -413,22 +433,22 @@ export function holdersOf({ services, options }: ClusterState): ReadonlySet<numb
 }
 
 /**
- * True if a frozen or failed resource waits for this node to return. It never will once another machine has its node id, so it
- * then has to be fenced like one of `holdersOf`.
+ * True if a frozen or failed resource waits for this node to return. It never will once another host has its node id,
+ * so it then has to be fenced like one of `holdersOf`.
  */
 export function isWaitedFor({ services }: ClusterState, nodeId: number): boolean {
   return Object.values(services).some((each) => each.nodeId === nodeId && each.bootId !== null && mayRun(each.state));
 }
 
-/** True if a service that is to run could start elsewhere if only its node were proved dead. */
+/** True if a resource that should run could start elsewhere if only its node were proved dead. */
 function isHeldInError({ state, bootId, requested, removing }: ServiceRecord): boolean {
   return state === 'error' && bootId !== null && requested === 'started' && !removing;
 }
 
 /**
- * True if this boot of the node no longer runs a service that is not managed there. No watchdog guarded such a service,
- * and the node's word that it runs nothing does not cover it, so only another boot proves this. If an operator has seen
- * that the machine is off, `fenceNode` has already set the service's boot id to null.
+ * True if this boot of the node no longer runs a resource that was unmanaged there. No watchdog guarded such a
+ * resource, and the node's report that it runs nothing does not cover it, so only another boot proves this. If an
+ * operator has confirmed that the node is off, `fenceNode` has already set the resource's boot id to null.
  */
 export function unmanagedIsGone(state: ClusterState, nodeId: number | null, bootId: string | null): boolean {
   if (nodeId === null || bootId === null) return true;
@@ -450,31 +470,33 @@ export const limits = {
   parameters: 64,
   /** Characters in a comment, in the value of a parameter, or in a reason. */
   text: 4_096,
-  /** Characters in the definition of a resource. That of a large virtual machine has 20 000. */
+  /** Characters in the definition of a resource. That of a large VM has 20 000. */
   definition: 65_536,
   /** Disks of one resource whose location is recorded. */
   diskLocations: 256,
   /** The highest priority of a node in a rule or group. */
   nodePriority: 1_000_000,
-  /** Shortest and longest fence bound of a node. The others wait for as long as a lost node says. */
+  /** Shortest and longest fence bound of a node. The others wait for as long as a lost node has announced. */
   shortestFenceBoundMs: 12_000,
   longestFenceBoundMs: 600_000,
   fencedBootsKept: 8,
   /** Per node. A reset takes minutes, so a day does not have many more. */
   selfResetsKept: 64,
-  /** Looks under way that a node lists by name. With more, the manager waits for all. */
+  /** Pending probes that a node lists by name. With more, the manager waits for all. */
   probesListed: 64,
-  /** A machine with two power supplies and a BMC has three. */
+  /** A node with two power supplies and a BMC has three. */
   fenceDevices: 1_024,
   fenceLevel: 9,
   /** Problems with fence devices that a node reports. */
   fenceProblems: 32,
-  /** Obstacles that a node reports. A service that it cannot start is not lost by this limit: another node tries then. */
+  /**
+   * Obstacles that a node reports. The limit is harmless: if a start fails on an unreported one, another node tries.
+   */
   obstacles: 256,
   obstacleText: 512,
   /** Mounts and devices, and bridges, that a node reports. */
   supplies: 64,
-  /** Per service. More than any sensible `maxRelocate`. */
+  /** Per resource. More than any sensible `maxRelocate`. */
   failedNodesKept: 128,
   /**
    * Characters in all definitions, parameters, comments, dependencies, rules and groups together. A node that joins gets
@@ -483,7 +505,9 @@ export const limits = {
   settingsSize: 4 * 1024 * 1024,
 } as const;
 
-/** Refuses a change that replaces `removed` characters of settings with `added` ones if the total became too large. */
+/**
+ * Refuses a change that replaces `removed` characters of settings with `added` ones if the total would be too large.
+ */
 export function refuseTooLarge(state: ClusterState, removed: number, added: number): ApplyResult | null {
   if (added <= removed || sizeOfSettings(state) - removed + added <= limits.settingsSize) return null;
   return refuse(

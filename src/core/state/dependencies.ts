@@ -1,4 +1,4 @@
-/** The settings `requires` and `after`: they delay the start of a service, and `requires` also stops it. */
+/** The settings `requires` and `after`: they delay the start of a resource, and `requires` also stops it. */
 
 import type { ClusterState, ServiceRecord } from './cluster-state.js';
 
@@ -29,8 +29,8 @@ function wayTo(last: string, sid: string, cameFrom: ReadonlyMap<string, string>)
 }
 
 /**
- * Returns why the service must not be started yet, as a clause that could follow "because"; null if it may be started.
- * @param isStuck true of a service that finds no node, for which `after` does not wait
+ * Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be started.
+ * @param isStuck true for a resource that finds no node, for which `after` does not wait
  */
 export function waitsFor(
   state: ClusterState,
@@ -50,7 +50,7 @@ export function waitsFor(
   return null;
 }
 
-/** A service that lacks something it requires will not start now, so nobody waits for it. */
+/** A resource with a missing requirement will not start now, so nothing waits for it. */
 function isStarting(state: ClusterState, service: ServiceRecord): boolean {
   if (service.requested !== 'started' || service.removing || lostRequirement(state, service) !== null) return false;
   return (
@@ -61,8 +61,8 @@ function isStarting(state: ClusterState, service: ServiceRecord): boolean {
 }
 
 /**
- * Returns why the service has to stop, as a clause that could follow "because". Returns null if everything that it
- * requires, directly or through others, is requested to run. It need not be running yet.
+ * Returns why the resource has to stop, as a clause that could follow "because". Returns null if all its direct and
+ * indirect requirements are requested to run. They need not be running yet.
  */
 export function lostRequirement(state: ClusterState, service: ServiceRecord): string | null {
   const seen = new Set<string>();
@@ -82,7 +82,7 @@ function obstacleTo(state: ClusterState, sid: string): string | null {
   const service = state.services[sid];
   if (service === undefined) return `it requires ${sid}, which does not exist`;
   if (service.removing || service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
-  return service.state === 'error' ? `it requires ${sid}, which is in state error` : null;
+  return service.state === 'error' ? `it requires ${sid}, which is in the error state` : null;
 }
 
 /** A requirement has the priority of its most important dependant, which cannot run without it. */
@@ -100,12 +100,12 @@ export function prioritiesOf(
   return priorityOf;
 }
 
-/** Returns all that the service requires, directly or through others. */
+/** Returns the direct and indirect requirements of the resource. */
 export function allRequirementsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
   return reachedFrom(state, service, ({ requires }) => requires);
 }
 
-/** Returns all that the service requires or starts after, directly or through others. */
+/** Returns everything that the resource requires or starts after, directly or indirectly. */
 export function allPredecessorsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
   return reachedFrom(state, service, ({ requires, after }) => [...requires, ...after]);
 }

@@ -1,6 +1,6 @@
 /**
- * Where the data of a VM is. The same path on two nodes need not be the same disk, so the log records what is behind each path
- * on the node that has the data. Any other node compares that with what it finds, even if the first one is dead.
+ * Where a VM's data is. The same path on two nodes need not be the same disk, so the log records what is behind each
+ * path on the node that has the data. Any other node compares that with what it finds, even if the first one is dead.
  */
 
 import type { CommonSettings } from './settings.js';
@@ -22,7 +22,7 @@ export interface DiskLocation {
   /** As the definition names it: a path, or `POOL/VOLUME`. */
   readonly path: string;
   readonly kind: (typeof storageKinds)[number];
-  /** For people, to follow "it is on": `nas:/vms`. */
+  /** For display, to follow "it is on": `nas:/vms`. */
   readonly storage: string;
   /** `SCHEME:NAME`; empty if there is none. Only names of the same scheme can be compared. */
   readonly id: string;
@@ -43,7 +43,10 @@ export interface DiskOwner extends Partial<Pick<CommonSettings, 'unsharedDisks' 
 
 export type Sameness = 'same' | 'different' | 'unknown';
 
-/** Such a resource may find on a node what is missing there now, for instance a file system that another one mounts. */
+/**
+ * Such a resource may later find on a node what is missing there now, for instance a file system that another resource
+ * mounts.
+ */
 export function dependsOnOthers({ requires = [], after = [] }: Pick<DiskOwner, 'requires' | 'after'>): boolean {
   return requires.length > 0 || after.length > 0;
 }
@@ -119,7 +122,7 @@ export function wordsForMismatch({ recorded, found, sameness }: DiskMismatch): s
 }
 
 export function remedyForUnshared(sid: string): string {
-  return `put it on shared storage and mount that on all nodes, or, if the copies are kept in sync, run 'holdfast set ${sid} --unshared-disks replicated'`;
+  return `put it on shared storage that all nodes mount, or, if the copies are kept in sync, run 'holdfast set ${sid} --unshared-disks replicated'`;
 }
 
 /** Returns why a node must not start the VM from the disks that it has, with the remedy; null if it may. */

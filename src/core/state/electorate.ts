@@ -16,7 +16,7 @@ export interface Votes {
   readonly expectedVotes: number;
   /** The votes of the quorum device; absent if there is none. */
   readonly deviceVotes?: number;
-  /** The device may need this long to move its vote from one partition to another, milliseconds. */
+  /** The time that the device may need to move its vote from one partition to another, in milliseconds. */
   readonly deviceTimeoutMs?: number;
 }
 
@@ -26,13 +26,13 @@ export interface Votes {
 export interface Electorate extends Votes {
   /** A name that no other electorate in this log ever had. Absent if the log has no electorate yet. */
   readonly version?: string;
-  /** The former electorate, while a change is under way. */
+  /** The former electorate, while a change is in progress. */
   readonly former?: Votes | null;
   /** An operator has chosen these votes, so they count even where corosync sees no quorum. Absent if not. */
   readonly isForced?: true;
 }
 
-/** All that must have a quorum: the electorate, and the former one while it changes. */
+/** The sets of votes that must each have a quorum: the electorate, and the former one during a change. */
 function sides(electorate: Electorate): readonly Votes[] {
   return electorate.former ? [electorate, electorate.former] : [electorate];
 }
@@ -75,7 +75,9 @@ export function isDeviceQuorumWithout(electorate: Electorate, nodeIds: readonly 
   });
 }
 
-/** Returns how long the quorum device may need to take its vote from a node, milliseconds; 0 without a device. */
+/**
+ * Returns how long the quorum device may need to withdraw its vote from a node, in milliseconds; 0 without a device.
+ */
 export function deviceTimeoutMs(electorate: Electorate): number {
   return Math.max(...sides(electorate).map((side) => ((side.deviceVotes ?? 0) > 0 ? (side.deviceTimeoutMs ?? 0) : 0)));
 }
@@ -87,7 +89,7 @@ export function deviceTimeoutMs(electorate: Electorate): number {
 export function meetsEveryQuorum(electorate: Electorate, nodeIds: Iterable<number>): boolean {
   const ids = [...nodeIds];
   return sides(electorate).every(
-    // A quorum device may have more votes than all nodes together. But no quorum is without any node.
+    // A quorum device may have more votes than all nodes together, but every quorum includes at least one node.
     (side) => votesOf(side, ids) > Math.max(0, side.expectedVotes - (side.deviceVotes ?? 0) - quorumVotes(side)),
   );
 }
@@ -172,7 +174,7 @@ export function nodeName(electorate: Electorate, nodeId: number): string {
   return known?.name ?? `node id ${nodeId}`;
 }
 
-/** Returns the names of these voters, as one text. */
+/** Returns the names of these voters, as one string. */
 export function namesOf(electorate: Electorate, wanted: (nodeId: number) => boolean): string {
   return votersOf(electorate)
     .filter((node) => wanted(node.nodeId))

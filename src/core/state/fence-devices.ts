@@ -1,32 +1,34 @@
-/** Fence devices switch the power of a node's machine (§2.7). The log has these records of them. */
+/** Fence devices control a node's power (§2.7). These are their records in the log. */
 
-/** A BMC or an outlet, and how to reach it. */
+/** A BMC or a PDU outlet, and how to reach it. */
 export interface FenceDevice {
   /** `NODE/NUMBER`, for instance `node3/1`. */
   readonly id: string;
   readonly nodeId: number;
-  /** The devices of the lowest level are used first. All devices of a level switch the machine off together. */
+  /** The devices of the lowest level are used first. All devices of a level power the node off together. */
   readonly level: number;
   /** The fence agent, for instance `fence_ipmilan`. */
   readonly agent: string;
   readonly parameters: Readonly<Record<string, string>>;
-  /** The machine that it was seen to switch off and on, as in its boot ids; null: what it says proves nothing. */
+  /**
+   * The machine id of the host that it was seen to power-cycle, as in its boot ids; null if its answers prove nothing.
+   */
   readonly machine: string | null;
   /** The reason why it proves nothing, as a clause about "it"; empty if it was never validated. */
   readonly problem: string;
 }
 
-/** The machine of a node is switched off and on again. The log has this, so that a new leader can finish it. */
+/** A node is powered off and on again. The log records this, so that a new leader can finish it. */
 export interface PowerCycle {
-  /** The boot that is to end. No later one may be switched off. */
+  /** The boot to be ended. No later one may be powered off. */
   readonly bootId: string;
   /** `undo`: like `on`, but a power-off has failed or may still land, so the return of the node does not end the cycle at once. */
   readonly phase: 'off' | 'on' | 'undo';
-  /** The level that an operator validates; null: the node is lost, and its services wait for this. */
+  /** The level that an operator is validating; null if the node is lost, and its resources are waiting for this. */
   readonly testedLevel: number | null;
 }
 
-/** The record of a device in the log before it is judged. */
+/** A device's record in the log, without the result of its validation. */
 export type DeviceSettings = Omit<FenceDevice, 'machine' | 'problem'>;
 
 /** The next step of a power cycle. `done` ends it. */
@@ -38,8 +40,8 @@ export interface PowerStep extends Omit<PowerCycle, 'phase'> {
 export type PowerAction = 'on' | 'off' | 'status';
 
 /**
- * The state that a device has read back after an action. With a problem, nothing is known: the machine may have been switched all the
- * same. The problem is a clause about the device, with its remedy.
+ * The state that a device has read back after an action. With a problem, nothing is known: the action may still have
+ * taken effect. The problem is a clause about the device, with its remedy.
  */
 export type PowerAnswer = { readonly power: 'on' | 'off' } | { readonly problem: string };
 
@@ -47,7 +49,7 @@ interface Devices {
   readonly fenceDevices?: Readonly<Record<string, FenceDevice>>;
 }
 
-/** Returns the part of a boot id that names the machine, see `isSameMachine`; null if it names none. */
+/** Returns the machine id in a boot id, see `isSameMachine`; null if it has none. */
 export function machineOf(bootId: string): string | null {
   return bootId.slice(0, Math.max(0, bootId.indexOf('.'))) || null;
 }
@@ -66,7 +68,7 @@ export function levelsOf(state: Devices, nodeId: number): FenceDevice[][] {
   return [...levels.values()];
 }
 
-/** Returns the levels of devices whose word proves that this boot of the node is off. */
+/** Returns the levels of devices whose report proves that this boot of the node is off. */
 export function provingLevels(state: Devices, nodeId: number, bootId: string): FenceDevice[][] {
   const machine = machineOf(bootId);
   return levelsOf(state, nodeId).filter((devices) =>
@@ -74,10 +76,10 @@ export function provingLevels(state: Devices, nodeId: number, bootId: string): F
   );
 }
 
-/** Parameters that do not decide which machine a device switches. */
+/** Parameters that do not affect which host a device controls. */
 const credentials: ReadonlySet<string> = new Set(['username', 'login', 'password', 'passwd', 'cipher', 'privlvl']);
 
-/** True if the changed device switches the same machine as before, so that it need not be validated again. */
+/** True if the changed device controls the same host as before, so that it need not be validated again. */
 export function switchesTheSame(
   old: FenceDevice,
   device: Pick<FenceDevice, 'nodeId' | 'level' | 'agent' | 'parameters'>,

@@ -1,6 +1,6 @@
 /**
- * Which protocol version an agent needs to read a command or a state (§7). An agent refuses a whole log for one word that it
- * does not know, so everything that is added to the log must be listed here, or have `since` in its row in settings.ts.
+ * Which protocol version an agent needs to read a command or a state (§7). An agent refuses a whole log for a single
+ * unknown word, so everything that is added to the log must be listed here, or have `since` in its row in settings.ts.
  */
 
 import type { ClusterState, Command } from './cluster-state.js';
@@ -48,7 +48,10 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
 
-/** The version that introduced `edit` in `resource-set`, and `lastRun`, `hasVanished` and `diskLocations` in a service. */
+/**
+ * The version that introduced `edit` in `resource-set`, and `lastRun`, `hasVanished` and `diskLocations` in a
+ * `ServiceRecord`.
+ */
 const ownershipSince = commandsSince['service-disks-located'];
 
 export function tracksOwnership({ clusterVersion = 0 }: ClusterState): boolean {
@@ -60,17 +63,17 @@ export function managesWorkloads({ clusterVersion = 0 }: ClusterState): boolean 
   return clusterVersion >= commandsSince['node-stable'];
 }
 
-/** The version that introduced `isToResume` in a service. */
+/** The version that introduced `isToResume` in a `ServiceRecord`. */
 export const resumeSince = 3;
 
-/** The newest thing in a command. */
+/** The newest feature that a command uses. */
 export interface Need {
   readonly version: number;
-  /** Its name for people. */
+  /** Its name, for messages. */
   readonly feature: string;
 }
 
-const diskLocationsNeed: Need = { version: ownershipSince, feature: 'the locations of disks' };
+const diskLocationsNeed: Need = { version: ownershipSince, feature: 'recording disk locations' };
 
 export function needOf(command: Command): Need {
   const own = { version: commandsSince[command.type], feature: `the command ${command.type}` };
@@ -90,7 +93,9 @@ function needsOfFields(command: Command): Need[] {
       return newerRows(resourceSettings)
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
-        .concat(command.edit === undefined ? [] : { version: ownershipSince, feature: 'tracked edits of definitions' });
+        .concat(
+          command.edit === undefined ? [] : { version: ownershipSince, feature: 'tracking edits of definitions' },
+        );
     case 'options-set':
       return newerRows(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))

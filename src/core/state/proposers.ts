@@ -1,11 +1,11 @@
 import type { Command, FencingProof } from './cluster-state.js';
 
 /**
- * Who may put a command into the log. A `user` asks for it on any node, and the request travels to the leader. The
- * `leader` decides on it by itself, by the reports of all members.
+ * Who may put a command into the log. A `user` requests it on any node, and the request is forwarded to the leader. The
+ * `leader` decides on it by itself, from the reports of all members.
  *
- * Nobody else may send the leader's commands. A node that could have another one declared fenced, or a service recovered,
- * could make a service run twice.
+ * No other node may send the leader's commands. A node that could have another one declared fenced, or a resource
+ * recovered, could make a resource run twice.
  */
 export type Proposer = 'user' | 'leader';
 
@@ -25,7 +25,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'fence-device-remove': 'user',
   disarm: 'user',
   arm: 'user',
-  // The node of the service asks for this, as it does for a changed definition.
+  // The resource's node requests this, as it does for a changed definition.
   'service-disks-located': 'user',
   // It begins a view, and is never ordered in one.
   'quorum-forced': 'user',

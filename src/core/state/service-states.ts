@@ -1,47 +1,48 @@
 /**
- * The states of a service, and the one table of the transitions between them.
+ * The states of a resource, and the single table of the transitions between them.
  *
- * The normal life of a service is `request_start`, `started`, `request_stop`, `stopped`. When its node is lost, it goes
- * `started`, `fence`, `recovery`, `started`: it waits until the node is proved to have been reset, and is then started
- * on another one.
+ * The normal life cycle is `request_start`, `started`, `request_stop`, `stopped`. When its node is lost, a resource
+ * goes through `started`, `fence`, `recovery`, `started`: it waits until the node is proved to have been reset, and is
+ * then started on another one.
  */
 
 export type ServiceState =
-  /** Runs nowhere, and is to be started as soon as there is a node for it. */
+  /** Runs nowhere, and will be started as soon as there is a node for it. */
   | 'request_start'
   /** Like `request_start`, but on a new node: the option `rebalanceOnStart` spreads the load at each start. */
   | 'request_start_balance'
   /** Assigned to its node, which starts it and keeps it running. */
   | 'started'
-  /** Its node is to stop it. */
+  /** Its node has been asked to stop it. */
   | 'request_stop'
-  /** Runs nowhere, and is not to be started. */
+  /** Runs nowhere, and will not be started. */
   | 'stopped'
-  /** Its node moves it to the target while it runs. It may run on either of them. */
+  /** Its node is migrating it live to the target. It may be running on either of them. */
   | 'migrate'
-  /** Its node is to stop it, so that the target can start it. */
+  /** Its node has been asked to stop it, so that the target can start it. */
   | 'relocate'
-  /** Its node is lost, and may still run it. */
+  /** Its node is lost, and may still be running it. */
   | 'fence'
-  /** Its node is proved not to run it any more. It is to be started on another one. */
+  /** Its node is proved not to run it any more. It will be started on another one. */
   | 'recovery'
-  /** Left as it is, because its node restarts or the cluster is disarmed. */
+  /** Left as it is, because its node is restarting or the cluster is disarmed. */
   | 'freeze'
-  /** It could not be started or stopped, and may still run on its node. It is tried again after a pause. */
+  /** It could not be started or stopped, and may still be running on its node. It is retried after a delay. */
   | 'error'
-  /** Not managed, at the request of the operator. It may run anywhere. */
+  /** Unmanaged, at the operator's request. It may be running anywhere. */
   | 'ignored';
 
 /**
  * Each state with the states that may follow it, and when they do. The manager decides on a transition
- * (core/manager/services/services.ts has a function for each state); a command that asks for any other is refused.
+ * (manager/services/services.ts has a function for each state); a command that asks for any other is refused.
  *
- * Two commands about nodes also move the services there: `node-fenced` to `fence`, and `node-released` to `recovery`.
+ * Two node commands also change the state of the node's resources: `node-fenced` to `fence`, and `node-released` to
+ * `recovery`.
  */
 const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   request_start: [
     'started', // a node is found, or it already runs somewhere
-    'request_start_balance', // another node than its last one suits the load better
+    'request_start_balance', // a node other than its last one suits the load better
     'stopped', // it is no longer requested to run, or parts of it have to be stopped somewhere first
     'ignored', // requested by the operator, or disarmed in mode `ignore`
   ],
@@ -51,13 +52,13 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
     'ignored', // requested by the operator
   ],
   started: [
-    'started', // the start failed, and there is no other node: the same one tries again
-    'relocate', // the start failed, and another node is next; or a move, if it cannot be moved while it runs
+    'started', // the start failed, and there is no other node: the same one retries
+    'relocate', // the start failed, and another node is next; or a move, if it cannot migrate live
     'error', // the start failed, and `maxRelocate` allows no further attempt now
     'migrate', // a move: requested by the operator, or because of rules, load, maintenance or a shutdown; or an adoption
-    'request_stop', // it is no longer requested to run, has lost something that it requires, or has vanished
+    'request_stop', // it is no longer requested to run, has lost a requirement, or has vanished
     'fence', // its node is lost
-    'freeze', // its node restarts, or the cluster is disarmed
+    'freeze', // its node is restarting, or the cluster is disarmed
     'ignored', // requested by the operator, or disarmed in mode `ignore`
   ],
   request_stop: [
@@ -70,7 +71,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   stopped: [
     'request_start', // it is requested to run
     'stopped', // it gets another node for its next start
-    'request_stop', // it was found running all the same, or parts of it were
+    'request_stop', // it was found running anyway, or parts of it were
     'ignored', // requested by the operator, or disarmed in mode `ignore`
   ],
   migrate: [
@@ -84,7 +85,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
     'request_start', // it is stopped, but the target cannot start it now; or it has vanished
     'stopped', // it is stopped, and no longer requested to run
     'request_stop', // it could not be stopped, and is no longer requested to run
-    'error', // the stop failed, and it does not run as it should
+    'error', // the stop failed, and it is not running properly
     'fence', // its node is lost
   ],
   fence: [
@@ -99,18 +100,18 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   freeze: [
     'started', // its node is back, or the cluster is armed again
-    'request_stop', // the same, but meanwhile it is no longer requested to run; or it loses what it requires
+    'request_stop', // the same, but meanwhile it is no longer requested to run; or it loses a requirement
     'fence', // its node has not come back within `freezeLimitS`
     'recovery', // the same, or it runs elsewhere; and the node is proved dead
     'ignored', // disarmed in mode `ignore`
   ],
   error: [
-    'request_stop', // it is tried again, or the operator clears the error: what may still run is stopped first
+    'request_stop', // it is retried, or the operator clears the error: whatever may still be running is stopped first
     'stopped', // its node is proved dead
     'ignored', // requested by the operator
   ],
   ignored: [
-    'request_start', // it is managed again: the nodes look where it runs before anything else
+    'request_start', // it is managed again: the nodes first probe where it is running
   ],
 };
 
@@ -121,19 +122,19 @@ export function isTransition(from: ServiceState, to: ServiceState): boolean {
   return transitions[from].includes(to);
 }
 
-/** True if the service's node may be running it in this state, so that no other node may start it. */
+/** True if the resource's node may be running it in this state, so that no other node may start it. */
 export function mayRun(state: ServiceState): boolean {
   return needsFencing(state) || state === 'freeze' || state === 'error';
 }
 
 const statesToFence: ReadonlySet<ServiceState> = new Set(['started', 'request_stop', 'migrate', 'relocate', 'fence']);
 
-/** True if a node that holds a service in this state has to be fenced when it is lost. */
+/** True if a node that holds a resource in this state has to be fenced when it is lost. */
 export function needsFencing(state: ServiceState): boolean {
   return statesToFence.has(state);
 }
 
-/** True if the service runs nowhere and is to be started. */
+/** True if the resource runs nowhere and is waiting to start. */
 export function seeksNode(state: ServiceState): boolean {
   return state === 'request_start' || state === 'request_start_balance' || state === 'recovery';
 }

@@ -1,9 +1,9 @@
 /**
  * The settings of a resource and the options of the cluster: one row per setting.
  *
- * Everything else follows from these rows: the types, the defaults, the checks of what is stored, sent and typed, the
- * flags of `holdfast add`, the output of `holdfast config`, and the import from Proxmox VE. To add a setting, add a row
- * here, then write the code that uses it.
+ * Everything else follows from these rows: the types, the defaults, the validation of what is stored, sent and typed,
+ * the flags of `holdfast add`, the output of `holdfast config`, and the import from Proxmox VE. To add a setting, add a
+ * row here, then write the code that uses it.
  */
 
 /** The values that a setting can have, by the type in its row. */
@@ -48,7 +48,7 @@ export type ResourceSetting = Setting & {
 export type ClusterOption = Setting & {
   /** Name on the command line and in Proxmox VE's datacenter.cfg. */
   readonly pveName: string;
-  /** A name that a release had for it, which is still accepted. */
+  /** Its name in an earlier release, which is still accepted. */
   readonly formerName?: string;
   /** What operators type and read instead of each stored word. The stored words are accepted, too. */
   readonly spellings?: Readonly<Record<string, string>>;
@@ -62,7 +62,7 @@ export const resourceSettings = {
     max: 100,
     default: 1,
     flag: 'max-restart',
-    help: 'how often a node tries again after it failed to start the resource',
+    help: 'how often a node retries a failed start',
     pveName: 'max_restart',
     since: 1,
   },
@@ -72,7 +72,7 @@ export const resourceSettings = {
     max: 100,
     default: 1,
     flag: 'max-relocate',
-    help: 'how many other nodes try to start it after one has failed',
+    help: 'how many other nodes try to start it after it has failed on one',
     pveName: 'max_relocate',
     since: 1,
   },
@@ -89,7 +89,7 @@ export const resourceSettings = {
     type: 'boolean',
     default: true,
     flag: 'failback',
-    help: 'move it back as soon as a node that its rules prefer is available again',
+    help: 'fail back as soon as a node that its rules prefer is available again',
     pveName: 'failback',
     since: 1,
   },
@@ -122,7 +122,7 @@ export const resourceSettings = {
     type: 'resources',
     default: [],
     flag: 'requires',
-    help: 'run it only while all of these resources run',
+    help: 'run it only while all of these resources are running',
     since: 1,
   },
   after: {
@@ -145,7 +145,7 @@ export const resourceSettings = {
     max: 4_096,
     default: 0,
     flag: 'cpus',
-    help: 'CPU cores that it may use at most, 0 if unknown',
+    help: 'maximum CPU cores that it may use, 0 if unknown',
     since: 1,
   },
   memoryMiB: {
@@ -154,14 +154,14 @@ export const resourceSettings = {
     max: 64 * 1024 * 1024,
     default: 0,
     flag: 'memory',
-    help: 'memory in MiB that it may use at most, 0 if unknown',
+    help: 'maximum memory in MiB that it may use, 0 if unknown',
     since: 1,
   },
   probe: {
     type: 'probe',
     default: '',
     flag: 'probe',
-    help: 'also check its health: with an address that must answer, or a command that must succeed',
+    help: 'health probe: an address that must answer, or a command that must succeed',
     since: 1,
   },
   probeIntervalS: {
@@ -170,7 +170,7 @@ export const resourceSettings = {
     max: 3_600,
     default: 10,
     flag: 'probe-interval',
-    help: 'seconds between two probes',
+    help: 'seconds between probes',
     since: 1,
   },
   probeTimeoutS: {
@@ -179,7 +179,7 @@ export const resourceSettings = {
     max: 300,
     default: 5,
     flag: 'probe-timeout',
-    help: 'seconds after which a probe has failed',
+    help: 'seconds until a probe times out',
     since: 1,
   },
   probeFailures: {
@@ -188,7 +188,7 @@ export const resourceSettings = {
     max: 100,
     default: 3,
     flag: 'probe-failures',
-    help: 'restart it after this many failed probes in a row',
+    help: 'restart it after this many consecutive failed probes',
     since: 1,
   },
   probeStartS: {
@@ -197,7 +197,7 @@ export const resourceSettings = {
     max: 86_400,
     default: 300,
     flag: 'probe-start',
-    help: 'seconds that it may take after a start until its first probe succeeds',
+    help: 'seconds that it may take from its start to the first successful probe',
     since: 1,
   },
   timeoutStartS: {
@@ -242,7 +242,7 @@ export const resourceSettings = {
     max: 3_600,
     default: 0,
     flag: 'monitor-interval',
-    help: 'seconds between two monitors, 0 for the default of its type or agent',
+    help: 'seconds between monitors, 0 for the default of its type or agent',
     since: 3,
   },
   startDelayS: {
@@ -251,7 +251,7 @@ export const resourceSettings = {
     max: 3_600,
     default: 0,
     flag: 'start-delay',
-    help: 'seconds after its start for which its dependants wait, and a VM counts towards max-booting',
+    help: 'seconds after its start during which its dependants wait, and a VM counts towards max-booting',
     since: 3,
   },
   onStopFailure: {
@@ -259,10 +259,12 @@ export const resourceSettings = {
     words: ['reset', 'error'],
     default: 'reset',
     flag: 'on-stop-failure',
-    help: 'if its node cannot stop it and another one could run it: reset that node once all else has left it, or leave it in error',
+    help: 'if its node cannot stop it and another one could run it: drain and reset that node, or leave the resource in error',
     since: 2,
   },
-  /** `add` chooses `refuse` for a VM. The default is for those of earlier versions, which may rely on such a failover. */
+  /**
+   * `add` chooses `refuse` for a VM. The default is for VMs from earlier versions, which may rely on such a failover.
+   */
   unsharedDisks: {
     type: 'choice',
     words: ['warn', 'refuse', 'replicated'],
@@ -275,7 +277,7 @@ export const resourceSettings = {
     type: 'text',
     default: '',
     flag: 'comment',
-    help: 'a note for people',
+    help: 'a free-form note',
     pveName: 'comment',
     since: 1,
   },
@@ -283,11 +285,11 @@ export const resourceSettings = {
 
 /** Options of the whole cluster. Defaults are those of Proxmox VE, which lacks those from `retryErrors` on. */
 export const clusterOptions = {
-  /** Says how to compare nodes when a service needs one: see `Scheduling` in placement/usage.ts. */
+  /** How nodes are compared when a resource needs one: see `Scheduling` in placement/usage.ts. */
   scheduler: { type: 'choice', words: ['basic', 'static', 'dynamic'], default: 'basic', pveName: 'ha', since: 1 },
-  /** A service that is being started may be placed on a better node than the one it was on. */
+  /** A resource that is being started may be placed on a better node than the one it was on. */
   rebalanceOnStart: { type: 'boolean', default: false, pveName: 'ha-rebalance-on-start', since: 1 },
-  /** Running services are moved to even out the load of the nodes. */
+  /** Running resources are moved to even out the load of the nodes. */
   autoRebalance: { type: 'boolean', default: false, pveName: 'ha-auto-rebalance', since: 1 },
   /** Imbalance (see `imbalance` in placement/balancing.ts) above which balancing begins. */
   autoRebalanceThreshold: {
@@ -316,7 +318,7 @@ export const clusterOptions = {
   },
   /** A move must reduce the imbalance by at least this fraction of it. */
   autoRebalanceMargin: { type: 'number', min: 0, max: 1, default: 0.1, pveName: 'ha-auto-rebalance-margin', since: 1 },
-  /** Says what happens to the services of a node that shuts down. */
+  /** What happens to the resources of a node that shuts down. */
   shutdownPolicy: {
     type: 'choice',
     words: ['conditional', 'freeze', 'failover', 'migrate'],
@@ -324,23 +326,23 @@ export const clusterOptions = {
     pveName: 'shutdown_policy',
     since: 1,
   },
-  /** Seconds that a frozen service waits for its node before it is started elsewhere; 0: for ever. */
+  /** Seconds that a frozen resource waits for its node before it fails over; 0 for no limit. */
   freezeLimitS: { type: 'integer', min: 0, max: 7 * 86_400, default: 600, pveName: 'freeze-limit', since: 1 },
-  /** Operations that a node runs at a time, of each type of resource. */
+  /** Concurrent operations on a node, for each resource type. */
   maxWorkers: { type: 'integer', min: 1, max: 64, default: 4, pveName: 'max_workers', since: 1 },
   /**
-   * A service that could not start or stop runs again when the cause has ended. If false, it stays in `error` until the
-   * operator disables it, as in Proxmox VE.
+   * A resource that could not start or stop is retried, and so runs again once the cause is gone. If false, it stays in
+   * `error` until the operator disables it, as in Proxmox VE.
    */
   retryErrors: { type: 'boolean', default: true, pveName: 'retry-errors', since: 2 },
   /**
-   * A node that is cut off from the network but still has the pulse disk stops its services, so that the others can start
-   * them, or keeps them running.
+   * The isolation response: a node that has lost the network but still has the heartbeat disk either stops its
+   * resources, so that the others can start them, or keeps them running.
    */
   isolated: { type: 'choice', words: ['stop', 'keep'], default: 'stop', pveName: 'isolated', since: 2 },
   /**
-   * Seconds without any sign of a lost node, after which its fence devices switch it off. A healthy node sends pulses every
-   * second, so this has to outlast the interruptions of the network after which nodes are to go on.
+   * Seconds without any sign of life from a lost node, after which its fence devices power it off. A healthy node sends
+   * pulses every second, so this has to outlast the network interruptions that nodes should survive.
    */
   fenceSilenceS: { type: 'number', min: 4.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
   /**
@@ -356,9 +358,9 @@ export const clusterOptions = {
     spellings: { tell: 'warn', move: 'migrate', all: 'restart' },
     since: 2,
   },
-  /** A resource for which no node has enough memory starts all the same. If false, it waits. */
+  /** A resource starts even if no node has enough memory for it. If false, it waits. */
   overcommit: { type: 'boolean', default: false, pveName: 'overcommit', since: 3 },
-  /** VMs that may boot at a time in the whole cluster; 0: any number. */
+  /** VMs that may boot at a time in the whole cluster; 0 for no limit. */
   maxBooting: { type: 'integer', min: 0, max: 1_000, default: 0, pveName: 'max-booting', since: 3 },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
 
@@ -374,7 +376,7 @@ export type ValuesOf<Table extends Readonly<Record<string, Setting>>> = {
 export type ClusterOptions = ValuesOf<typeof clusterOptions>;
 export type CommonSettings = ValuesOf<typeof resourceSettings>;
 
-/** The states that an operator can ask for. `disabled` is `stopped`, and it also clears the state `error`. */
+/** The states that an operator can request. `disabled` is `stopped`, and it also clears the state `error`. */
 export const requestedStates = ['started', 'stopped', 'disabled', 'ignored'] as const;
 export type RequestedState = (typeof requestedStates)[number];
 
@@ -384,8 +386,8 @@ export interface ResourceSettings extends CommonSettings {
   readonly agent: string;
   readonly parameters: Readonly<Record<string, string>>;
   /**
-   * The definition with which every node can start the resource. For a virtual machine, it is the XML of libvirt. It is
-   * empty for types whose nodes have the definition themselves. It may contain passwords.
+   * The definition with which every node can start the resource. For a VM, it is libvirt's XML. It is empty for types
+   * whose nodes have the definition themselves. It may contain passwords.
    */
   readonly definition: string;
   readonly requested: RequestedState;
@@ -417,7 +419,7 @@ export function monitorIntervalOf(settings: Partial<CommonSettings>, defaultMs: 
 
 // ---- settings as text ----
 
-/** Reads a value as it is typed, or as it stands in a file of Proxmox VE. Returns null if the row does not allow it. */
+/** Parses a value as it is typed, or as it appears in a Proxmox VE file. Returns null if the row does not allow it. */
 export function parseValue(row: Setting, text: string): Values[Setting['type']] {
   switch (row.type) {
     case 'integer':
@@ -489,7 +491,7 @@ export function parseBoolean(text: string): boolean | null {
   return Object.hasOwn(booleans, word) ? (booleans[word] ?? null) : null;
 }
 
-/** Splits a list at commas, semicolons and blanks, as Proxmox VE does. */
+/** Splits a list at commas, semicolons and whitespace, as Proxmox VE does. */
 export function splitList(text: string): string[] {
   return text.split(/[,;\s]+/).filter((item) => item !== '');
 }
@@ -509,15 +511,15 @@ export function probeNamed(text: string): string {
   return `${probeLabel}${text} `;
 }
 
-/** Returns what everybody may see of a probe: arguments and queries can contain passwords. */
+/** Returns the part of a probe that every user may see: arguments and queries can contain passwords. */
 export function publicProbe(text: string): string {
   return text.split(/[\s?#]/, 1)[0] ?? '';
 }
 
 /**
- * Reads a probe as it is typed, see `allowedValues`. Returns null if it is none.
+ * Parses a probe as it is typed, see `allowedValues`. Returns null if it is invalid.
  *
- * Names of hosts are refused: if the name server failed, so would the probes of all resources. Passwords are refused
+ * Host names are refused: if the name server failed, so would the probes of all resources. Passwords are refused
  * because every user may read the settings.
  */
 export function parseProbe(text: string): Probe | null {
@@ -529,7 +531,7 @@ export function parseProbe(text: string): Probe | null {
   const address = endpoint === undefined ? text : `http://${endpoint}`;
   if (!/^https?:\/\/\S+$/.test(address) || !URL.canParse(address)) return null;
   const { hostname, port, username, password, href } = new URL(address);
-  // The parser has brought IPv4 addresses into this form, and has checked those of IPv6, which are in brackets.
+  // The parser has normalized IPv4 addresses to this form, and has validated IPv6 addresses, which are in brackets.
   const isAddress = /^(\d+\.){3}\d+$|^\[/.test(hostname);
   if (!isAddress || port === '0' || username !== '' || password !== '') return null;
   if (endpoint === undefined) return { type: 'http', url: href };

@@ -11,7 +11,7 @@ import fc from '../../fixtures/seeded-fast-check.js';
 const rule = (rule: Rule): Command => ({ type: 'rule-set', mode: 'add', rule });
 const maintenance = (nodeId: number): Command => ({ type: 'node-maintenance', nodeId, enabled: true });
 
-/** Returns a sentence for each service that stays on node 2. */
+/** Returns a sentence for each resource that is blocked on node 2. */
 function blockedOn2(world: ManagerWorld): string[] {
   return (blockedResources(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
 }
@@ -22,14 +22,14 @@ function start(world: ManagerWorld, sid: string, nodeId = 2, settings: Parameter
   world.settle();
 }
 
-/** A service that runs on node 2. */
+/** A resource that runs on node 2. */
 function worldWith(sid: string, nodes = 3): ManagerWorld {
   const world = new ManagerWorld(nodes);
   start(world, sid);
   return world;
 }
 
-/** Reports that the service cannot start on these nodes. */
+/** Reports that the resource cannot start on these nodes. */
 function bar(world: ManagerWorld, sid: string, text: string, ...nodeIds: number[]): void {
   const node = { cpus: 1, memoryBytes: 2 ** 30, usedCpus: 0, usedMemoryBytes: 0 };
   for (const nodeId of nodeIds) {
@@ -40,7 +40,7 @@ function bar(world: ManagerWorld, sid: string, text: string, ...nodeIds: number[
   }
 }
 
-t.test('a rule keeps a service on a node in maintenance, and another one waits its turn', async (t) => {
+t.test('a rule keeps a resource on a node in maintenance, and another one waits its turn', async (t) => {
   const world = worldWith('vm:1');
   start(world, 'vm:2');
   world.run(rule(restrict('db', ['vm:1'], 'node2')));
@@ -54,7 +54,7 @@ t.test('a rule keeps a service on a node in maintenance, and another one waits i
   t.same(blockedOn2(world), [sentence], 'one that is on its way does not stay');
 });
 
-t.test('a group is called a group, and a node that could take the service is named with what it lacks', async (t) => {
+t.test('a group is called a group, and a node that could take the resource is named with what it lacks', async (t) => {
   const world = new ManagerWorld(3);
   const nodes = ['node2', 'node3'].map((name) => ({ name, priority: 0 }));
   const group = { name: 'web', nodes, restricted: true, nofailback: false, comment: '' };
@@ -63,22 +63,22 @@ t.test('a group is called a group, and a node that could take the service is nam
   world.run(maintenance(2), maintenance(3));
   t.same(blockedOn2(world), [
     'vm:1 cannot leave node2, because group web allows only node2 and node3, and node3 is in maintenance: ' +
-      'end the maintenance of node3, or change the group, or stop vm:1',
+      'take node3 out of maintenance, or change the group, or stop vm:1',
   ]);
 });
 
-t.test('a missing disk keeps a service where it is', async (t) => {
+t.test('a missing disk keeps a resource where it is', async (t) => {
   const world = worldWith('vm:1');
   world.run(maintenance(2));
   bar(world, 'vm:1', 'its disk /srv/a is missing: mount it', 1);
   t.same(blockedOn2(world), [], 'node3 has it');
   world.absent.add(3);
   t.match(blockedOn2(world), [
-    /because node1 cannot run it \(its disk \/srv\/a is missing: mount it\) and node3 is out of reach: fix that on node1, or stop vm:1$/,
+    /because node1 cannot run it \(its disk \/srv\/a is missing: mount it\) and node3 is unreachable: fix that on node1, or stop vm:1$/,
   ]);
 });
 
-t.test('a service that is kept together with one that may not leave says so', async (t) => {
+t.test('a resource that is kept together with one that may not leave says so', async (t) => {
   const world = worldWith('vm:1');
   start(world, 'vm:2');
   world.run(rule(restrict('db', ['vm:1'], 'node2')), rule(together('pair', 'vm:1', 'vm:2')));
@@ -88,7 +88,7 @@ t.test('a service that is kept together with one that may not leave says so', as
 });
 
 t.test(
-  'a service follows another one that it is kept together with, whatever the check of its new node has found',
+  'a resource follows another one that it is kept together with, whatever the check of its new node has found',
   async (t) => {
     const world = worldWith('vm:1');
     start(world, 'vm:2');
@@ -102,7 +102,7 @@ t.test(
   },
 );
 
-t.test('a service waits its turn while one that it is kept apart from leaves the other node', async (t) => {
+t.test('a resource waits its turn while one that it is kept apart from leaves the other node', async (t) => {
   const world = worldWith('vm:1', 2);
   start(world, 'vm:2', 1);
   world.run(rule(apart('a', 'vm:1', 'vm:2')));
@@ -115,14 +115,14 @@ t.test('a service waits its turn while one that it is kept apart from leaves the
   t.same(blockedOn2(world), []);
 });
 
-t.test('a failed move is tried again, and asking when changes nothing', async (t) => {
+t.test('a failed move is retried, and asking when has no side effects', async (t) => {
   const world = worldWith('vm:1');
   world.answer = (service) => (service.state === 'migrate' ? 'running' : obliging(service));
   world.run(maintenance(2));
   world.settle();
-  const told =
+  const expected =
     /^vm:1 cannot leave node2 yet, because its next move is delayed \(its move to node\d failed: migrate running\): wait for the next attempt within \d+ s$/;
-  t.match(blockedOn2(world), [told]);
+  t.match(blockedOn2(world), [expected]);
   t.match(blockedOn2(world), [/next attempt within 10 s$/]);
   world.nowMs += 4_000;
   t.match(blockedOn2(world), [/next attempt within 6 s$/]);
@@ -131,17 +131,19 @@ t.test('a failed move is tried again, and asking when changes nothing', async (t
   t.equal(world.memory.since.size, 0);
 });
 
-t.test('a service in error may still run on its node', async (t) => {
+t.test('a resource in error may still run on its node', async (t) => {
   const world = worldWith('vm:1');
   world.run(serviceState(world.state, 'vm:1', 'error', 2), maintenance(2));
   t.match(blockedOn2(world), [
-    /^vm:1 cannot leave node2 yet, because it is in error .* until it is tried again: wait$/,
+    /^vm:1 cannot leave node2 yet, because it is in the error state .* until it is retried: wait$/,
   ]);
   world.run({ type: 'options-set', changes: { retryErrors: false } });
-  t.match(blockedOn2(world), [/because it is in error and may still run there: run 'holdfast disable vm:1'$/]);
+  t.match(blockedOn2(world), [
+    /because it is in the error state and may still be running there: run 'holdfast disable vm:1'$/,
+  ]);
 });
 
-t.test('while the cluster is disarmed, nothing leaves; what is not managed may run', async (t) => {
+t.test('while the cluster is disarmed, nothing leaves, and unmanaged resources may be running', async (t) => {
   const world = worldWith('vm:1');
   world.run(maintenance(2), { type: 'disarm', mode: 'freeze' });
   world.settle();
@@ -150,10 +152,10 @@ t.test('while the cluster is disarmed, nothing leaves; what is not managed may r
   other.run({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] }, maintenance(2));
   other.settle();
   t.match(other.places(), ['vm:1 ignored node2']);
-  t.match(blockedOn2(other), [/because it is not managed, and may still run there: stop it there/]);
+  t.match(blockedOn2(other), [/because it is unmanaged and may still be running there: stop it there/]);
 });
 
-t.test('services that stop with their node are named, unless the policy wants them to wait for it', async (t) => {
+t.test('resources that stop with their node are named, unless the policy wants them to wait for it', async (t) => {
   const world = worldWith('vm:1');
   world.run(rule(restrict('db', ['vm:1'], 'node2')));
   world.reports.set(2, { leaving: true, mode: 'shutdown' });
@@ -166,7 +168,7 @@ t.test('services that stop with their node are named, unless the policy wants th
   t.same(blockedOn2(world), []);
 });
 
-t.test('whatever the rules are, exactly the services that the manager leaves on the node have a reason', async () => {
+t.test('whatever the rules are, exactly the resources that the manager leaves on the node have a reason', async () => {
   const sids = Array.from({ length: 6 }, (_, i) => `vm:${i}`);
   const some = fc.uniqueArray(fc.constantFrom(...sids), { minLength: 2, maxLength: 3 });
   const nodes = fc.uniqueArray(fc.constantFrom('node1', 'node2', 'node3'), { minLength: 1, maxLength: 2 });

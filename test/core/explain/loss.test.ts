@@ -28,14 +28,14 @@ function start(world: ManagerWorld, sid: string, nodeId: number, memoryMiB = 0):
   world.settle();
 }
 
-/** Returns a line for each service that would have to start elsewhere. */
+/** Returns a line for each resource that would have to start elsewhere. */
 function lossesOf(world: ManagerWorld, nodeId: number): string[] {
   return lossOf(world.input(), nodeId).map(
     ({ sid, nodeId: target, lacksMemory }) => `${sid} ${target ?? 'nowhere'}${lacksMemory ? ' cramped' : ''}`,
   );
 }
 
-t.test('the services of a lost node share the memory that is left, and the largest choose first', async (t) => {
+t.test('the resources of a lost node share the remaining memory, and the largest are placed first', async (t) => {
   const world = new ManagerWorld(3);
   start(world, 'vm:1', 3, 2_048);
   start(world, 'vm:2', 3, 6_144);
@@ -49,13 +49,13 @@ t.test('the services of a lost node share the memory that is left, and the large
   t.same(world.places(), ['vm:1 started node3', 'vm:2 started node3', 'vm:3 started node3', 'vm:4 started node1']);
 });
 
-t.test('a service that no other node can take is told, with the reason', async (t) => {
+t.test('a resource that no other node can take is reported, with the reason', async (t) => {
   const world = new ManagerWorld(3);
   const rule = (each: Rule) => world.run({ type: 'rule-set', mode: 'add', rule: each });
   for (const [index, sid] of ['vm:1', 'vm:2', 'vm:3', 'vm:4'].entries()) start(world, sid, (index % 3) + 1);
   rule(restrict('db', ['vm:1'], 'node1'));
   t.match(lossOf(world.input(), 1), [
-    { sid: 'vm:1', nodeId: null, reason: 'rule db allows only node1, and no such node can take services now' },
+    { sid: 'vm:1', nodeId: null, reason: 'rule db allows only node1, and no such node can take resources now' },
     { sid: 'vm:4', nodeId: 2 },
   ]);
   rule(apart('far', 'vm:2', 'vm:3', 'vm:4'));
@@ -63,7 +63,7 @@ t.test('a service that no other node can take is told, with the reason', async (
   t.match(lossesOf(world, 2), [/vm:2 nowhere/], 'the others are on all other nodes');
 });
 
-t.test('what is not to run there is not missed, and a move counts at its target', async (t) => {
+t.test('a resource that should not run is not displaced, and a move counts at its target', async (t) => {
   const world = new ManagerWorld(3);
   for (const sid of ['vm:1', 'vm:2', 'vm:3']) start(world, sid, 1);
   world.run({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'disabled' }, unset: [] });
@@ -76,7 +76,7 @@ t.test('what is not to run there is not missed, and a move counts at its target'
   t.same(lossesOf(world, 2), ['vm:2 1']);
 });
 
-t.test('a service finds no node if what it requires finds none', async (t) => {
+t.test('a resource finds no node if what it requires finds none', async (t) => {
   const world = new ManagerWorld(3);
   for (const sid of ['vm:1', 'vm:2', 'vm:3', 'vm:4']) start(world, sid, 1);
   world.run({ type: 'resource-set', sid: 'vm:1', changes: { requires: ['vm:2'] }, unset: [] });
@@ -86,7 +86,7 @@ t.test('a service finds no node if what it requires finds none', async (t) => {
   t.equal(lossOf(world.input(), 1)[0]?.reason, 'it requires vm:2, which would not run');
 });
 
-t.test('a requirement chooses with the priority of its dependant, as in a real failover', async (t) => {
+t.test('a requirement is placed with the priority of its dependant, as in a real failover', async (t) => {
   const world = new ManagerWorld(2);
   start(world, 'vm:db', 2, 4_096);
   start(world, 'vm:other', 2, 6_144);

@@ -11,7 +11,7 @@ const rule = (added: ReturnType<typeof apart> | ReturnType<typeof prefer>): Comm
   rule: added,
 });
 
-/** A cluster whose last node has just returned, and has nothing to do. */
+/** A cluster whose last node has just returned, and is idle. */
 function returned(sids: readonly string[], ...rules: readonly Command[]): ManagerWorld {
   const world = new ManagerWorld(3);
   world.run({ type: 'node-maintenance', nodeId: 3, enabled: true });
@@ -25,13 +25,13 @@ function returned(sids: readonly string[], ...rules: readonly Command[]): Manage
 const vms = (count: number): string[] => Array.from({ length: count }, (_, i) => `vm:${i + 1}`);
 const after = ({ nodes }: Spread): number[] => nodes.map((node) => node.after);
 
-t.test('services move to a node that has returned, and no more of them than needed', async (t) => {
+t.test('resources move to a node that has returned, and no more of them than needed', async (t) => {
   const world = returned(vms(9));
   const spread = planSpread(world.input(), false);
   t.same(after(spread), [3, 3, 3]);
   t.equal(spread.moves.length, 3);
   t.same([...new Set(spread.moves.map(({ to }) => to))], ['node3']);
-  t.match(spread.moves[0], { isLive: true, reason: /^node1 has 5 services, and node3 0$/ });
+  t.match(spread.moves[0], { isLive: true, reason: /^node1 has 5 resources, and node3 has 0$/ });
   t.same(spread.stays, []);
   for (const { sids, to } of spread.moves) {
     const nodeId = Number(to.slice(4));
@@ -52,7 +52,7 @@ t.test('what would be interrupted stays, unless that is allowed', async (t) => {
   t.match(none.stays[0], { reason: /would be interrupted/ });
 });
 
-t.test('rules and settings are kept', async (t) => {
+t.test('rules and settings are respected', async (t) => {
   const world = returned(
     vms(6),
     rule(apart('apart', 'vm:1', 'vm:2')),
@@ -66,7 +66,7 @@ t.test('rules and settings are kept', async (t) => {
   t.notOk(sids.includes('vm:1') && sids.includes('vm:2'));
 });
 
-t.test('services that belong together move together', async (t) => {
+t.test('resources that belong together move together', async (t) => {
   const world = returned(vms(6), rule(together('pair', 'vm:1', 'vm:2')));
   const { moves } = planSpread(world.input(), false);
   for (const { sids } of moves) t.equal(sids.includes('vm:1'), sids.includes('vm:2'));
@@ -78,6 +78,6 @@ t.test('the plan for a large cluster does not delay heartbeats', async (t) => {
   const startMs = performance.now();
   const { moves } = planSpread(world.input(), true);
   t.equal(moves.length, 100);
-  // A heartbeat is sent each second, and a lease lasts for several. It takes a tenth of this on an idle machine.
+  // A heartbeat is sent each second, and a lease lasts for several. It takes a tenth of this on an idle host.
   t.ok(performance.now() - startMs < 3_000);
 });

@@ -46,7 +46,7 @@ t.test("corosync's defaults fit into the default bound", async (t) => {
   t.equal(twoNodes.neededLeaseMs, 2_500 + 3_000 + 3_600 + 30_000 + 500);
 });
 
-/** The input after an operator has done what the problem asks for. */
+/** The input after an operator has applied the remedy. */
 function followed(input: BudgetInput, problem: string | undefined): BudgetInput {
   const [, token, consensus] =
     /token to (\d+), token_coefficient to 0 and consensus to (\d+)/.exec(problem ?? '') ?? [];
@@ -66,7 +66,7 @@ t.test('where the times do not fit, the bound is stretched, and the advice bring
     const problem = budget.problems.at(-1);
     t.match(
       problem?.text,
-      /^a lost node counts as dead only after [\d.]+ s instead of 60 s, because corosync may need/,
+      /^a lost node counts as fenced only after [\d.]+ s instead of 60 s, because corosync may need/,
     );
     const after = deriveBudget({ ...followed(input, problem?.text), lacksPulses: false });
     t.match(after, { fenceBoundMs: 60_000, problems: [] });
@@ -74,7 +74,7 @@ t.test('where the times do not fit, the bound is stretched, and the advice bring
   const slowLoss = { ...usual, tokenMs: 60_000, consensusMs: 72_000 };
   const { fenceBoundMs, problems } = deriveBudget(slowLoss);
   t.equal(fenceBoundMs, 60_000, 'with pulses, no lease depends on the ring');
-  t.match(textsOf(problems), [/^services of a lost node start elsewhere only after about 136 s/]);
+  t.match(textsOf(problems), [/^the resources of a lost node fail over only after about 136 s/]);
   t.same(deriveBudget(followed(slowLoss, problems[0]?.text)).problems, []);
 });
 
@@ -82,7 +82,7 @@ t.test('no bound is refused, whatever the watchdog and corosync', async (t) => {
   const slowChip = deriveBudget({ ...usual, fenceBoundMs: 15_000, minTimeoutS: 10 });
   t.match(slowChip, { timeoutS: 10, fenceBoundMs: 37_000, leaseMs: 5_000 });
   t.match(textsOf(slowChip.problems), [
-    /because the watchdog needs up to 10 s to reset this machine: .* set fenceBoundMs to 37000$/,
+    /because the watchdog needs up to 10 s to reset this node: .* set fenceBoundMs to 37000$/,
   ]);
   const endless = deriveBudget({ ...usual, tokenMs: 3_600_000, consensusMs: 4_320_000, lacksPulses: true });
   t.equal(endless.fenceBoundMs, 600_000, 'it is never stretched further than this');
@@ -90,7 +90,7 @@ t.test('no bound is refused, whatever the watchdog and corosync', async (t) => {
   t.match(textsOf(slowDevice.problems), [/: lower quorum.device.sync_timeout, or set fenceBoundMs to 89600$/]);
 });
 
-t.test('a restart of the agent leaves more time than a crash, and never too much', async (t) => {
+t.test('an agent restart leaves more time than a crash, and never too much', async (t) => {
   const atOnce = (fenceBoundMs: number): number => {
     const input = { ...usual, fenceBoundMs };
     const budget = deriveBudget(input);

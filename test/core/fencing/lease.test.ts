@@ -89,7 +89,7 @@ t.test('a lease lasts leaseMs from before the newest heartbeat that a quorum has
   t.notOk(isHeld(lease, 9_000), 'it has ended at its deadline');
 });
 
-t.test('a message that was overtaken does not bring back the votes of its time', async (t) => {
+t.test('an overtaken message does not restore its outdated electorate', async (t) => {
   const lease = newLease(1, 'me', 7_000);
   stamp(lease, 1_000);
   stamp(lease, 60_000);
@@ -99,7 +99,7 @@ t.test('a message that was overtaken does not bring back the votes of its time',
   t.notOk(renew(lease, { ...three, version: 'old' }));
 });
 
-t.test('an echo of another heartbeat than our own extends nothing', async (t) => {
+t.test("an echo of another agent's heartbeat extends nothing", async (t) => {
   const lease = newLease(1, 'me', 7_000);
   stamp(lease, 1_000);
   noteEcho(lease, 2, 'an earlier me', 1, '');
@@ -111,7 +111,7 @@ t.test('an echo of another heartbeat than our own extends nothing', async (t) =>
   t.ok(renew(alone, { nodes: three.nodes.slice(0, 1), expectedVotes: 1 }), 'a cluster of one node needs no echo');
 });
 
-t.test('whatever the echoes, the deadline never goes back and never passes the last stamp + leaseMs', async (t) => {
+t.test('whatever the echoes, the deadline never decreases and never passes the last stamp + leaseMs', async (t) => {
   const steps = fc.array(
     fc.record({
       from: fc.integer({ min: 1, max: 5 }),
@@ -165,7 +165,7 @@ t.test('grants to a node outside the view cannot resume after a silence that a t
   t.ok(lastingMs < takeoverMs(10_000), 'even with the shortest bound');
 });
 
-t.test('a node may be declared fenced when enough members to meet every quorum have each waited', async (t) => {
+t.test('a node may be declared fenced when the members that have waited intersect every quorum', async (t) => {
   const waitedMs = 16_016;
   const report = (fromId: number, ms: number) => ({ fromId, silenceMs: ms });
   t.ok(mayDeclareFenced(three, [report(2, waitedMs), report(3, waitedMs)], 15_000));

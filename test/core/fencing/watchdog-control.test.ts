@@ -29,7 +29,7 @@ function asked(state: WatchdogState, times: readonly number[], changes: Partial<
   });
 }
 
-t.test('the watchdog is released some time after the last service has gone', async (t) => {
+t.test('the watchdog is released some time after the last resource has gone', async (t) => {
   t.strictSame(asked('armed', [100, 5_000, 10_000, 10_100]), ['10100 watchdog-release']);
   t.strictSame(
     asked('armed', [100, 6_000, 12_000, 18_000], { certain: false }),
@@ -45,7 +45,7 @@ t.test('in a disarmed cluster it is released at once', async (t) => {
 });
 
 t.test('a watchdog that an earlier agent left counting is released at once if nothing needs it', async (t) => {
-  t.strictSame(asked('unattended', [100]), ['100 watchdog-release'], 'nobody pets it, so there is no time to wait');
+  t.strictSame(asked('unattended', [100]), ['100 watchdog-release'], 'it is not petted, so there is no time to wait');
   t.strictSame(asked('unattended', [100], { disarmed: true }), ['100 watchdog-release']);
   t.strictSame(
     asked('unattended', [100], { certain: false }),
@@ -68,8 +68,8 @@ t.test('a released watchdog is armed again as soon as something needs it', async
   t.match(effects, [{ type: 'watchdog-arm', leaseDeadlineMs: 7_000 }]);
 });
 
-t.test('the device is not opened on a lease that ends within one watchdog period', async (t) => {
-  // Opening the device pets it. Agents that crash again and again could otherwise keep a node alive without a lease.
+t.test('the device is not opened on a lease that expires within one watchdog period', async (t) => {
+  // Opening the device pets it. An agent in a crash loop could otherwise keep a node alive without a lease.
   for (const state of ['idle', 'unattended'] as const) {
     t.strictSame(asked(state, [100], { needed: true, leaseDeadlineMs: 3_100 }), [], state);
     t.strictSame(asked(state, [100], { needed: true, leaseDeadlineMs: 3_101 }), ['100 watchdog-arm'], state);
@@ -85,36 +85,33 @@ t.test("a lease that is renewed after the keeper's deadline comes too late", asy
   t.equal(control.state, 'expired');
 });
 
-t.test(
-  'a failed device is tried again although nothing needs it, and the log names the same problem once',
-  async (t) => {
-    t.strictSame(
-      asked('failed', [100]),
-      ['100 watchdog-arm'],
-      'the manager gives this node nothing to run before the device works',
-    );
-    t.strictSame(asked('failed', [100], { disarmed: true }), []);
-    t.strictSame(asked('failed', [100], { mayArm: false }), []);
-    const control = { ...newWatchdogControl(false), state: 'arming' as WatchdogState };
-    const notices: Effect[] = [];
-    const fail = (detail: string, nowMs: number): void => {
-      control.state = 'arming';
-      onWatchdog(control, { type: 'failed', detail }, nowMs, notices);
-    };
-    fail('EBUSY', 100);
-    const tried: Effect[] = [];
-    controlWatchdog(control, { ...quiet, leaseDeadlineMs: 17_000, nowMs: 10_099 }, tried);
-    t.strictSame(tried, [], 'not at once');
-    controlWatchdog(control, { ...quiet, leaseDeadlineMs: 17_000, nowMs: 10_100 }, tried);
-    t.match(tried, [{ type: 'watchdog-arm' }]);
-    fail('EBUSY', 10_200);
-    t.equal(notices.length, 1);
-    fail('ENODEV', 20_300);
-    t.equal(notices.length, 2);
-  },
-);
+t.test('a failed device is retried although nothing needs it, and the same problem is logged once', async (t) => {
+  t.strictSame(
+    asked('failed', [100]),
+    ['100 watchdog-arm'],
+    'the manager gives this node nothing to run before the device works',
+  );
+  t.strictSame(asked('failed', [100], { disarmed: true }), []);
+  t.strictSame(asked('failed', [100], { mayArm: false }), []);
+  const control = { ...newWatchdogControl(false), state: 'arming' as WatchdogState };
+  const notices: Effect[] = [];
+  const fail = (detail: string, nowMs: number): void => {
+    control.state = 'arming';
+    onWatchdog(control, { type: 'failed', detail }, nowMs, notices);
+  };
+  fail('EBUSY', 100);
+  const tried: Effect[] = [];
+  controlWatchdog(control, { ...quiet, leaseDeadlineMs: 17_000, nowMs: 10_099 }, tried);
+  t.strictSame(tried, [], 'not at once');
+  controlWatchdog(control, { ...quiet, leaseDeadlineMs: 17_000, nowMs: 10_100 }, tried);
+  t.match(tried, [{ type: 'watchdog-arm' }]);
+  fail('EBUSY', 10_200);
+  t.equal(notices.length, 1);
+  fail('ENODEV', 20_300);
+  t.equal(notices.length, 2);
+});
 
-t.test('a device that has gone is armed again and again, while the lease stays in force', async (t) => {
+t.test('arming a device that has gone is retried, while the lease stays in force', async (t) => {
   const control = { ...newWatchdogControl(false), state: 'armed' as const, givenDeadlineMs: 7_000 };
   const need = { ...quiet, needed: true };
   const effectsAt = (nowMs: number): Effect[] => {

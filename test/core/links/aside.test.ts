@@ -3,7 +3,7 @@ import { type Aside, type AsideCommand, considerRing, newAside } from '../../../
 import type { LinkReport } from '../../../src/core/links/links.js';
 import { reportsOf, voters } from '../../fixtures/core/link-reports.js';
 
-/** How long corosync may need for a new ring, and how often the agent looks. */
+/** How long corosync may need for a new ring, and how often the agent checks. */
 const settleMs = 6_000;
 const tickMs = 250;
 
@@ -79,10 +79,10 @@ function pass(on: Scene, seconds: number): string[] {
   return on.commands.slice(before);
 }
 
-/** Corosync has been silent for long. */
+/** Corosync has been silent for a long time. */
 const lastDeliveryMs = ({ nowMs }: Scene): number => nowMs - 60_000;
 
-/** Node 3 of three has left because its link to node 1 is broken. The others go on. */
+/** Node 3 of three has left because its link to node 1 is broken. The others continue. */
 function aside(changes: Partial<Scene> = {}): Scene {
   const on = scene(3, 3, { bad: [[1, 3]], delivers: false, ...changes });
   pass(on, settleMs / 1_000);
@@ -92,27 +92,27 @@ function aside(changes: Partial<Scene> = {}): Scene {
   return on;
 }
 
-t.test('a node with the odd links stops its corosync when nothing is delivered for too long', async (t) => {
-  const odd = scene(3, 3, { bad: [[1, 3]], delivers: false });
-  t.strictSame(pass(odd, 10), ['6 stop']);
+t.test('the node to exclude stops its corosync when nothing is delivered for too long', async (t) => {
+  const excluded = scene(3, 3, { bad: [[1, 3]], delivers: false });
+  t.strictSame(pass(excluded, 10), ['6 stop']);
   t.strictSame(pass(scene(1, 3, { bad: [[1, 3]], delivers: false }), 60), [], 'the other end stays');
   t.strictSame(pass(scene(2, 3, { bad: [[1, 3]], delivers: false }), 60), [], 'and who has no bad link');
   t.strictSame(pass(scene(3, 3, { bad: [[1, 3]] }), 60), [], 'a ring that works is left alone');
   t.strictSame(pass(scene(3, 3, { delivers: false }), 60), [], 'without a bad link it would not help');
   const stopped = scene(3, 3, { bad: [[1, 3]], delivers: false, connected: false });
-  t.strictSame(pass(stopped, 60), [], 'somebody else has stopped corosync');
+  t.strictSame(pass(stopped, 60), [], 'an operator has stopped corosync');
 });
 
-t.test('a node without a lease believes others that call it odd', async (t) => {
+t.test('a node without a lease leaves when other nodes select it', async (t) => {
   const on = scene(3, 3, { delivers: false, isExcludedByOthers: true });
   t.strictSame(pass(on, 60), [], 'with a lease it does not');
   on.leaseLeftMs = 0;
   t.strictSame(pass(on, 10), ['66 stop']);
-  t.strictSame(pass(on, 50), ['96.5 start', '100.5 stop'], 'after 30 s it looks whether they still say so');
+  t.strictSame(pass(on, 50), ['96.5 start', '100.5 stop'], 'after 30 s it checks whether they still say so');
   t.strictSame(pass(on, 80), ['161 start', '165 stop'], 'and then after 60 s');
 });
 
-t.test('a ring that delivers for a moment now and then is not well', async (t) => {
+t.test('a ring that delivers only now and then is not healthy', async (t) => {
   const restless = scene(3, 3, { bad: [[1, 3]] });
   for (let i = 0; i < 4 && restless.connected; i++) {
     restless.delivers = false;
@@ -158,7 +158,7 @@ t.test('it returns when its links have been good for 30 s without a break', asyn
   t.strictSame(pass(on, 60), [`${(sinceMs + 30_250) / 1_000} start`]);
 });
 
-t.test('after each return in vain it waits longer, up to ten minutes', async (t) => {
+t.test('after each return that does not last it waits longer, up to ten minutes', async (t) => {
   const on = scene(3, 3);
   const waits: number[] = [];
   for (let i = 0; i < 7; i++) {
@@ -175,10 +175,10 @@ t.test('after each return in vain it waits longer, up to ten minutes', async (t)
   pass(on, 7);
   on.bad = [];
   pass(on, 32);
-  t.equal(on.connected, true, 'after an hour in the ring, it counts anew');
+  t.equal(on.connected, true, 'after an hour in the ring, the count restarts');
 });
 
-t.test('it hurries if its lease is about to end, but only three times in a row', async (t) => {
+t.test('it hurries if its lease is about to expire, but only three times in a row', async (t) => {
   const on = aside({ leaseLeftMs: 10_000 });
   const hurried = (): boolean => {
     on.bad = [];
@@ -199,7 +199,7 @@ t.test('it hurries if its lease is about to end, but only three times in a row',
 });
 
 t.test('it returns if the others have no quorum without it, the lowest ids first', async (t) => {
-  // Node 4 has stepped aside because of its link to node 1, node 5 because of that to node 2. Then nodes 1 and 2 die.
+  // Node 4 has left the ring because of its link to node 1, node 5 because of that to node 2. Then nodes 1 and 2 die.
   const returnOf = (selfId: number, out: readonly number[]): readonly string[] => {
     const bad = [
       [1, 4],
@@ -208,7 +208,7 @@ t.test('it returns if the others have no quorum without it, the lowest ids first
     const on = scene(selfId, 5, { bad, delivers: false });
     pass(on, 7);
     Object.assign(on, { delivers: true, out });
-    if (on.connected || pass(on, 60).length > 0) throw new Error('it should be aside');
+    if (on.connected || pass(on, 60).length > 0) throw new Error('it should be outside the ring');
     Object.assign(on, { nowMs: 100_000, dead: [1, 2] });
     return pass(on, 20);
   };
@@ -216,7 +216,7 @@ t.test('it returns if the others have no quorum without it, the lowest ids first
   t.strictSame(returnOf(5, [4]), ['112.25 start']);
 });
 
-t.test('a new agent that has not heard of all others yet does not take itself for needed', async (t) => {
+t.test('a new agent that has not heard all others yet does not assume that it is needed', async (t) => {
   const on = scene(3, 3, { aside: newAside(0, 0), connected: false, bad: [[1, 3]], dead: [1] });
   pass(on, 7);
   on.dead = [];
@@ -267,7 +267,7 @@ t.test('it returns at once when another node has left in its place', async (t) =
   t.strictSame(pass(on, 1), [`${(on.nowMs - 750) / 1_000} start`]);
 });
 
-t.test('corosync may be started by hand, and a new agent remembers that it was stopped', async (t) => {
+t.test('corosync may be started manually, and a new agent remembers that it was stopped', async (t) => {
   const on = aside();
   on.connected = true;
   pass(on, 1);
@@ -276,5 +276,5 @@ t.test('corosync may be started by hand, and a new agent remembers that it was s
   const restarted = scene(3, 3, { aside: newAside(1, 0), connected: false });
   t.strictSame(pass(restarted, 100), ['60.25 start'], 'and how often it has returned in vain');
   const stopped = scene(3, 3, { connected: false });
-  t.strictSame(pass(stopped, 700), [], 'what somebody else has stopped stays stopped');
+  t.strictSame(pass(stopped, 700), [], 'what an operator has stopped stays stopped');
 });

@@ -31,7 +31,7 @@ const ofNode2 = [
   [2, 3],
 ] as const;
 
-t.test('the node with the odd links restarts its corosync, or the last one if all lose large packets', async (t) => {
+t.test('the node with the faulty links restarts its corosync, or the last one if all lose large packets', async (t) => {
   t.equal(nodeToRestart(reports(3, ofNode2), voters(3)), 2);
   t.equal(nodeToRestart(reports(3, all), voters(3)), 3);
   t.equal(nodeToRestart(reports(3, []), voters(3)), null, 'large packets pass: a restart would not help');
@@ -48,13 +48,13 @@ t.test('if that does not help, the nodes take turns', async (t) => {
   t.strictSame([after([0, 0, 1]), after([0, 1, 1]), after([1, 1, 1])], [2, 1, 3]);
 });
 
-t.test('no node restarts it that could lose its lease meanwhile', async (t) => {
+t.test('a node that could lose its lease meanwhile does not restart it', async (t) => {
   const short = (count: number): LinkReport[] => reports(count, all, (nodeId) => ({ mayRestart: nodeId === 1 }));
   t.equal(nodeToRestart(short(3), voters(3)), 1);
   const none = reports(3, all, () => ({ mayRestart: false }));
   t.equal(nodeToRestart(none, voters(3)), null);
   const two = none.slice(0, 2);
-  t.equal(nodeToRestart(two, voters(3)), 2, 'the other one has no quorum, and goes on granting');
+  t.equal(nodeToRestart(two, voters(3)), 2, 'the other one has no quorum, and keeps granting');
 });
 
 t.test('agents of an earlier version are left out', async (t) => {
@@ -94,7 +94,7 @@ function commandsIn(seconds: number, narrow: readonly (readonly [number, number]
   return commands;
 }
 
-t.test('a restart takes half of the time that a ring needs to settle, and is repeated ever more rarely', async (t) => {
+t.test('a restart takes half the time that a ring needs to settle, and is repeated at growing intervals', async (t) => {
   const [stop, start, ...later] = commandsIn(100, all).map((text) => Number.parseInt(text, 10));
   t.equal(stop, 9);
   t.equal((start ?? 0) - (stop ?? 0), 6, 'a second until it is gone, and then 4.5 s');
@@ -102,11 +102,11 @@ t.test('a restart takes half of the time that a ring needs to settle, and is rep
   t.strictSame(commandsIn(100, []), []);
 });
 
-t.test('people read where large packets are lost, which sizes pass, and what to do', async (t) => {
+t.test('the warning says where large packets are lost, which sizes pass, and what to do', async (t) => {
   t.strictSame(largePacketProblems(reports(3, []), voters(3)), []);
   t.strictSame(textsOf(largePacketProblems(reports(3, [[1, 2]]), voters(3))), [
     'packets of 9000 bytes are lost between node1 and node2 and those of 1500 bytes pass, so corosync may fail to deliver ' +
-      'messages: set the MTU of their network cards to 1500, or have all cards and switches take 9000',
+      'messages: set the MTU of their NICs to 1500, or make all NICs and switches accept 9000',
   ]);
   t.match(textsOf(largePacketProblems(reports(3, ofNode2), voters(3))), [
     /lost between node2 and the other nodes \(node1 and node3\)/,

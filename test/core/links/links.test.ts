@@ -73,14 +73,14 @@ t.test('a link that fails twice in a row stays bad when it works again', async (
   t.equal(missing(70_000), 0);
 });
 
-t.test('a new agent begins to count anew', async (t) => {
+t.test('a new agent restarts the count', async (t) => {
   const { links, missing } = listening(50, (number) => number % 2 === 0);
   t.not(missing(), 0);
   hear(links, 2, pulseOf(2, { incarnation: '2.2', number: 7 }), isOther, 51_000);
   t.equal(missing(51_000), 0);
 });
 
-t.test('reports are passed on, the newest of each node, until they are too old', async (t) => {
+t.test('the newest report of each node is relayed until it is stale', async (t) => {
   const links = newLinks(0);
   const services = (nowMs: number): Record<number, number> =>
     Object.fromEntries(
@@ -95,7 +95,7 @@ t.test('reports are passed on, the newest of each node, until they are too old',
   hearFrom(4, [reportOf(4), reportOf(3, { services: 5, ageMs: 200 })], 10_200);
   t.equal(services(10_200)[3], 5);
   hearFrom(4, [reportOf(4), reportOf(selfId, { services: 9 })], 10_300);
-  t.equal(services(10_300)[selfId], 0, 'nobody knows more of this node than itself');
+  t.equal(services(10_300)[selfId], 0, 'only its own report about this node counts');
   hear(links, 4, pulseOf(4, { number: 10_100, reports: [reportOf(4, { services: 7 })] }), isOther, 10_300);
   t.equal(services(10_300)[4], 0, 'the reports of a pulse that comes late or twice are old');
   hearFrom(4, [reportOf(4), reportOf(5)], 10_400);
@@ -105,7 +105,7 @@ t.test('reports are passed on, the newest of each node, until they are too old',
   t.strictSame(services(15_300), { 1: 0, 4: 0 });
 });
 
-t.test('a pulse carries the own report, and those of all ends of bad links', async (t) => {
+t.test("a pulse carries its sender's report, and those of all ends of bad links", async (t) => {
   const lost = (nodeId: number): Partial<LinkReport> => ({ missing: [{ nodeId, pulses: 32 }] });
   const sent = (reports: readonly LinkReport[]): number[] => reportsToSend(reports).map(({ nodeId }) => nodeId);
   t.strictSame(sent([reportOf(1), reportOf(2), reportOf(3)]), [1]);

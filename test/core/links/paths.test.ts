@@ -1,7 +1,7 @@
 import t from 'tap';
 import { lostHere, noteArrival, type Paths, probeBytes } from '../../../src/core/links/paths.js';
 
-/** Pulses of node 2, whose card takes `largest`. `passes` says which probes arrive. */
+/** Pulses of node 2, whose NIC has the MTU `largest`. `passes` says which probes arrive. */
 function sender(largest: number | undefined, link = 0) {
   const paths: Paths = new Map();
   let number = 0;
@@ -9,8 +9,8 @@ function sender(largest: number | undefined, link = 0) {
     for (let i = 0; i < count; i++) {
       const probe = probeBytes(++number, largest ?? 0);
       const probes = probe !== null && passes(probe, number) ? [probe] : [];
-      const news = largest === undefined ? {} : { largest };
-      noteArrival(paths, 2, { incarnation: 'a', arrival: { link, probes }, ...news, ...more });
+      const gossip = largest === undefined ? {} : { largest };
+      noteArrival(paths, 2, { incarnation: 'a', arrival: { link, probes }, ...gossip, ...more });
     }
   };
   return { send, lost: () => lostHere(paths, [2, 3]) };
@@ -57,7 +57,7 @@ t.test('an agent that sends no probes misses none, even in place of one that did
   t.strictSame(lost(), []);
 });
 
-t.test('a card with another MTU is judged anew', async (t) => {
+t.test('a NIC whose MTU has changed is assessed again', async (t) => {
   const { send, lost } = sender(9_000);
   send(40, () => false);
   send(10, () => false, { largest: 1_500 });

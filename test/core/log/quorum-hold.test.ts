@@ -4,19 +4,19 @@ import { World } from '../../../src/sim/world/world.js';
 
 t.test('after a gap, quorum cannot be proved again in the same view, but in the next one', async (t) => {
   const hold = newQuorumHold();
-  const look = (viewEpoch: number, nowMs: number): void =>
+  const check = (viewEpoch: number, nowMs: number): void =>
     expireHold(hold, { epoch: viewEpoch, enteredMs: nowMs }, 7_000, nowMs);
-  look(2, 100_000);
-  look(2, 101_000);
+  check(2, 100_000);
+  check(2, 101_000);
   proveHold(hold, 101_000, 2, [], 101_010);
   t.equal(hold.unbrokenEpoch, 2, 'the start of a view counts until its first proof');
-  look(2, 108_000);
+  check(2, 108_000);
   t.equal(hold.unbrokenEpoch, 2);
-  look(2, 108_001);
+  check(2, 108_001);
   t.equal(hold.unbrokenEpoch, 0);
   proveHold(hold, 107_500, 2, [], 108_010);
   t.equal(hold.unbrokenEpoch, 0, 'a proof that was held back comes too late');
-  look(3, 109_000);
+  check(3, 109_000);
   proveHold(hold, 109_000, 3, [], 109_010);
   t.equal(hold.unbrokenEpoch, 3);
 });

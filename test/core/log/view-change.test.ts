@@ -220,7 +220,7 @@ t.test('acknowledgements of other epochs, or of a node that has lost its store, 
   t.equal(acknowledge({ epoch, index: 2, valid: true }), 2);
 });
 
-t.test('a node that has not got the question is asked again soon, a node that is slow to answer later', async (t) => {
+t.test('a node that has missed the request is asked again soon, and one that is slow to answer later', async (t) => {
   const { replica, epoch } = candidate();
   const effects: Effect[] = [];
   onDoViewChange(replica, 3, answer(epoch, 1), context(1_100), effects);
@@ -258,7 +258,7 @@ t.test('with a quorum device, a node whose store was lost has to store what is c
   t.equal(replica.leadership?.phase, 'starting');
   const index = replica.leadership?.baseIndex ?? 0;
   onAck(replica, 1, { type: 'ack', epoch, index, valid: true }, now(20_000), []);
-  t.equal(replica.leadership?.phase, 'starting', 'node 2 may go on alone with the device later');
+  t.equal(replica.leadership?.phase, 'starting', 'node 2 may continue alone with the device later');
   onAck(replica, 2, { type: 'ack', epoch, index, valid: false }, now(20_000), []);
   t.equal(replica.leadership?.phase, 'active');
 });
@@ -354,7 +354,7 @@ function isHeartbeat(message: Message): message is Heartbeat {
   return message.type === 'heartbeat';
 }
 
-t.test('a lease counts from before the heartbeat was sent, however long it was on its way', async (t) => {
+t.test('a lease counts from before the heartbeat was sent, however long it was in flight', async (t) => {
   const { node, at, first } = joinedNode();
   const own = first.find(isHeartbeat);
   if (own === undefined) throw new Error('no heartbeat at the start');
@@ -407,12 +407,12 @@ t.test('the manager uses only reports that were sent in this view', async (t) =>
   }
 });
 
-/** The log of node 1 holds a service that it has to stop. */
+/** The log of node 1 holds a resource that it has to stop. */
 function toStop(): DurableRecord {
   return assigned(['started', 'request_stop']);
 }
 
-/** The log of node 1 holds a service that has gone through these states on it. */
+/** The log of node 1 holds a resource that has gone through these states on it. */
 function assigned(through: readonly ('started' | 'request_stop')[]): DurableRecord {
   const added = { ...add('ocf:a', { maxRestart: 0 }), nodeId: 1 };
   const memo = { failedStarts: 0, failedNodeIds: [], maintenanceNodeId: null, failedMoves: 0 };
@@ -449,7 +449,7 @@ t.test('the LRM only monitors until it knows everything that was committed', asy
   t.strictSame(operations(), ['monitor', 'stop']);
 });
 
-t.test('an agent that ends before it knows everything that was committed does not release the watchdog', async (t) => {
+t.test('an agent that exits before it knows everything that was committed does not release the watchdog', async (t) => {
   const releases = (world: ReturnType<typeof joinedNode>): number =>
     world.all.filter((effect) => effect.type === 'watchdog-release').length;
   const early = joinedNode(upToDate, true);

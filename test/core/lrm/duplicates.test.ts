@@ -37,7 +37,7 @@ function inject(world: World, sid: string, fault: (call: OperationCall) => Resou
   world.setBehaviour(sid, { fault });
 }
 
-t.test('a VM that is started by hand on a second node is killed there at once', async (t) => {
+t.test('a VM that is started manually on a second node is killed there at once', async (t) => {
   const { world, other, errors } = await cluster('vm:1');
   const { uid } = world.state.services['vm:1'] ?? {};
   other.setRunning('vm:1', true);
@@ -45,7 +45,11 @@ t.test('a VM that is started by hand on a second node is killed there at once', 
   await world.runFor(500);
   t.equal(placesOf(world, 'vm:1'), 'node2');
   await world.runFor(120_000);
-  t.match(errors(), [/is assigned to node2/, /runs both on node2 and on this node/, /was stopped: check its data/]);
+  t.match(errors(), [
+    /is assigned to node2/,
+    /is running both on node2 and on this node/,
+    /was stopped: check its data/,
+  ]);
   t.match(world.state.services['vm:1'], { state: 'started', nodeId: 2, uid });
   t.same(warningsOf(world.node(1)), []);
   t.notOk(other.isWatchdogArmed);
@@ -74,7 +78,7 @@ t.test('a resource whose agent sees and stops it from every node is interrupted 
   await world.runFor(600_000);
   t.equal(stops, 1);
   t.equal(placesOf(world, 'ocf:a'), 'node2');
-  t.equal(errors().filter((text) => text.includes('monitor the local node only')).length, 1);
+  t.equal(errors().filter((text) => text.includes('monitor only the local node')).length, 1);
 });
 
 t.test('a copy is found when the agent starts', async (t) => {
@@ -100,7 +104,7 @@ t.test('a copy that was started during a partition is stopped when that heals', 
   t.same(rulesOf(world), ['runs-twice']);
 });
 
-t.test('a VM that was migrated by hand is reported, and left running', async (t) => {
+t.test('a VM that was migrated manually is reported, and left running', async (t) => {
   const { world, owner, other } = await cluster('vm:1');
   // The driver of libvirt gives no verdict on a VM that has moved away.
   inject(world, 'vm:1', ({ nodeId, runs }) => (nodeId === 2 && !runs ? { kind: 'unbegun' } : null));
@@ -117,7 +121,7 @@ t.test('a VM that was migrated by hand is reported, and left running', async (t)
   t.same(rulesOf(world), []);
 });
 
-t.test('a VM that is migrated back by hand before its owner answers has not run twice', async (t) => {
+t.test('a VM that is migrated back manually before its owner answers has not run twice', async (t) => {
   const { world, owner, other, errors } = await cluster('vm:1');
   world.setBehaviour('vm:1', { monitorMs: [1_000, 1_000] });
   owner.setRunning('vm:1', false);

@@ -48,7 +48,7 @@ function operations(effects: readonly Effect[]): string[] {
 function world(assigned: boolean) {
   const lrm = newLrm(1, 'b1');
   const state = stateWith(assigned);
-  const look = (nowMs: number): string[] => {
+  const tick = (nowMs: number): string[] => {
     const effects: Effect[] = [];
     follow(lrm, state, 3);
     reconcile(lrm, permission, nowMs, effects);
@@ -56,48 +56,48 @@ function world(assigned: boolean) {
   };
   const finish = (outcome: Exclude<OperationOutcome['outcome'], 'killed'>, detail: string, nowMs: number): void =>
     onOutcome(lrm, { operationId: lrm.nextOperationId - 1, outcome, detail, monitorIntervalMs: 10_000 }, nowMs, []);
-  return { lrm, state, look, finish };
+  return { lrm, state, tick, finish };
 }
 
-t.test('a service is left alone while nobody can tell whether it runs', async (t) => {
-  const { lrm, look, finish } = world(true);
-  t.strictSame(look(0), ['monitor']);
+t.test('a resource is left alone while its condition cannot be determined', async (t) => {
+  const { lrm, tick, finish } = world(true);
+  t.strictSame(tick(0), ['monitor']);
   finish('unclear', 'libvirt does not answer', 100);
-  t.strictSame(look(200), [], 'it is not started, since it may run');
-  t.strictSame(look(6_000), ['monitor']);
+  t.strictSame(tick(200), [], 'it is not started, since it may run');
+  t.strictSame(tick(6_000), ['monitor']);
   finish('running', '', 6_100);
-  t.strictSame(look(17_000), ['monitor']);
+  t.strictSame(tick(17_000), ['monitor']);
   finish('unclear', 'libvirt does not answer', 17_100);
-  t.strictSame(look(17_200), [], 'it is not stopped either');
-  t.strictSame(look(23_000), ['monitor']);
+  t.strictSame(tick(17_200), [], 'it is not stopped either');
+  t.strictSame(tick(23_000), ['monitor']);
   finish('stopped', '', 23_100);
-  t.strictSame(look(23_200), ['start']);
+  t.strictSame(tick(23_200), ['start']);
   t.ok(lrm.services.has('ocf:a'));
 });
 
-t.test('a start that fails after the manager has asked for a stop is no failure of that stop', async (t) => {
-  const { lrm, state, look, finish } = world(true);
-  look(0);
+t.test('a start that fails after the manager has requested a stop does not count as a failed stop', async (t) => {
+  const { lrm, state, tick, finish } = world(true);
+  tick(0);
   finish('stopped', '', 100);
-  t.strictSame(look(200), ['start']);
+  t.strictSame(tick(200), ['start']);
   apply(state, serviceState(state, 'ocf:a', 'request_stop', 1), 4);
   follow(lrm, state, 4);
   finish('unable', 'its disk does not answer', 300);
-  t.strictSame(look(2_000), ['stop']);
+  t.strictSame(tick(2_000), ['stop']);
   finish('unable', 'its disk does not answer', 2_100);
   t.match(results(lrm, 'active'), [{ sid: 'ocf:a', outcome: 'stopped' }]);
 });
 
-t.test('a node needs its watchdog while it cannot see whether a formerly ignored service still runs', async (t) => {
+t.test('a node needs its watchdog while it cannot see whether a formerly ignored resource still runs', async (t) => {
   for (const wasHere of [true, false]) {
-    const { lrm, state, look, finish } = world(wasHere);
+    const { lrm, state, tick, finish } = world(wasHere);
     for (const [i, next] of (['ignored', 'request_start', 'stopped'] as const).entries()) {
       t.ok(apply(state, serviceState(state, 'ocf:a', next, 1), 4 + i).ok);
     }
-    t.strictSame(look(0), ['monitor']);
+    t.strictSame(tick(0), ['monitor']);
     finish('error', 'the monitor fails', 100);
     t.equal(needsProtection(lrm), wasHere);
-    t.strictSame(look(6_000), ['monitor']);
+    t.strictSame(tick(6_000), ['monitor']);
     finish('stopped', '', 6_100);
     t.notOk(needsProtection(lrm));
   }
@@ -108,7 +108,7 @@ t.test('a move that was called back is cancelled, and the stop after it is not',
   apply(state, nodeUp(2), 4);
   apply(state, serviceState(state, 'ocf:a', 'migrate', 1, 2), 5);
   apply(state, { type: 'resource-move', sid: 'ocf:a', kind: 'migrate', nodeId: 1 }, 6);
-  const look = (nowMs: number, stopAll = false): string[] => {
+  const tick = (nowMs: number, stopAll = false): string[] => {
     const effects: Effect[] = [];
     follow(lrm, state, 6);
     reconcile(lrm, { ...permission, standing: stopAll ? 'leaving' : 'active' }, nowMs, effects);
@@ -116,71 +116,71 @@ t.test('a move that was called back is cancelled, and the stop after it is not',
       effect.type === 'operate' ? [effect.operation] : effect.type === 'cancel' ? ['cancel'] : [],
     );
   };
-  t.strictSame(look(0), ['monitor']);
+  t.strictSame(tick(0), ['monitor']);
   finish('running', '', 100);
-  t.strictSame(look(200, true), ['stop'], 'the node shuts down');
-  t.strictSame(look(300, true), []);
+  t.strictSame(tick(200, true), ['stop'], 'the node shuts down');
+  t.strictSame(tick(300, true), []);
 });
 
-t.test('the looks that are not finished are listed, with how much this node knows', async (t) => {
-  const { lrm, look, finish } = world(true);
-  look(0);
+t.test('the pending probes are listed, with how much this node knows', async (t) => {
+  const { lrm, tick, finish } = world(true);
+  tick(0);
   t.strictSame(probingOf(lrm), { sids: ['ocf:a'], addedIndex: 2, startIndex: 0 });
   finish('stopped', '', 100);
   t.equal(probingOf(lrm), null);
 });
 
-t.test('a look at a service that runs as it should is no news for the leader', async (t) => {
-  const { lrm, look, finish, state } = world(true);
-  const isNews = (change: () => void): boolean => {
+t.test('monitoring a healthy resource does not change the report to the leader', async (t) => {
+  const { lrm, tick, finish, state } = world(true);
+  const isNew = (change: () => void): boolean => {
     const before = revisionOf(lrm);
     change();
     return revisionOf(lrm) > before;
   };
-  look(0);
-  t.ok(isNews(() => finish('running', '', 100)));
+  tick(0);
+  t.ok(isNew(() => finish('running', '', 100)));
   const [service] = lrm.mine;
   if (service === undefined) throw new Error('no service');
   state.services['ocf:a'] = { ...service, running: true };
   lrm.index = -1;
-  look(200);
-  t.notOk(isNews(() => look(11_000)));
-  t.notOk(isNews(() => finish('running', '', 11_100)));
-  t.notOk(isNews(() => look(22_000)));
+  tick(200);
+  t.notOk(isNew(() => tick(11_000)));
+  t.notOk(isNew(() => finish('running', '', 11_100)));
+  t.notOk(isNew(() => tick(22_000)));
   t.ok(
-    isNews(() => finish('stopped', '', 22_100)),
+    isNew(() => finish('stopped', '', 22_100)),
     'it does not count as running until the node has started it again',
   );
-  t.strictSame(look(22_200), ['start']);
-  t.ok(isNews(() => finish('error', 'no memory', 22_300)));
+  t.strictSame(tick(22_200), ['start']);
+  t.ok(isNew(() => finish('error', 'no memory', 22_300)));
 });
 
-t.test('a service is monitored as soon as it has changed, but not more than once a second', async (t) => {
-  const { lrm, look, finish } = world(true);
-  look(0);
+t.test('a resource is monitored as soon as it has changed, but not more than once a second', async (t) => {
+  const { lrm, tick, finish } = world(true);
+  tick(0);
   finish('running', '', 100);
   onChanged(lrm, 'ocf:a', 500);
-  t.strictSame(look(500), []);
-  t.strictSame(look(1_100), ['monitor']);
+  t.strictSame(tick(500), []);
+  t.strictSame(tick(1_100), ['monitor']);
   onChanged(lrm, 'ocf:a', 1_150);
   finish('running', '', 1_200);
-  t.strictSame(look(2_100), []);
-  t.strictSame(look(2_700), ['monitor'], 'the first look may have missed the change');
+  t.strictSame(tick(2_100), []);
+  t.strictSame(tick(2_700), ['monitor'], 'the first monitor may have missed the change');
   finish('running', '', 2_800);
-  t.strictSame(look(12_700), []);
-  t.strictSame(look(13_300), ['monitor']);
+  t.strictSame(tick(12_700), []);
+  t.strictSame(tick(13_300), ['monitor']);
   onChanged(lrm, 'ocf:unknown', 12_800);
 });
 
-t.test('a service is stopped with its node as soon as a look at it has ended', async (t) => {
-  const { lrm, look, finish, state } = world(true);
-  look(0);
+t.test('a resource is stopped with its node as soon as its monitor has finished', async (t) => {
+  const { lrm, tick, finish, state } = world(true);
+  tick(0);
   finish('running', '', 100);
   const [service] = lrm.mine;
   if (service === undefined) throw new Error('no service');
   state.services['ocf:a'] = { ...service, running: true };
   lrm.index = -1;
-  t.strictSame(look(11_000), ['monitor']);
+  t.strictSame(tick(11_000), ['monitor']);
   const leave = (nowMs: number): string[] => {
     const effects: Effect[] = [];
     reconcile(lrm, { ...permission, standing: 'leaving' }, nowMs, effects);
@@ -191,7 +191,7 @@ t.test('a service is stopped with its node as soon as a look at it has ended', a
   t.strictSame(leave(11_150), ['stop']);
 });
 
-t.test('a node runs so many operations at a time of each type, so that one type never holds up another', (t) => {
+t.test('concurrent operations are limited for each type, so that one type never blocks another', (t) => {
   const lrm = newLrm(1, 'b1');
   const state = stateWith(true);
   const sids = ['vm:1', 'vm:2', 'vm:3', 'unit:a', 'unit:b', 'unit:c'];
@@ -201,36 +201,36 @@ t.test('a node runs so many operations at a time of each type, so that one type 
   }
   apply(state, { type: 'options-set', changes: { maxWorkers: 2 } }, 30);
   const begun: string[] = [];
-  const look = () => {
+  const tick = () => {
     const effects: Effect[] = [];
     follow(lrm, state, 30);
     reconcile(lrm, permission, 0, effects);
     begun.push(...effects.flatMap((effect) => (effect.type === 'operate' ? [effect.service.sid] : [])));
   };
-  look();
-  look();
+  tick();
+  tick();
   t.same(begun.sort(), ['ocf:a', 'unit:a', 'unit:b', 'vm:1', 'vm:2']);
   const answered = [...lrm.operations].find(([, { sid }]) => sid === 'unit:a')?.[0] ?? 0;
   const outcome = { outcome: 'running', detail: '', monitorIntervalMs: 10_000 } as const;
   onOutcome(lrm, { operationId: answered, ...outcome }, 0, []);
-  look();
-  t.equal(begun.at(-1), 'unit:c', 'the machines still wait for libvirt');
+  tick();
+  t.equal(begun.at(-1), 'unit:c', 'the VMs still wait for libvirt');
   t.end();
 });
 
-t.test('a failed monitor is repeated, and until then no node may start the service', async (t) => {
-  const { lrm, look, finish } = world(false);
-  t.strictSame(look(0), ['monitor']);
+t.test('a failed monitor is repeated, and until then no node may start the resource', async (t) => {
+  const { lrm, tick, finish } = world(false);
+  t.strictSame(tick(0), ['monitor']);
   finish('error', 'timed out', 100);
   t.ok(probedThroughOf(lrm) < 2, 'the node does not know yet whether it runs');
-  t.strictSame(look(200), [], 'after a pause');
-  t.strictSame(look(6_000), ['monitor']);
+  t.strictSame(tick(200), [], 'after a pause');
+  t.strictSame(tick(6_000), ['monitor']);
   finish('stopped', '', 6_100);
-  look(6_200);
+  tick(6_200);
   t.equal(probedThroughOf(lrm), 2);
 });
 
-t.test('operations that take long hold up only those of their type', (t) => {
+t.test('slow operations block only those of their type', (t) => {
   const lrm = newLrm(1, 'b1');
   const [service] = Object.values(stateWith(true).services);
   if (service === undefined) throw new Error('no service');
@@ -244,19 +244,19 @@ t.test('operations that take long hold up only those of their type', (t) => {
   t.end();
 });
 
-t.test('a service that cannot be monitored is stopped before it is started', async (t) => {
-  const { look, finish } = world(true);
-  t.strictSame(look(0), ['monitor']);
+t.test('a resource that cannot be monitored is stopped before it is started', async (t) => {
+  const { tick, finish } = world(true);
+  t.strictSame(tick(0), ['monitor']);
   finish('error', 'timed out', 100);
-  t.strictSame(look(200), ['stop']);
+  t.strictSame(tick(200), ['stop']);
   finish('stopped', '', 300);
-  t.strictSame(look(400), ['start']);
+  t.strictSame(tick(400), ['start']);
 });
 
-t.test('a service that could not be monitored is monitored again when another node has it', async (t) => {
+t.test('a resource that could not be monitored is monitored again when another node has it', async (t) => {
   const lrm = newLrm(1, 'b1');
   const state = stateWith(true);
-  const look = (of: ClusterState, index: number, nowMs: number): string[] => {
+  const tick = (of: ClusterState, index: number, nowMs: number): string[] => {
     const effects: Effect[] = [];
     follow(lrm, of, index);
     // As after a restart, this node knows only an old part of the log.
@@ -265,23 +265,23 @@ t.test('a service that could not be monitored is monitored again when another no
   };
   const finish = (outcome: 'stopped' | 'error', nowMs: number): void =>
     onOutcome(lrm, { operationId: lrm.nextOperationId - 1, outcome, detail: '', monitorIntervalMs: 10_000 }, nowMs, []);
-  t.strictSame(look(state, 3, 0), ['monitor']);
+  t.strictSame(tick(state, 3, 0), ['monitor']);
   finish('error', 100);
-  t.strictSame(look(state, 3, 200), []);
+  t.strictSame(tick(state, 3, 200), []);
   t.notOk(allStopped(lrm));
   const service = state.services['ocf:a'];
   if (service === undefined) throw new Error('no service');
   const elsewhere = { ...state, services: { 'ocf:a': { ...service, nodeId: 2, bootId: 'b2', uid: 4 } } };
-  t.strictSame(look(elsewhere, 4, 300), ['monitor']);
+  t.strictSame(tick(elsewhere, 4, 300), ['monitor']);
   finish('stopped', 400);
   t.ok(allStopped(lrm), 'this node counts as empty');
 });
 
 t.test('a long message of a resource agent is shortened to fit into the log', async (t) => {
-  const { lrm, look, finish } = world(true);
-  look(0);
+  const { lrm, tick, finish } = world(true);
+  tick(0);
   finish('stopped', '', 100);
-  t.strictSame(look(200), ['start']);
+  t.strictSame(tick(200), ['start']);
   finish('failed', 'x'.repeat(100_000), 300);
   const [result] = results(lrm, 'active');
   t.equal(result?.outcome, 'error');
@@ -296,7 +296,7 @@ function lrmDuringMove(nodeId: 1 | 2): { readonly lrm: Lrm; readonly local: Loca
   const lrm = newLrm(nodeId, `b${nodeId}`);
   follow(lrm, state, 5);
   const local = lrm.services.get('ocf:a');
-  if (local === undefined) throw new Error('the LRM does not know the service');
+  if (local === undefined) throw new Error('the LRM does not know the resource');
   return { lrm, local };
 }
 
@@ -309,7 +309,7 @@ t.test('the target of a move does not count as empty', async (t) => {
   t.ok(allStopped(lrm));
 });
 
-t.test('a broken service that can neither move nor stop is reported to have stayed', async (t) => {
+t.test('a broken resource that can neither move nor stop is reported to have stayed', async (t) => {
   const { lrm, local } = lrmDuringMove(1);
   local.condition = 'broken';
   t.same(results(lrm, 'active'), [], 'not before a stop was tried');
@@ -317,7 +317,7 @@ t.test('a broken service that can neither move nor stop is reported to have stay
   t.match(results(lrm, 'active'), [{ sid: 'ocf:a', outcome: 'running', detail: 'stop failed: it hangs' }]);
 });
 
-t.test('a service that cannot be stopped for its relocation is looked after if it still runs', async (t) => {
+t.test('a resource that cannot be stopped for its relocation stays managed if it still runs', async (t) => {
   const cases = [
     ['running', 'running'],
     ['failed', 'error'],
@@ -356,29 +356,29 @@ t.test('a service that cannot be stopped for its relocation is looked after if i
 t.test(
   'a node that is back before it was fenced stops what is broken, so that it can say what runs there',
   async (t) => {
-    const { lrm, look, finish, state } = world(true);
+    const { lrm, tick, finish, state } = world(true);
     const assigned = state.services['ocf:a'];
     if (assigned === undefined) throw new Error('no service');
     state.services['ocf:a'] = { ...assigned, state: 'fence', targetId: 2, targetBootId: 'b2' };
     const answers = () => results(lrm, 'active').map(({ outcome }) => outcome);
-    t.strictSame(look(0), ['monitor']);
+    t.strictSame(tick(0), ['monitor']);
     finish('error', 'its disk is gone', 100);
-    t.strictSame(answers(), [], 'nobody can tell');
-    t.strictSame(look(200), ['stop']);
+    t.strictSame(answers(), [], 'its condition is unknown');
+    t.strictSame(tick(200), ['stop']);
     finish('stopped', '', 300);
     t.strictSame(answers(), ['stopped']);
   },
 );
 
-t.test('a service that a move has brought is looked at, although the node learns of it only afterwards', (t) => {
+t.test('a resource that a move has brought is probed, although the node learns of the move only afterwards', (t) => {
   const lrm = newLrm(1, 'b1');
   const state = stateWith(false);
   apply(state, nodeUp(2), 3);
   apply(state, serviceState(state, 'ocf:a', 'started', 2), 4);
   follow(lrm, state, 4);
-  const looked: Effect[] = [];
-  reconcile(lrm, permission, 0, looked);
-  t.same(operations(looked), ['monitor']);
+  const probed: Effect[] = [];
+  reconcile(lrm, permission, 0, probed);
+  t.same(operations(probed), ['monitor']);
   onOutcome(lrm, { operationId: 1, outcome: 'stopped', detail: '', monitorIntervalMs: 10_000 }, 100, []);
   t.ok(allStopped(lrm));
   const since = [5, 6].map((index) => {
@@ -394,7 +394,7 @@ t.test('a service that a move has brought is looked at, although the node learns
   t.end();
 });
 
-t.test('a node that is cut off stops everything at once, and by force before its lease ends', async (t) => {
+t.test('an isolated node stops everything at once, and by force before its lease expires', async (t) => {
   const lrm = newLrm(1, 'b1');
   const state = emptyState();
   apply(state, nodeUp(1), 1);
@@ -416,21 +416,21 @@ t.test('a node that is cut off stops everything at once, and by force before its
   );
 });
 
-t.test('a node that shuts down stops what runs besides its services as soon as it is cut off', async (t) => {
-  const { lrm, look, finish } = world(false);
-  t.strictSame(look(0), ['monitor']);
+t.test('a node that is shutting down also stops strays as soon as it is isolated', async (t) => {
+  const { lrm, tick, finish } = world(false);
+  t.strictSame(tick(0), ['monitor']);
   finish('running', '', 100);
   const effects: Effect[] = [];
   const stopAll: Permission = { ...permission, standing: 'leaving' };
   reconcile(lrm, stopAll, 200, effects);
-  t.strictSame(operations(effects), [], 'somebody started it here by hand, and the cluster does not want it stopped');
+  t.strictSame(operations(effects), [], 'it was started here manually, and the cluster does not want it stopped');
   reconcile(lrm, { ...stopAll, standing: 'isolated', forcedStopMs: 17_000 }, 300, effects);
   t.strictSame(operations(effects), ['stop']);
 });
 
 t.test('an isolated node cancels a migration, which would hold up the stop', async (t) => {
-  const { lrm, state, look, finish } = world(true);
-  look(0);
+  const { lrm, state, tick, finish } = world(true);
+  tick(0);
   finish('running', '', 100);
   apply(state, nodeUp(2), 4);
   apply(state, serviceState(state, 'ocf:a', 'migrate', 1, 2), 5);
@@ -458,7 +458,7 @@ t.test('each operation gets the timeout of the resource', async (t) => {
   );
 });
 
-t.test('below cluster version 3, a move waits only briefly for a dependant that nobody stops', async (t) => {
+t.test('below cluster version 3, a move waits only briefly for a dependant that is not being stopped', async (t) => {
   const { lrm, state } = world(true);
   apply(state, add('ocf:b', { requires: ['ocf:a'] }), 4);
   apply(state, serviceState(state, 'ocf:b', 'started', 1), 5);

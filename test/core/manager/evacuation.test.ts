@@ -23,7 +23,7 @@ const fine: HealthReport = {
   bridges: [{ bridge, downS: 0, deafS: 0, sids: [] }],
 };
 
-/** Machines that all run on node1, and need the same storage and the same bridge. */
+/** VMs that all run on node1, and need the same storage and the same bridge. */
 class Cluster extends ManagerWorld {
   readonly #sids: readonly string[];
 
@@ -57,7 +57,7 @@ class Cluster extends ManagerWorld {
     return this.round().map(shown);
   }
 
-  /** Does all that follows from a trouble. */
+  /** Plays out everything that follows from a fault. */
   override settle(): number {
     super.settle();
     this.nowMs += 25_000;
@@ -74,7 +74,7 @@ function shown(command: Command): string {
   return `${command.sid} ${command.state} ${command.memo.rescue} ${command.targetId}`;
 }
 
-t.test('machines that a storage error has paused move live, if another node can read their storage', async (t) => {
+t.test('VMs that are paused on an I/O error migrate live, if another node can read their storage', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   cluster.storage(1, { silentS: 29, error: 'EIO' }, ['vm:1']);
   t.same(cluster.next(), [], 'the storage may come back');
@@ -87,7 +87,7 @@ t.test('machines that a storage error has paused move live, if another node can 
   t.match(cluster.service('vm:1'), { nodeId: 2, rescue: 'move', running: true });
 });
 
-t.test('a machine on storage that hangs is never moved live', async (t) => {
+t.test('a VM on hung storage is never migrated live', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   cluster.storage(1, { silentS: 500 });
   t.same(cluster.next(), []);
@@ -107,7 +107,7 @@ t.test('a machine on storage that hangs is never moved live', async (t) => {
   t.same(cluster.next(), ['vm:1 relocate kill 2']);
 });
 
-t.test('machines leave a node whose bridge is cut off, a few at a time, and only while it is', async (t) => {
+t.test('VMs leave a node whose bridge is down, a few at a time, and only while it is', async (t) => {
   const cluster = new Cluster(3, 6, 'move');
   cluster.answer = ({ state, running }) => (state === 'started' && !running ? 'running' : null);
   cluster.bridge(1, { downS: 30, deafS: 30 });
@@ -120,7 +120,7 @@ t.test('machines leave a node whose bridge is cut off, a few at a time, and only
   t.equal(cluster.on(1), 2, 'the others stay, because the bridge works again');
 });
 
-t.test('nothing moves if no other node is better, or if only people are to be told', async (t) => {
+t.test('nothing moves if no other node is better, or with on-degraded=warn', async (t) => {
   const cluster = new Cluster(3, 2, 'move');
   for (const nodeId of [1, 2, 3]) cluster.storage(nodeId, { silentS: 60 }, nodeId === 1 ? ['vm:1'] : []);
   t.same(cluster.next(), []);
@@ -134,7 +134,7 @@ t.test('nothing moves if no other node is better, or if only people are to be to
   t.equal(cluster.next().length, 2);
 });
 
-t.test('nothing moves when all nodes get their storage back one after the other', async (t) => {
+t.test('nothing moves when all nodes get their storage back one after another', async (t) => {
   const cluster = new Cluster(3, 2, 'all');
   for (const nodeId of [1, 2, 3]) cluster.storage(nodeId, { silentS: 300 }, nodeId === 1 ? ['vm:1', 'vm:2'] : []);
   t.same(cluster.next(), []);
@@ -146,7 +146,7 @@ t.test('nothing moves when all nodes get their storage back one after the other'
   t.equal(cluster.round().length, 2);
 });
 
-t.test('a machine that the trouble follows stays where it is for an hour', async (t) => {
+t.test('a VM that the fault follows stays where it is for an hour', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   cluster.bridge(1, { downS: 60, deafS: 60 });
   cluster.settle();
@@ -160,57 +160,57 @@ t.test('a machine that the trouble follows stays where it is for an hour', async
   t.same(cluster.next(), ['vm:1 migrate move 1']);
 });
 
+t.test('a VM fails back to its preferred node after an hour, if that has been healthy for ten minutes', async (t) => {
+  const cluster = new Cluster(2, 1, 'move');
+  const nodes = [{ name: 'node1', priority: 1 }];
+  const rule = {
+    id: 'home',
+    type: 'node-affinity',
+    resources: ['vm:1'],
+    nodes,
+    strict: false,
+    affinity: 'positive',
+  } as const;
+  cluster.run({ type: 'rule-set', rule: { ...rule, disabled: false, comment: '' }, mode: 'add' });
+  cluster.bridge(1, { downS: 60, deafS: 60 });
+  cluster.settle();
+  t.equal(cluster.service('vm:1').nodeId, 2);
+  cluster.loads.set(1, load(fine));
+  cluster.nowMs += 3_400_000;
+  cluster.settle();
+  t.equal(cluster.service('vm:1').nodeId, 2);
+  cluster.nowMs += 300_000;
+  cluster.bridge(1, { isSuspect: true });
+  cluster.settle();
+  t.equal(cluster.service('vm:1').nodeId, 2);
+  cluster.loads.set(1, load(fine));
+  cluster.settle();
+  t.equal(cluster.service('vm:1').nodeId, 1);
+});
+
 t.test(
-  'a machine returns to the node that it prefers after an hour, if that has been well for ten minutes',
+  'nothing starts on a node with hung storage, and a network that all nodes have lost prevents no start',
   async (t) => {
-    const cluster = new Cluster(2, 1, 'move');
-    const nodes = [{ name: 'node1', priority: 1 }];
-    const rule = {
-      id: 'home',
-      type: 'node-affinity',
-      resources: ['vm:1'],
-      nodes,
-      strict: false,
-      affinity: 'positive',
-    } as const;
-    cluster.run({ type: 'rule-set', rule: { ...rule, disabled: false, comment: '' }, mode: 'add' });
-    cluster.bridge(1, { downS: 60, deafS: 60 });
+    const cluster = new Cluster(2, 2, 'tell');
+    cluster.storage(2, { silentS: 60, sids: ['vm:3'] });
+    cluster.run(add('vm:3'));
     cluster.settle();
-    t.equal(cluster.service('vm:1').nodeId, 2);
-    cluster.loads.set(1, load(fine));
-    cluster.nowMs += 3_400_000;
+    t.match(cluster.service('vm:3'), { state: 'started', nodeId: 1 }, 'although node2 is empty');
+    for (const nodeId of [1, 2]) cluster.bridge(nodeId, { downS: 60, deafS: 60, sids: ['vm:4'] });
+    cluster.run(add('vm:4'));
     cluster.settle();
-    t.equal(cluster.service('vm:1').nodeId, 2);
-    cluster.nowMs += 300_000;
-    cluster.bridge(1, { isSuspect: true });
-    cluster.settle();
-    t.equal(cluster.service('vm:1').nodeId, 2);
-    cluster.loads.set(1, load(fine));
-    cluster.settle();
-    t.equal(cluster.service('vm:1').nodeId, 1);
+    t.match(cluster.service('vm:4'), { state: 'started', running: true });
   },
 );
 
-t.test('nothing starts on a node whose storage hangs, and a network that nobody has keeps nothing off', async (t) => {
-  const cluster = new Cluster(2, 2, 'tell');
-  cluster.storage(2, { silentS: 60, sids: ['vm:3'] });
-  cluster.run(add('vm:3'));
-  cluster.settle();
-  t.match(cluster.service('vm:3'), { state: 'started', nodeId: 1 }, 'although node2 is empty');
-  for (const nodeId of [1, 2]) cluster.bridge(nodeId, { downS: 60, deafS: 60, sids: ['vm:4'] });
-  cluster.run(add('vm:4'));
-  cluster.settle();
-  t.match(cluster.service('vm:4'), { state: 'started', running: true });
-});
-
-t.test('only storage that hangs gets a machine killed', async (t) => {
+t.test('only hung storage gets a VM killed', async (t) => {
   const cluster = new Cluster(2, 1, 'all');
   cluster.storage(1, { silentS: 600, error: 'EIO' });
   cluster.nowMs += 600_000;
   t.same(cluster.next(), [], 'its system wants the errors, perhaps because it mirrors its disks');
 });
 
-t.test('the other node has to have all that a machine needs', async (t) => {
+t.test('the target must have everything that a VM needs', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   cluster.bridge(1, { downS: 60, deafS: 60 });
   cluster.storage(2, { silentS: 20 });
@@ -219,14 +219,14 @@ t.test('the other node has to have all that a machine needs', async (t) => {
   t.same(cluster.next(), ['vm:1 migrate move 2']);
 });
 
-t.test('a bridge on which no other node was ever heard may be a network of its own', async (t) => {
+t.test('a bridge on which no other node was ever heard may be on a separate network', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   cluster.bridge(1, { deafS: null });
   t.same(cluster.next(), []);
 });
 
 t.test(
-  'a VM leaves a node without a carrier for the only one that has one, even if that has never heard anybody',
+  'a VM leaves a node without a carrier for the only one that has one, even if that has never heard a beacon',
   async (t) => {
     const cluster = new Cluster(2, 1, 'move');
     cluster.bridge(1, { downS: 60, deafS: 60 });
@@ -255,42 +255,42 @@ t.test('what an older agent cannot read is written only when the cluster may use
   t.same(cluster.next(), ['vm:1 migrate move 2']);
 });
 
-t.test('people are told what a machine lacks, and what follows from that', async (t) => {
+t.test('the explanation says what a VM lacks, and what follows from that', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
-  const told = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
-  t.notMatch(told(), /has lost/);
+  const explained = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
+  t.notMatch(explained(), /has lost/);
   cluster.storage(1, { silentS: 60 });
   t.match(
-    told(),
-    /node1 has lost its storage \/srv\/nas, and vm:1 waits for that, because a live move would freeze it\./,
+    explained(),
+    /node1 has lost its storage \/srv\/nas, and vm:1 waits for the storage, because a live migration would freeze it\./,
   );
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'all' } });
-  t.match(told(), /vm:1 moves as soon as/);
+  t.match(explained(), /vm:1 will be evacuated once/);
   cluster.run({ type: 'options-set', changes: { uselessNodes: 'tell' } });
-  t.match(told(), /because the option on-degraded is 'warn'\./);
+  t.match(explained(), /because the option on-degraded is 'warn'\./);
   cluster.storage(2, { silentS: 60 });
-  t.match(told(), /no other node is known to have it\./);
+  t.match(explained(), /no other node is known to have it\./);
 });
 
 t.test('no move is promised that will not happen', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
-  const told = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
+  const explained = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
   cluster.run({ ...add('ct:2'), nodeId: 1 });
   cluster.run({ type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ct:2') });
   cluster.settle();
   cluster.storage(1, { silentS: 60, error: 'EIO' });
-  t.match(told(), /vm:1 stays there, because the errors have not paused it/);
+  t.match(explained(), /vm:1 stays there, because the I\/O errors have not paused it/);
   cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:1']);
-  t.match(told(), /together with ct:2, which stays there, because it cannot move while it runs/);
+  t.match(explained(), /together with ct:2, which stays there, because it cannot migrate live/);
 });
 
-t.test('machines that have to wait do not hold up one that can leave', async (t) => {
+t.test('VMs that have to wait do not hold up one that can leave', async (t) => {
   const cluster = new Cluster(2, 201, 'move');
   cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:201']);
   t.same(cluster.next(), ['vm:201 migrate move 2']);
 });
 
-t.test('machines that find no other node do not hold up one that can leave', async (t) => {
+t.test('VMs that find no other node do not hold up one that can leave', async (t) => {
   const cluster = new Cluster(2, 201, 'move');
   const pinned = Array.from({ length: 200 }, (_, i) => `vm:${i + 1}`);
   cluster.run({ type: 'rule-set', mode: 'add', rule: restrict('home', pinned, 'node1') });
@@ -300,24 +300,24 @@ t.test('machines that find no other node do not hold up one that can leave', asy
   t.match(sentences.join(' '), /vm:1 stays there, because rule home allows only node1\./);
 });
 
-t.test('a machine is said to stay on a node that has never heard another one', async (t) => {
+t.test('a VM is reported to stay on a node that has never heard another one', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   cluster.bridge(1, { deafS: null });
   t.same(cluster.next(), []);
   const { sentences } = explain(cluster.input(), cluster.service('vm:1'));
-  t.match(sentences.join(' '), /node1 has lost its network br0, or has a network of its own there, so vm:1 stays/);
+  t.match(sentences.join(' '), /node1 has lost its network br0, or is on a separate network, so vm:1 stays/);
 });
 
-t.test('a node that is alone on a bridge is not said to have lost it', async (t) => {
+t.test('a node that is alone on a bridge is not reported to have lost it', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   cluster.bridge(1, { deafS: 60 });
-  const told = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
-  t.match(told(), /has lost/);
+  const explained = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
+  t.match(explained(), /has lost/);
   cluster.loads.delete(2);
-  t.notMatch(told(), /has lost/);
+  t.notMatch(explained(), /has lost/);
 });
 
-t.test('balancing leaves a machine alone for an hour after it has left a node', async (t) => {
+t.test('balancing leaves a VM alone for an hour after its evacuation', async (t) => {
   const cluster = new Cluster(2, 2, 'move');
   for (const sid of ['vm:1', 'vm:2'])
     cluster.run({ type: 'resource-set', sid, changes: { cpus: 2, memoryMiB: 8_192 }, unset: [] });
@@ -332,7 +332,7 @@ t.test('balancing leaves a machine alone for an hour after it has left a node', 
   t.equal(cluster.on(1), 1);
 });
 
-t.test('a node that has just recovered takes a machine that has no other place', async (t) => {
+t.test('a node that has just recovered takes a VM that has no other place', async (t) => {
   for (const nodes of [2, 3]) {
     const cluster = new Cluster(nodes, 1, 'move');
     cluster.storage(2, { isSuspect: true });
@@ -346,7 +346,7 @@ t.test('a node that has just recovered takes a machine that has no other place',
   t.equal(lossOf(cluster.input(), 1)[0]?.nodeId, 2, 'the forecast knows that');
 });
 
-t.test('a machine that has its network does not move to a node that hears nobody', async (t) => {
+t.test('a VM that has its network does not move to a node that hears no beacons', async (t) => {
   const cluster = new Cluster(3, 1, 'move');
   cluster.storage(1, { silentS: 60, error: 'EIO' }, ['vm:1']);
   for (const nodeId of [2, 3]) cluster.bridge(nodeId, { deafS: 200 });
@@ -355,7 +355,7 @@ t.test('a machine that has its network does not move to a node that hears nobody
   t.same(cluster.next(), ['vm:1 migrate move 3']);
 });
 
-t.test('the log says that a migrated VM is to be resumed only if all agents can read that', async (t) => {
+t.test('the log marks a migrated VM for resuming only if all agents can read that', async (t) => {
   for (const usableVersion of [2, 3]) {
     const cluster = new Cluster(2, 1, 'move');
     cluster.storage(1, { silentS: 30, error: 'EIO' }, ['vm:1']);
@@ -375,7 +375,7 @@ t.test('an evacuation waits until all nodes have reported the same change', asyn
   cluster.bridge(3, { deafS: 60 });
   t.same(cluster.next(), [], 'no node has the network');
   cluster.loads.set(1, source(0));
-  t.same(cluster.round().map(shown), [], 'node1 hears node3, and nothing shows yet that node2 is cut off');
+  t.same(cluster.round().map(shown), [], 'node1 hears node3, and nothing shows yet that node2 is isolated');
   cluster.nowMs += 1_000;
   cluster.loads.set(3, load(fine));
   t.same(cluster.next(), ['vm:1 migrate move 3']);

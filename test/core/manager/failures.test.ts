@@ -1,4 +1,4 @@
-/** Services that cannot start or stop. Nobody types a command after the trouble has begun. */
+/** Resources that cannot start or stop. No operator intervenes after the fault has begun. */
 
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
@@ -7,7 +7,7 @@ import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
-/** A service runs again this soon after its cause has ended. */
+/** A resource runs again this soon after the cause of its failure is gone. */
 const limitMs = 300_000;
 const missing: ResourceFault = { kind: 'fail', permanent: true, detail: 'its disk is missing' };
 
@@ -23,7 +23,7 @@ const set = (requested: 'started' | 'disabled'): Command => {
   return { type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] };
 };
 
-t.test('a service starts by itself when its storage is there, ten minutes after a power cut', async (t) => {
+t.test('a resource starts automatically when its storage appears, ten minutes after a power cut', async (t) => {
   for (const fault of [missing, { kind: 'fail', detail: 'the database finds no files' } as const]) {
     const { world } = await clusterWithService({ seed: 3, nodes: 3 });
     world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? fault : null) });
@@ -39,7 +39,7 @@ t.test('a service starts by itself when its storage is there, ten minutes after 
   }
 });
 
-t.test('view changes do not put off the next attempt after an error', async (t) => {
+t.test('view changes do not delay the next attempt after an error', async (t) => {
   const { world } = await clusterWithService({ seed: 3, nodes: 3 });
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? missing : null) });
   for (const node of world.where('vm:1')) node.setRunning('vm:1', false);
@@ -53,7 +53,7 @@ t.test('view changes do not put off the next attempt after an error', async (t) 
   t.equal(world.where('vm:1').length, 1);
 });
 
-t.test('no node is reset because a service that it could not start cannot be stopped either', async (t) => {
+t.test('no node is reset because a resource that it could not start cannot be stopped either', async (t) => {
   const { world } = await clusterWithService({ seed: 3, nodes: 3 });
   for (const node of world.nodes) node.powerOff();
   await world.runFor(10_000);
@@ -72,7 +72,7 @@ t.test('no node is reset because a service that it could not start cannot be sto
   t.same(world.violations, []);
 });
 
-t.test('a service waits for the only node that has its device', async (t) => {
+t.test('a resource waits for the only node that has its device', async (t) => {
   const { world, host } = await clusterWithService({ seed: 4, nodes: 3 });
   const only = host.nodeId;
   world.setBehaviour('vm:1', {
@@ -87,7 +87,7 @@ t.test('a service waits for the only node that has its device', async (t) => {
   t.same(world.violations, []);
 });
 
-t.test('a service goes on where nobody can look at it, and starts nowhere else', async (t) => {
+t.test('a resource keeps running where it cannot be monitored, and starts nowhere else', async (t) => {
   const { world, host } = await clusterWithService({ seed: 6, nodes: 3 });
   world.setBehaviour('vm:1', { fault: ({ nodeId }) => (nodeId === host.nodeId ? missing : null) });
   await world.runFor(600_000);
@@ -95,7 +95,7 @@ t.test('a service goes on where nobody can look at it, and starts nowhere else',
   t.same([...world.violations, ...world.resets], []);
 });
 
-t.test('a stop that cannot begin for a while is no failure', async (t) => {
+t.test('a stop that cannot begin for a while is not a failure', async (t) => {
   const { world } = await clusterWithService({ seed: 7, nodes: 3 });
   world.setBehaviour('vm:1', { fault: () => ({ kind: 'unbegun' }) });
   await ask(world, set('disabled'));
@@ -107,7 +107,7 @@ t.test('a stop that cannot begin for a while is no failure', async (t) => {
   t.same(placesOf(world), []);
 });
 
-t.test('a node that cannot look at one service holds up no other', async (t) => {
+t.test('a node that cannot probe one resource does not block the others', async (t) => {
   const { world } = await clusterWithService({ seed: 5, nodes: 3 });
   await ask(world, add('vm:2', { requested: 'stopped' }));
   await ask(world, set('disabled'));
@@ -119,12 +119,12 @@ t.test('a node that cannot look at one service holds up no other', async (t) => 
   t.ok(await world.runUntil(() => world.where('vm:1').length > 0, world.nowMs + 4_000), 'as soon as otherwise');
 });
 
-t.test('a service that was started by hand is found before it is started', async (t) => {
+t.test('a resource that was started manually is found before it is started', async (t) => {
   for (const waitMs of [1_000, 90_000]) {
     const { world, host, others } = await clusterWithService({ seed: 8, nodes: 3 });
     await ask(world, set('disabled'));
     await world.runFor(10_000);
-    // The probe that follows libvirt's event fails, so nobody notices the start.
+    // The probe that follows libvirt's event fails, so the start goes unnoticed.
     world.setBehaviour('vm:1', { fault: () => ({ kind: 'unbegun' }) });
     host.setRunning('vm:1', true);
     await world.runFor(1_500);
@@ -149,13 +149,13 @@ t.test('a service that was started by hand is found before it is started', async
   }
 });
 
-t.test('a service that was started and then moved by hand is found where it is', async (t) => {
+t.test('a resource that was started and then moved manually is found where it is', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 8, nodes: 3 });
   await ask(world, set('disabled'));
   await world.runFor(20_000);
   const { watchdog } = host;
   if (watchdog === null) throw new Error('there is no watchdog');
-  // Without one, nobody can stop the service there.
+  // Without one, the resource cannot be stopped there.
   watchdog.trouble = 'open';
   host.setRunning('vm:1', true);
   await world.runFor(70_000);
@@ -169,7 +169,7 @@ t.test('a service that was started and then moved by hand is found where it is',
   t.same(world.violations, []);
 });
 
-t.test('another node waits for the last writes of a service that was killed', async (t) => {
+t.test('another node waits for the last writes of a resource that was killed', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 9, nodes: 3 });
   world.setBehaviour('vm:1', { fault: () => ({ kind: 'killed', waitMs: 100_000 }) });
   const [target] = others;
@@ -181,10 +181,10 @@ t.test('another node waits for the last writes of a service that was killed', as
   t.same(world.violations, []);
 });
 
-t.test('a service that breaks as it arrives is not started on a third node', async (t) => {
+t.test('a resource that breaks as it arrives is not started on a third node', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 5, nodes: 3 });
   const nodeId = others[0]?.nodeId ?? 0;
-  // The third node has the least to do.
+  // The third node is the least loaded.
   for (const sid of ['vm:2', 'vm:3']) await ask(world, { ...add(sid), nodeId });
   await world.runFor(10_000);
   const { bootId } = host;
@@ -203,13 +203,13 @@ t.test('a service that breaks as it arrives is not started on a third node', asy
   t.same(world.violations, []);
 });
 
-t.test('a node in maintenance becomes empty although nothing can move from it while it runs', async (t) => {
+t.test('a node in maintenance is drained although nothing can migrate live from it', async (t) => {
   const { world, host } = await clusterWithService({ seed: 10, nodes: 3 });
   const fault: ResourceFault = { kind: 'fail', detail: 'Host key verification failed' };
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? fault : null) });
   await ask(world, { type: 'node-maintenance', nodeId: host.nodeId, enabled: true });
   await world.runFor(600_000);
-  t.same(placesOf(world), [host.name], 'people have time to mend it');
+  t.same(placesOf(world), [host.name], 'the operator has time to fix it');
   await world.runUntil(() => !placesOf(world).includes(host.name), world.nowMs + 1_800_000);
   await world.runFor(10_000);
   t.equal(placesOf(world).length, 1);
@@ -217,7 +217,7 @@ t.test('a node in maintenance becomes empty although nothing can move from it wh
   t.same(world.violations, []);
 });
 
-t.test('services that are kept together stay off a preferred node on which one of them does not start', async (t) => {
+t.test('resources that are kept together stay off a preferred node on which one of them does not start', async (t) => {
   const { world, host } = await clusterWithService({ seed: 6, nodes: 3 });
   await ask(world, add('vm:2'));
   await ask(world, add('vm:3'));
@@ -246,7 +246,7 @@ t.test('services that are kept together stay off a preferred node on which one o
   t.same(world.violations, []);
 });
 
-t.test('a resource whose longest pause is over is tried again as soon as its node is back', async (t) => {
+t.test('a resource whose longest delay is over is retried as soon as its node is back', async (t) => {
   const { world } = await clusterWithService({ seed: 3, nodes: 3 }, 3);
   await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { maxRelocate: 0 }, unset: [] });
   await ask(world, { type: 'options-set', changes: { retryErrors: true } });
@@ -270,7 +270,7 @@ t.test('a resource whose longest pause is over is tried again as soon as its nod
   t.strictSame(placesOf(world), ['node3']);
 });
 
-t.test('a new leader does not begin the pause of a failed start again', async (t) => {
+t.test('a new leader does not restart the delay after a failed start', async (t) => {
   const { world } = await clusterWithService({ seed: 3, nodes: 3 }, 3);
   await ask(world, { type: 'options-set', changes: { retryErrors: true } });
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? missing : null) });

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
-t.test('with the policy freeze, a service waits for its node without a limit, unless one is set', async (t) => {
+t.test('with the policy freeze, a resource waits for its node without a limit, unless one is set', async (t) => {
   for (const [shutdownPolicy, freezeLimitS, moves] of [
     ['freeze', 600, false],
     ['freeze', 300, true],

@@ -9,7 +9,7 @@ import { heartbeat } from '../../fixtures/core/heartbeat.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
 import { serviceState } from '../../fixtures/core/service-commands.js';
 
-/** Five nodes, of which the last two have a service each and are lost. */
+/** Five nodes, of which the last two have a resource each and are lost. */
 function worldWithLosses(): ManagerWorld {
   const world = new ManagerWorld(5);
   world.run({ ...add('vm:1'), nodeId: 4 }, { ...add('vm:2'), nodeId: 5 });
@@ -18,7 +18,7 @@ function worldWithLosses(): ManagerWorld {
   return world;
 }
 
-/** All members report that they have granted the node nothing for so long. */
+/** All members report that they have granted the node nothing for this long. */
 function reportSilence(world: ManagerWorld, nodeId: number, silenceMs: number): void {
   const reports = [1, 2, 3].map((fromId) => ({ fromId, silenceMs }));
   Object.assign(world, { silences: new Map([...world.silences, [nodeId, reports]]) });
@@ -50,7 +50,7 @@ t.test('a lost node waits for another one for two seconds at most', async (t) =>
   t.ok(types(world.round()).includes('node-fenced 4'));
 });
 
-t.test('disarming waits until nodes out of reach are back or fenced', async (t) => {
+t.test('disarming waits until unreachable nodes are back or fenced', async (t) => {
   const world = worldWithLosses();
   world.round();
   world.run({ type: 'disarm', mode: 'freeze' });
@@ -71,13 +71,13 @@ t.test('a node that is back before the votes name it keeps its name, which rules
   t.match(up, [{ type: 'node-up', nodeId: 3, name: 'node3' }]);
 });
 
-t.test('a node that was emptied and removed is not in maintenance when it is added again', async (t) => {
+t.test('a node that was drained and removed is not in maintenance when it is added again', async (t) => {
   const world = new ManagerWorld(3);
   const { bootId = '' } = world.state.nodes[3] ?? {};
   const up = { type: 'node-up', nodeId: 3, name: 'node3', bootId, fenceBoundMs: 60_000 } as const;
   world.run({ type: 'node-maintenance', nodeId: 3, enabled: true });
   world.run(up);
-  t.equal(world.state.nodes[3]?.maintenance, true, 'it only was out of reach');
+  t.equal(world.state.nodes[3]?.maintenance, true, 'it was only unreachable');
   world.run({ type: 'node-state', nodeId: 3, state: 'gone' });
   world.run(up);
   t.equal(world.state.nodes[3]?.maintenance, false);
@@ -106,7 +106,7 @@ function worldWithMove(): ManagerWorld {
   return world;
 }
 
-t.test('the target of a move has to look again after the source was fenced', async (t) => {
+t.test('the target of a move has to probe again after the source was fenced', async (t) => {
   const world = worldWithMove();
   const { uid } = world.service('vm:1');
   world.run({ type: 'node-fenced', nodeId: 1, bootId: 'b1', proof: 'reboot' });
@@ -114,7 +114,7 @@ t.test('the target of a move has to look again after the source was fenced', asy
   t.not(world.service('vm:1').uid, uid, 'it is a new request, so that no earlier answer counts');
 });
 
-t.test('the target of a move has to look again after the lost source has shut down in order', async (t) => {
+t.test('the target of a move has to probe again after the lost source has shut down cleanly', async (t) => {
   const world = worldWithMove();
   world.run(serviceState(world.state, 'vm:1', 'fence', 1, 2));
   world.run({ type: 'node-released', nodeId: 1, bootId: 'b1' });
@@ -123,7 +123,7 @@ t.test('the target of a move has to look again after the lost source has shut do
 
 // ---- disarming ----
 
-t.test('after a disarm, a node is believed to run nothing only when it has looked for all services', async (t) => {
+t.test('after a disarm, a node counts as empty only when it has probed all resources', async (t) => {
   const world = new ManagerWorld(2);
   world.run(add('vm:1'));
   world.settle();
@@ -134,7 +134,7 @@ t.test('after a disarm, a node is believed to run nothing only when it has looke
   for (const nodeId of [1, 2]) world.reports.set(nodeId, { active: false, empty: true });
   world.run({ type: 'arm' });
   const types = world.round().map(({ type }) => type);
-  t.strictSame(types, ['service-state'], 'first the service is managed again');
+  t.strictSame(types, ['service-state'], 'first the resource is managed again');
   t.ok(world.state.nodes[1]?.unprotected);
   t.ok(
     world.round().some(({ type }) => type === 'node-protected'),
@@ -176,7 +176,7 @@ function afterRelease(world: ManagerWorld, commitIndex: number): readonly Comman
   return decideNodes({ ...input, members: new Map([...input.members, [2, leaving]]) });
 }
 
-/** The service of node 2 is ignored. That node knows the log up to `knownIndex`. */
+/** The resource of node 2 is ignored. That node knows the log up to `knownIndex`. */
 function worldWithIgnored(): { readonly world: ManagerWorld; readonly knownIndex: number } {
   const world = new ManagerWorld(2);
   world.run({ ...add('vm:1'), nodeId: 2 });
@@ -187,22 +187,22 @@ function worldWithIgnored(): { readonly world: ManagerWorld; readonly knownIndex
   return { world, knownIndex: world.index };
 }
 
-t.test('the report of a node that it runs nothing covers only the services that it knows to be managed', async (t) => {
+t.test("a node's report that it runs nothing covers only the resources that it knows to be managed", async (t) => {
   const { world, knownIndex } = worldWithIgnored();
   world.run(request('vm:1', 'started'));
   world.reports.set(2, { probedThrough: knownIndex });
   world.round();
   t.match(world.service('vm:1'), { state: 'request_start', nodeId: 2 });
-  t.same(afterRelease(world, knownIndex), [], 'the service may run there, unmanaged');
+  t.same(afterRelease(world, knownIndex), [], 'the resource may be running there, unmanaged');
   t.match(afterRelease(world, world.index), [{ type: 'node-released', nodeId: 2, bootId: 'b2' }]);
 });
 
-t.test('an ignored service does not keep a node from shutting down', async (t) => {
+t.test('an ignored resource does not keep a node from shutting down', async (t) => {
   const { world, knownIndex } = worldWithIgnored();
   t.match(afterRelease(world, knownIndex - 1), [{ type: 'node-released', nodeId: 2, bootId: 'b2' }]);
 });
 
-t.test('a node that has shut down stays released when a service is added', async (t) => {
+t.test('a node that has shut down stays released when a resource is added', async (t) => {
   const { world, knownIndex } = worldWithIgnored();
   world.run(...afterRelease(world, knownIndex));
   world.run(add('vm:2'));

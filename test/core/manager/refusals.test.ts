@@ -20,7 +20,7 @@ const runs = Number(process.env.REVIEW_RUNS ?? 500);
 const sids = ['vm:1', 'vm:2', 'vm:3'] as const;
 const nodeIds = [1, 2, 3] as const;
 
-interface Machine {
+interface Host {
   bootId: string;
   boots: number;
   presence: 'member' | 'unheard' | 'absent';
@@ -33,7 +33,7 @@ interface Machine {
 /** A manager with nodes that report anything at all, true or not. */
 class ArbitraryCluster {
   readonly state: ClusterState = new ManagerWorld(0).state;
-  readonly machines = new Map<number, Machine>();
+  readonly hosts = new Map<number, Host>();
   readonly memory = newManagerMemory();
   readonly answers = new Map<string, LrmResult['outcome']>();
   nowMs = 1_000_000;
@@ -42,7 +42,7 @@ class ArbitraryCluster {
   constructor() {
     for (const nodeId of nodeIds) {
       const lrm = {};
-      this.machines.set(nodeId, {
+      this.hosts.set(nodeId, {
         bootId: `b${nodeId}.0`,
         boots: 1,
         presence: 'member',
@@ -56,27 +56,27 @@ class ArbitraryCluster {
     for (const sid of sids) apply(this.state, add(sid), ++this.index);
   }
 
-  machine(nodeId: number): Machine {
-    const machine = this.machines.get(nodeId);
-    if (machine === undefined) throw new Error(`no node ${nodeId}`);
-    return machine;
+  host(nodeId: number): Host {
+    const host = this.hosts.get(nodeId);
+    if (host === undefined) throw new Error(`no node ${nodeId}`);
+    return host;
   }
 
   input(): ManagerInput {
     const { state } = this;
     const members = new Map<number, Heartbeat>();
     const absent: number[] = [];
-    for (const [nodeId, machine] of this.machines) {
-      if (machine.presence === 'absent') absent.push(nodeId);
-      if (machine.presence !== 'member') continue;
+    for (const [nodeId, host] of this.hosts) {
+      if (host.presence === 'absent') absent.push(nodeId);
+      if (host.presence !== 'member') continue;
       const results = Object.values(state.services).flatMap(({ sid, uid }): LrmResult[] => {
         const outcome = this.answers.get(`${nodeId} ${sid}`);
         return outcome === undefined ? [] : [{ sid, uid, outcome, detail: '' }];
       });
-      const { bootId, commitIndex } = machine;
-      members.set(nodeId, heartbeat(nodeId, { results, ...machine.lrm }, { bootId, commitIndex }));
+      const { bootId, commitIndex } = host;
+      members.set(nodeId, heartbeat(nodeId, { results, ...host.lrm }, { bootId, commitIndex }));
     }
-    const voters = [...this.machines].filter(([, { voter }]) => voter).map(([nodeId]) => nodeId);
+    const voters = [...this.hosts].filter(([, { voter }]) => voter).map(([nodeId]) => nodeId);
     return {
       state,
       electorate: {
@@ -94,13 +94,13 @@ class ArbitraryCluster {
       newcomers: new Map(),
       usableVersion: protocolVersion,
       withdrawn: new Map(),
-      unheard: new Set([...this.machines].filter(([, { presence }]) => presence === 'unheard').map(([id]) => id)),
+      unheard: new Set([...this.hosts].filter(([, { presence }]) => presence === 'unheard').map(([id]) => id)),
       silences: new Map(
         absent.map((nodeId) => [
           nodeId,
           voters
             .filter((fromId) => members.has(fromId))
-            .map((fromId) => ({ fromId, silenceMs: this.machine(nodeId).silenceMs })),
+            .map((fromId) => ({ fromId, silenceMs: this.host(nodeId).silenceMs })),
         ]),
       ),
       loads: new Map(),
@@ -169,8 +169,8 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   fc
     .record({ nodeId: nodeOf, presence: fc.constantFrom('member', 'member', 'unheard', 'absent' as const) })
     .map(({ nodeId, presence }) => (world: ArbitraryCluster) => {
-      world.machine(nodeId).presence = presence;
-      world.machine(nodeId).silenceMs = 0;
+      world.host(nodeId).presence = presence;
+      world.host(nodeId).silenceMs = 0;
     }),
   fc
     .record({
@@ -186,20 +186,20 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
       }),
     })
     .map(({ nodeId, lrm }) => (world: ArbitraryCluster) => {
-      world.machine(nodeId).lrm = lrm;
+      world.host(nodeId).lrm = lrm;
     }),
   nodeOf.map((nodeId) => (world: ArbitraryCluster) => {
-    world.machine(nodeId).lrm = {};
+    world.host(nodeId).lrm = {};
   }),
   nodeOf.map((nodeId) => (world: ArbitraryCluster) => {
-    const machine = world.machine(nodeId);
-    machine.bootId = `b${nodeId}.${++machine.boots}`;
-    machine.lrm = {};
+    const host = world.host(nodeId);
+    host.bootId = `b${nodeId}.${++host.boots}`;
+    host.lrm = {};
   }),
   fc.record({ nodeId: nodeOf, voter: fc.boolean() }).map(({ nodeId, voter }) => (world: ArbitraryCluster) => {
-    const machine = world.machine(nodeId);
-    machine.voter = voter;
-    if (!voter) machine.presence = 'absent';
+    const host = world.host(nodeId);
+    host.voter = voter;
+    if (!voter) host.presence = 'absent';
   }),
   nodeOf.map((nodeId) => (world: ArbitraryCluster) => {
     const node = world.state.nodes[nodeId];
@@ -208,7 +208,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   }),
   fc.constantFrom(1_000, 50_000, 70_000, 700_000, 4_000_000).map((byMs) => (world: ArbitraryCluster) => {
     world.nowMs += byMs;
-    for (const machine of world.machines.values()) machine.silenceMs += byMs;
+    for (const host of world.hosts.values()) host.silenceMs += byMs;
   }),
 );
 
@@ -228,7 +228,7 @@ t.test('whatever the nodes report, the manager proposes nothing that is refused'
   );
 });
 
-t.test('the manager comes to rest if the nodes do what they are asked', async () => {
+t.test('the manager settles if the nodes do what they are asked', async () => {
   fc.assert(
     fc.property(fc.array(steps, { minLength: 1, maxLength: 40 }), (walk) => {
       const world = new ArbitraryCluster();
@@ -237,9 +237,9 @@ t.test('the manager comes to rest if the nodes do what they are asked', async ()
         world.round();
       }
       let last: readonly Command[] = [];
-      for (const machine of world.machines.values()) {
-        machine.lrm = {};
-        if (machine.voter) machine.presence = 'member';
+      for (const host of world.hosts.values()) {
+        host.lrm = {};
+        if (host.voter) host.presence = 'member';
       }
       for (let round = 0; round < 100; round++) {
         world.nowMs += 50;
@@ -266,7 +266,7 @@ const trueAnswer: Partial<Record<string, LrmResult['outcome']>> = {
   fence: 'stopped',
 };
 
-t.test('a node that is gone is remembered while a stopped service is assigned to it', async (t) => {
+t.test('a node that is gone is remembered while a stopped resource is assigned to it', async (t) => {
   const world = new ArbitraryCluster();
   for (const sid of ['vm:2', 'vm:3']) apply(world.state, { type: 'resource-remove', sid, purge: true }, ++world.index);
   const home = { requested: 'disabled', state: 'stopped', nodeId: 3 } as const;
@@ -274,7 +274,7 @@ t.test('a node that is gone is remembered while a stopped service is assigned to
   const service = world.state.services['vm:1'];
   if (service === undefined) throw new Error('no service');
   world.state.services['vm:1'] = { ...service, ...home, bootId: null, running: false };
-  Object.assign(world.machine(3), { presence: 'absent', voter: false });
+  Object.assign(world.host(3), { presence: 'absent', voter: false });
   for (let round = 0; round < 5; round++) world.round();
   t.equal(world.state.nodes[3]?.state, 'gone');
   world.nowMs += 4_000_000;

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
-t.test('a resource that is ignored first goes on running when it is removed', async (t) => {
+t.test('a resource that is ignored first keeps running when it is removed', async (t) => {
   const { world, host } = await clusterWithService({ seed: 4, nodes: 3 });
   const sid = 'vm:1';
   const ignored = world.request('node1', { type: 'resource-set', sid, changes: { requested: 'ignored' }, unset: [] });

@@ -16,7 +16,7 @@ function started(world: ManagerWorld): string[] {
   return Object.values(world.state.services).flatMap(({ sid, state }) => (state === 'started' ? sid : []));
 }
 
-t.test('services that run make room for those that find no node', async (t) => {
+t.test('running resources make room for those that find no node', async (t) => {
   const world = new ManagerWorld(3);
   const groups = [1, 2, 3].map((group) => [1, 2, 3].map((i) => `vm:${group}0${i}`));
   const [first = [], ...others] = groups;
@@ -35,7 +35,7 @@ t.test('services that run make room for those that find no node', async (t) => {
   for (const group of groups) t.equal(new Set(group.map((sid) => world.service(sid).nodeId)).size, 1);
 });
 
-t.test('services that have made room do not come back before the other one has started', async (t) => {
+t.test('resources that have made room do not come back before the other one has started', async (t) => {
   const world = new ManagerWorld(2);
   const others = ['vm:1', 'vm:2'];
   for (const sid of others) world.run(add(sid));
@@ -53,7 +53,7 @@ t.test('services that have made room do not come back before the other one has s
   t.same(world.places(), ['vm:1 started node2', 'vm:2 started node2', 'vm:3 started node1']);
 });
 
-t.test('whatever the rules are, services come to rest, and none that runs has to wait', async (t) => {
+t.test('whatever the rules are, resources settle, and none that runs has to wait', async (t) => {
   const pairs = fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 16 });
   const preferences = fc.array(fc.tuple(fc.nat(7), fc.integer({ min: 1, max: 4 }), fc.boolean()), { maxLength: 4 });
   fc.assert(
@@ -87,7 +87,7 @@ t.test('whatever the rules are, services come to rest, and none that runs has to
   t.pass();
 });
 
-t.test('services return to a site when its nodes are back, and not all to the first of them', async (t) => {
+t.test('resources return to a site when its nodes are back, and not all to the first of them', async (t) => {
   const world = new ManagerWorld(5);
   const sids = Array.from({ length: 6 }, (_, i) => `vm:${i}`);
   for (const nodeId of [1, 2, 3]) world.absent.add(nodeId);
@@ -111,7 +111,7 @@ t.test('services return to a site when its nodes are back, and not all to the fi
   t.notOk(nodesOf().includes(3), 'a failover does not wait');
 });
 
-t.test('services return to the only node that comes back', async (t) => {
+t.test('resources return to the only node that comes back', async (t) => {
   const world = new ManagerWorld(3);
   world.absent.add(1);
   world.absent.add(2);

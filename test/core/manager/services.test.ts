@@ -27,10 +27,10 @@ t.test('a failed stop leads to error, and is repeated only when the operator ask
   }
   world.run({ type: 'resource-remove', sid: 'ocf:a', purge: false });
   t.ok(world.settle() < 10);
-  t.equal(world.state.services['ocf:a'], undefined, 'a service that cannot be stopped can still be removed');
+  t.equal(world.state.services['ocf:a'], undefined, 'a resource that cannot be stopped can still be removed');
 });
 
-t.test('no node is reset for a service that it cannot stop while an older agent may lead', async (t) => {
+t.test('no node is reset for a resource that it cannot stop while an older agent may lead', async (t) => {
   const world = new ManagerWorld(3);
   world.run(add('ocf:a'));
   world.settle();
@@ -42,7 +42,7 @@ t.test('no node is reset for a service that it cannot stop while an older agent 
   t.match(newRound(world.input()).toReset, { nodeId, sid: 'ocf:a' });
 });
 
-t.test('a service starts, stops and is removed as requested', async (t) => {
+t.test('a resource starts, stops and is removed as requested', async (t) => {
   const world = new ManagerWorld(1);
   world.run(add('ocf:a'));
   world.settle();
@@ -57,7 +57,7 @@ t.test('a service starts, stops and is removed as requested', async (t) => {
   t.equal(world.state.services['ocf:a'], undefined);
 });
 
-t.test('a service that was started by hand is stopped if it lacks what it requires', (t) => {
+t.test('a resource that was started manually is stopped if it lacks what it requires', (t) => {
   const world = new ManagerWorld(2);
   world.run(add('ocf:a', { requested: 'ignored' }), add('ocf:b', { requires: ['ocf:a'], requested: 'stopped' }));
   world.settle();
@@ -69,7 +69,7 @@ t.test('a service that was started by hand is stopped if it lacks what it requir
   t.end();
 });
 
-t.test('parts of a service that were found on another node are stopped there before it starts', (t) => {
+t.test('parts of a resource that were found on another node are stopped there before it starts', (t) => {
   const world = new ManagerWorld(2);
   world.reports.set(2, { remains: ['ocf:a'] });
   world.run(add('ocf:a', { requested: 'stopped' }));
@@ -85,7 +85,7 @@ t.test('parts of a service that were found on another node are stopped there bef
   t.end();
 });
 
-t.test('after a change of its parameters, every node looks for the service before it is started', async (t) => {
+t.test('after a change of its parameters, every node probes the resource before it is started', async (t) => {
   const world = new ManagerWorld(2);
   world.run(add('ocf:a', { requested: 'stopped' }));
   world.settle();
@@ -94,7 +94,7 @@ t.test('after a change of its parameters, every node looks for the service befor
   const other: Command = { type: 'resource-set', sid: 'ocf:a', changes: { parameters: { id: '7' } }, unset: [] };
   world.run(other);
   world.settle();
-  t.match(world.service('ocf:a'), { state: 'request_start' }, 'node2 has only looked for the former resource');
+  t.match(world.service('ocf:a'), { state: 'request_start' }, 'node2 has only probed the former resource');
   world.reports.set(2, { probedThrough: world.index });
   world.settle();
   t.match(world.service('ocf:a'), { state: 'started' });
@@ -127,7 +127,7 @@ t.test('rules count towards the same limit', async (t) => {
 });
 
 t.test(
-  'a service that cannot be stopped for its relocation goes on where it runs, and the record says so',
+  'a resource that cannot be stopped for its relocation keeps running where it is, and the record says so',
   async (t) => {
     const move: Command = { type: 'resource-move', sid: 'ocf:a', kind: 'relocate', nodeId: 2 };
     const world = new ManagerWorld(2);
@@ -148,7 +148,7 @@ t.test(
   },
 );
 
-t.test('the pause after a failed move is over when the service has run on for long enough', async (t) => {
+t.test('the delay after a failed move is over when the resource has kept running for long enough', async (t) => {
   const world = new ManagerWorld(2);
   world.run({ ...add('ocf:a'), nodeId: 1 });
   world.settle();
@@ -173,7 +173,7 @@ function failedOnNode1(): ManagerWorld {
   return world;
 }
 
-t.test('a strict rule can move a service to the node on which it once failed to start', async (t) => {
+t.test('a strict rule can move a resource to the node on which it once failed to start', async (t) => {
   const world = failedOnNode1();
   const nodes = [{ name: 'node1', priority: 0 }];
   const kind = { type: 'node-affinity', affinity: 'positive', strict: true } as const;
@@ -183,7 +183,7 @@ t.test('a strict rule can move a service to the node on which it once failed to 
   t.match(world.service('ocf:a'), { state: 'started', nodeId: 1, running: true });
 });
 
-t.test('a maintenance can move a service to the node on which it once failed to start', async (t) => {
+t.test('maintenance can move a resource to the node on which it once failed to start', async (t) => {
   const world = failedOnNode1();
   world.run({ type: 'node-maintenance', nodeId: 2, enabled: true });
   t.ok(world.settle() < 10);
@@ -213,7 +213,7 @@ function states(world: ManagerWorld): ServiceState[] {
   return ['ocf:db', 'ocf:app'].map((sid) => world.service(sid).state);
 }
 
-t.test('services that move together start in the order of their dependencies', async (t) => {
+t.test('resources that move together start in the order of their dependencies', async (t) => {
   const moved = worldWithStack();
   const from = moved.service('ocf:db').nodeId;
   const to = from === 1 ? 2 : 1;
@@ -232,10 +232,10 @@ t.test('services that move together start in the order of their dependencies', a
   t.strictSame(moved.places(), [`ocf:db started node${to}`, `ocf:app started node${to}`]);
 });
 
-t.test('a service does not wait for one that cannot start', async (t) => {
+t.test('a resource does not wait for one that cannot start', async (t) => {
   const { state } = worldWithStack();
   const [db, app] = [state.services['ocf:db'], state.services['ocf:app']];
-  if (db === undefined || app === undefined) throw new Error('a service is missing');
+  if (db === undefined || app === undefined) throw new Error('a resource is missing');
   state.services['ocf:db'] = { ...db, state: 'request_start' };
   const last = { ...app, requires: [], after: ['ocf:db'] };
   t.match(waitsFor(state, last), /starts after ocf:db/);
@@ -245,7 +245,7 @@ t.test('a service does not wait for one that cannot start', async (t) => {
 
 // ---- placement ----
 
-t.test('a service that will return to its node does not keep others away from there', async (t) => {
+t.test('a resource that will return to its node does not keep others away from there', async (t) => {
   const apart = { ruleId: 'r1', sids: ['vm:1', 'vm:2'] };
   const bundle = (sid: string) => ({ sids: [sid], ruleIds: [], choice: null, separations: [apart], failback: true });
   const one = bundle('vm:1');
@@ -286,22 +286,26 @@ t.test('a service that will return to its node does not keep others away from th
 
 // ---- explanations ----
 
-t.test('an explanation says what happens to a service, why, and what comes next', async (t) => {
+t.test('an explanation says what happens to a resource, why, and what comes next', async (t) => {
   const world = new ManagerWorld(3);
   const sentences = () => explain(world.input(), world.service('vm:1')).sentences;
   world.run(add('vm:1'));
   world.settle();
-  t.match(sentences(), ['It runs on node1.', /says why: node1 runs the fewest services/, /^It stays there: /]);
+  t.match(sentences(), [
+    'It is running on node1.',
+    /^Reason in log entry \d+: node1 runs the fewest resources/,
+    /^It stays there: /,
+  ]);
   world.run(serviceState(world.state, 'vm:1', 'fence', 1));
   world.absent.add(1);
   t.match(sentences(), {
-    0: 'node1 is lost and may still run it, so no other node may start it yet.',
-    2: /^It waits because node1 has to be fenced first/,
-    3: /^The best place for it now is node2: /,
+    0: 'node1 is lost and may still be running it, so no other node may start it yet.',
+    2: /^It is waiting because node1 has to be fenced first/,
+    3: /^The best node for it now is node2: /,
   });
 });
 
-t.test('a service starts although a node cannot finish its look for another one', async (t) => {
+t.test('a resource starts although a node cannot finish its probe of another one', async (t) => {
   const world = new ManagerWorld(2);
   for (const sid of ['vm:1', 'ct:2']) world.run(add(sid, { requested: 'stopped' }));
   world.settle();
@@ -316,30 +320,27 @@ t.test('a service starts although a node cannot finish its look for another one'
   t.match([world.service('vm:1').state, world.service('ct:2').state], ['request_start', 'started']);
   world.reports.set(2, { lookedThrough: 0, looking: { ...looking, sids: [], startIndex: 0 } });
   world.settle();
-  t.equal(world.service('vm:1').state, 'request_start', 'the node does not know yet that it is to be started');
+  t.equal(world.service('vm:1').state, 'request_start', 'the node does not know yet that its start is requested');
 });
 
-t.test(
-  'an explanation names the node that has not looked whether a service runs there, and says what follows an error',
-  (t) => {
-    const world = new ManagerWorld(2);
-    world.run(add('vm:1', { requested: 'stopped' }));
-    world.settle();
-    const sentences = () => explain(world.input(), world.service('vm:1')).sentences.join(' ');
-    world.run({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' }, unset: [] });
-    world.run(serviceState(world.state, 'vm:1', 'request_start', null));
-    world.reports.set(2, { lookedThrough: 0 });
-    t.match(sentences(), 'it is not known yet whether it already runs on node2');
-    world.run(serviceState(world.state, 'vm:1', 'started', 1));
-    world.run(serviceState(world.state, 'vm:1', 'error', 1));
-    t.match(sentences(), 'is tried again after a pause');
-    world.run({ type: 'options-set', changes: { retryErrors: false } });
-    t.match(sentences(), "left alone until 'holdfast disable vm:1'");
-    t.end();
-  },
-);
+t.test('an explanation names the node that has not probed a resource, and says what follows an error', (t) => {
+  const world = new ManagerWorld(2);
+  world.run(add('vm:1', { requested: 'stopped' }));
+  world.settle();
+  const sentences = () => explain(world.input(), world.service('vm:1')).sentences.join(' ');
+  world.run({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' }, unset: [] });
+  world.run(serviceState(world.state, 'vm:1', 'request_start', null));
+  world.reports.set(2, { lookedThrough: 0 });
+  t.match(sentences(), 'it is not known yet whether it is already running on node2');
+  world.run(serviceState(world.state, 'vm:1', 'started', 1));
+  world.run(serviceState(world.state, 'vm:1', 'error', 1));
+  t.match(sentences(), 'will be retried after a delay');
+  world.run({ type: 'options-set', changes: { retryErrors: false } });
+  t.match(sentences(), "left alone until 'holdfast disable vm:1'");
+  t.end();
+});
 
-t.test('after the reset of its node, a service that started nowhere joins the service that it is kept with', (t) => {
+t.test('after the reset of its node, a resource that started nowhere joins the resource that it is kept with', (t) => {
   const world = new ManagerWorld(3);
   world.answer = (service) => (service.sid === 'vm:1' && service.state === 'started' ? 'error' : obliging(service));
   world.run(add('vm:1', { failback: false }));
@@ -362,7 +363,7 @@ t.test('after the reset of its node, a service that started nowhere joins the se
   t.end();
 });
 
-t.test('a service that fails to start waits for the one that it is kept with, and both go on together', (t) => {
+t.test('a resource that fails to start waits for the one that it is kept with, and both move on together', (t) => {
   const world = new ManagerWorld(3);
   world.answer = () => null;
   for (const sid of ['vm:1', 'vm:2']) {
@@ -383,7 +384,7 @@ t.test('a service that fails to start waits for the one that it is kept with, an
   t.end();
 });
 
-t.test('a service that only one node can run finds that node, however often it may be moved', async (t) => {
+t.test('a resource that only one node can run finds that node, however often it may be moved', async (t) => {
   for (const able of [5, null]) {
     const world = newWorld({ seed: 9, nodes: 5 });
     await world.run(5_000);
@@ -404,7 +405,7 @@ t.test('a service that only one node can run finds that node, however often it m
   }
 });
 
-t.test('services that belong together meet again after each has failed on the other node', async (t) => {
+t.test('resources that belong together meet again after each has failed on the other node', async (t) => {
   const world = new ManagerWorld(3);
   for (const [sid, nodeId, failedId] of [
     ['vm:1', 1, 2],

@@ -1,6 +1,6 @@
 /**
- * Services that run where no watchdog is armed for them: ignored ones, and ones that somebody started by hand. When their
- * node is out of reach, no waiting proves that they have ended, so they must not be started on another node.
+ * Resources that run where no watchdog is armed for them: ignored ones, and ones that were started manually. When their
+ * node is unreachable, waiting does not prove that they have stopped, so they must not be started on another node.
  */
 
 import t, { type Test } from 'tap';
@@ -64,14 +64,14 @@ async function hostDeclaredFenced(t: Test, seed: number) {
   await added;
   await world.runFor(40_000);
   t.match(world.declarations, [{ nodeId: host.nodeId }]);
-  t.ok(host.running.has('vm:1'), 'the node lives, and runs the ignored service');
-  t.equal(world.where('vm:2').length, 1, 'the service that was placed there runs on another node');
+  t.ok(host.running.has('vm:1'), 'the node is up, and runs the ignored resource');
+  t.equal(world.where('vm:2').length, 1, 'the resource that was placed there runs on another node');
   await ask(world, other, set('started'));
-  t.match(world.state.services['vm:1'], { state: 'request_start' }, 'the ignored service waits');
+  t.match(world.state.services['vm:1'], { state: 'request_start' }, 'the ignored resource waits');
   return { world, host, other };
 }
 
-t.test('a node that was declared fenced by waiting may still run an ignored service', async (t) => {
+t.test('a node that was declared fenced by waiting may still run an ignored resource', async (t) => {
   const { world, host } = await hostDeclaredFenced(t, 1);
   host.powerOff();
   host.powerOn();
@@ -81,7 +81,7 @@ t.test('a node that was declared fenced by waiting may still run an ignored serv
   t.same(world.violations, []);
 });
 
-t.test('a user who has seen that the node is off proves that the ignored service has ended', async (t) => {
+t.test('confirm-off proves that the ignored resource has stopped', async (t) => {
   const { world, host, other } = await hostDeclaredFenced(t, 2);
   host.powerOff();
   const bootId = world.state.nodes[host.nodeId]?.bootId ?? '';
@@ -90,7 +90,7 @@ t.test('a user who has seen that the node is off proves that the ignored service
   t.same(world.violations, []);
 });
 
-t.test('a node that reports that it runs nothing does not speak of ignored services', async (t) => {
+t.test("a node's report that it runs nothing does not cover ignored resources", async (t) => {
   const { world, host, other } = await ignoredService(3);
   await Promise.all([host.agent?.prepareShutdown('poweroff'), world.runFor(30_000)]);
   t.ok(world.state.nodes[host.nodeId]?.releasedBootId);
@@ -106,7 +106,7 @@ t.test('a node that reports that it runs nothing does not speak of ignored servi
   t.same(world.violations, []);
 });
 
-t.test('an order to move a service does not make Holdfast forget where it may run', async (t) => {
+t.test('a move request does not make Holdfast forget where a resource may be running', async (t) => {
   const { world, host, other } = await ignoredService(4);
   await isolate(world, host);
   await ask(world, other, set('stopped'));
@@ -117,7 +117,7 @@ t.test('an order to move a service does not make Holdfast forget where it may ru
   t.same(world.violations, []);
 });
 
-t.test('a service that may run out of reach is not forgotten when its resource is removed', async (t) => {
+t.test('a resource that may be running on an unreachable node is not forgotten when it is removed', async (t) => {
   const { world, host, other } = await ignoredService(5);
   await isolate(world, host);
   await ask(world, other, remove);
@@ -131,7 +131,7 @@ t.test('a service that may run out of reach is not forgotten when its resource i
   t.same(world.violations, []);
 });
 
-/** vm:1 was removed, and somebody started it by hand on `host`, whose watchdog does not work. */
+/** vm:1 was removed, and then started manually on `host`, whose watchdog does not work. */
 async function strayWithoutWatchdog(seed: number) {
   const { world, host, others } = await clusterWithService({ seed, nodes: 3 }, 3);
   const [other] = others;
@@ -156,7 +156,7 @@ for (const requested of ['started', 'stopped'] as const) {
   });
 }
 
-t.test('a service that was ignored while it was being started is looked for again', async (t) => {
+t.test('a resource that was ignored while it was being started is probed again', async (t) => {
   const world = newWorld({ seed: 7, nodes: 3, options: { resources: () => ({ startMs: [30_000, 30_000] }) } });
   await world.run(5_000);
   await ask(world, world.node(1), { type: 'options-set', changes: { scheduler: 'static', rebalanceOnStart: true } });
@@ -172,7 +172,7 @@ t.test('a service that was ignored while it was being started is looked for agai
   t.same(world.violations, []);
 });
 
-/** vm:1 is being started on node1, and the start will fail. On node2, which is out of reach, somebody started it by hand. */
+/** vm:1 is being started on node1, and the start will fail. It was started manually on node2, which is unreachable. */
 async function startedBesideStray(maxRelocate: number) {
   const world = newWorld({ seed: 8, nodes: 3 });
   await world.run(5_000);
@@ -186,7 +186,7 @@ async function startedBesideStray(maxRelocate: number) {
   return world;
 }
 
-t.test('when a start fails, the service is adopted where it was found meanwhile', async (t) => {
+t.test('when a start fails, the resource is adopted where it was found meanwhile', async (t) => {
   const world = await startedBesideStray(0);
   world.heal();
   await world.runFor(60_000);
@@ -195,7 +195,7 @@ t.test('when a start fails, the service is adopted where it was found meanwhile'
   t.same(world.violations, []);
 });
 
-t.test('a service that is about to be started on the next node is adopted where it was found meanwhile', async (t) => {
+t.test('a resource that is about to be started on the next node is adopted where it was found meanwhile', async (t) => {
   const world = await startedBesideStray(1);
   t.ok(await world.runUntil(() => world.state.services['vm:1']?.state === 'relocate', world.nowMs + 30_000));
   t.match(world.state.services['vm:1'], { targetId: 3 });
@@ -205,7 +205,7 @@ t.test('a service that is about to be started on the next node is adopted where 
   t.same(world.violations, []);
 });
 
-t.test('a lost service is not started on a new node while it runs by hand on another', async (t) => {
+t.test('a lost resource is not started on a new node while a manually started copy runs on another', async (t) => {
   const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}` }));
   const twice: string[] = [];
   const world = new World({
@@ -215,7 +215,7 @@ t.test('a lost service is not started on a new node while it runs by hand on ano
     observer: { violation: ({ rule }) => twice.push(rule) },
   });
   await world.run(5_000);
-  // No node can report it, because its agent does not run when the service is added.
+  // No node can report it, because its agent does not run when the resource is added.
   world.node(2).killAgent();
   world.node(2).setRunning('vm:1', true);
   await world.run(15_000);

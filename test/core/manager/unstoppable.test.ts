@@ -1,4 +1,4 @@
-/** Services that their nodes cannot stop, and the resets that follow. */
+/** Resources that their nodes cannot stop, and the resets that follow. */
 
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
@@ -11,7 +11,7 @@ import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
 
-/** A service runs again this soon after it has broken. */
+/** A resource runs again this soon after it has broken. */
 const limitMs = 300_000;
 
 async function ask(world: World, command: Command): Promise<void> {
@@ -26,7 +26,7 @@ function explained(world: World, sid: string): string {
   const leader = world.leader();
   const service = world.state.services[sid];
   const node = leader?.agent?.node;
-  if (!node?.cluster || service === undefined) throw new Error(`nobody can explain ${sid}`);
+  if (!node?.cluster || service === undefined) throw new Error(`no node can explain ${sid}`);
   const input = managerInput(node, node.cluster, leader?.clock.bootMs() ?? 0);
   return explain(input, service).sentences.join(' ');
 }
@@ -47,7 +47,7 @@ async function unstoppable(settings: Parameters<typeof add>[1] = {}, seed = 5, n
   return { world, host, others, bootId };
 }
 
-t.test('a node that cannot stop a service moves the others away, and resets itself', async (t) => {
+t.test('a node that cannot stop a resource moves the others away, and resets itself', async (t) => {
   const { world, host, bootId } = await unstoppable();
   let movedFirst = false;
   await world.runUntil(() => {
@@ -61,7 +61,7 @@ t.test('a node that cannot stop a service moves the others away, and resets itse
   t.same(world.violations, []);
 });
 
-t.test('while a node is absent, one that cannot stop a service is the last resort for a failover', async (t) => {
+t.test('while a node is absent, one that cannot stop a resource is the last resort for a failover', async (t) => {
   for (const isLast of [false, true]) {
     const { world } = await unstoppable({}, 5, 2);
     await ask(world, { ...add('vm:3'), nodeId: 3 });
@@ -74,7 +74,7 @@ t.test('while a node is absent, one that cannot stop a service is the last resor
   }
 });
 
-t.test('no node is reset while another one is being power cycled', async (t) => {
+t.test('no node is reset while another one is being power-cycled', async (t) => {
   const { world, host, others } = await unstoppable();
   await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
   const input = world.leader()?.agent?.managerInput();
@@ -86,7 +86,7 @@ t.test('no node is reset while another one is being power cycled', async (t) => 
   t.equal(newRound({ ...input, state }).toReset, null);
 });
 
-t.test('a service does not return to the node that could not stop it', async (t) => {
+t.test('a resource does not return to the node that could not stop it', async (t) => {
   for (const nodeId of [1, 2, 3]) {
     const { world } = await clusterWithService({ seed: 5, nodes: 3 }, nodeId);
     const fault: ResourceFault = { kind: 'fail', detail: 'it hangs in the kernel' };
@@ -102,8 +102,8 @@ t.test('a service does not return to the node that could not stop it', async (t)
   }
 });
 
-t.test('a service that cannot leave the node does not put off its reset', async (t) => {
-  // With this seed, the stop would be tried again just before the reset.
+t.test('a resource that cannot leave the node does not delay its reset', async (t) => {
+  // With this seed, the stop would be retried just before the reset.
   const { world, host } = await unstoppable({}, 80, 3);
   world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'monitor' ? null : { kind: 'hang' }) });
   t.ok(await world.runUntil(() => world.resets.length > 0, world.nowMs + 200_000));
@@ -120,7 +120,10 @@ t.test('no node is reset if that does more harm, or if the operator does not wan
     () => unwanted.world.state.services['vm:1']?.state === 'error',
     unwanted.world.nowMs + limitMs,
   );
-  t.match(explained(unwanted.world, 'vm:1'), /could not stop it and may still run it, so no other node may start it/);
+  t.match(
+    explained(unwanted.world, 'vm:1'),
+    /could not stop it and may still be running it, so no other node may start it/,
+  );
   const needed = await unstoppable();
   needed.others[0]?.powerOff();
   await needed.world.runFor(limitMs);
@@ -158,7 +161,7 @@ t.test('no node is reset while another one is about to go down', async (t) => {
   t.equal(newRound({ ...input, state }).toReset, null, 'it was declared fenced');
 });
 
-t.test('no service leaves a node that cannot be reset, because another one has no other place', async (t) => {
+t.test('no resource leaves a node that cannot be reset, because another one has no other place', async (t) => {
   const { world, host } = await unstoppable();
   await ask(world, { ...add('vm:3'), nodeId: host.nodeId });
   const about = { id: 'r', disabled: false, comment: '', resources: ['vm:3'], strict: true } as const;
@@ -172,7 +175,7 @@ t.test('no service leaves a node that cannot be reset, because another one has n
   t.same([...world.resets, ...world.violations], []);
 });
 
-t.test('nodes are not reset one after the other for a service that can start and stop on none', async (t) => {
+t.test('nodes are not reset one after another for a resource that can start and stop on none', async (t) => {
   const { world, host } = await clusterWithService({ seed: 5, nodes: 3 });
   const fault: ResourceFault = { kind: 'fail', detail: 'its configuration is wrong' };
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'monitor' ? null : fault) });
@@ -183,7 +186,7 @@ t.test('nodes are not reset one after the other for a service that can start and
 });
 
 t.test(
-  'nodes are not reset one after the other for a service that starts on each of them and never stops',
+  'nodes are not reset one after another for a resource that starts on each of them and never stops',
   async (t) => {
     const { world } = await clusterWithService({ seed: 5, nodes: 3 });
     const startedMs = new Map<string, number>();
@@ -198,7 +201,7 @@ t.test(
     for (const { bootId } of world.where('vm:1')) startedMs.set(bootId, world.nowMs);
     await world.runFor(7_200_000);
     t.equal(world.resets.length, 2);
-    t.match(explained(world, 'vm:1'), /reset for it twice within a day/);
+    t.match(explained(world, 'vm:1'), /caused two node resets within a day/);
     t.same(world.violations, []);
   },
 );

@@ -23,7 +23,7 @@ function recordOf(world: World, { nodeId }: SimNode) {
 }
 
 t.test(
-  'services go on without their agent, nobody takes them over, and the next agent protects them again',
+  'resources keep running without their agent, do not fail over, and are protected again by the next agent',
   async (t) => {
     for (let seed = 1; seed <= 8; seed++) {
       const nodes = 1 + (seed % 4);
@@ -41,7 +41,7 @@ t.test(
   },
 );
 
-t.test('if a node is lost without its agent, only a proof lets others start its services', async (t) => {
+t.test('if a node is lost without its agent, only a proof lets others start its resources', async (t) => {
   for (const proof of ['reboot', 'operator'] as const) {
     const { world, host, others } = await clusterWithService({ seed: 3, nodes: 3 });
     await stop(world, host);
@@ -60,7 +60,7 @@ t.test('if a node is lost without its agent, only a proof lets others start its 
   }
 });
 
-t.test('a node that cannot tell the others keeps its watchdog armed', async (t) => {
+t.test('a node that cannot inform the others keeps its watchdog armed', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 5, nodes: 3 });
   // The others hold leases and grant them, but can store nothing.
   for (const { disk } of others) disk.hangsUntilMs = world.nowMs + 100_000;
@@ -76,7 +76,7 @@ t.test('a node that cannot tell the others keeps its watchdog armed', async (t) 
 });
 
 t.test('what was decided before the stop does not count against it', async (t) => {
-  // After a disarm, the nodes are protected again one after the other. The stop comes at every moment of that.
+  // After a disarm, the nodes are protected again one after another. The stop comes at every moment of that.
   for (let delayMs = 0; delayMs < 200; delayMs += 10) {
     const { world, host, others } = await clusterWithService({ seed: 7, nodes: 3 });
     const ask = (command: Command) =>
@@ -92,7 +92,7 @@ t.test('what was decided before the stop does not count against it', async (t) =
   }
 });
 
-t.test('after a soft reboot, which keeps the boot id, services start again on their node', async (t) => {
+t.test('after a soft reboot, which keeps the boot id, resources start again on their node', async (t) => {
   const { world, host } = await clusterWithService({ seed: 9, nodes: 3 });
   let isPrepared = false;
   host.agent?.prepareShutdown('reboot').then(() => {

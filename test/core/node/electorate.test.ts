@@ -17,7 +17,7 @@ t.test('a minority whose corosync.conf makes it a majority decides nothing', asy
   const { agent } = world.node(minority[0] ?? 0);
   t.ok(agent?.node.membership.quorum?.quorate, 'corosync says that the minority is quorate');
   t.same(world.declarations, [], 'no node is declared fenced');
-  t.ok(host.running.has('vm:1'), 'the service goes on where it was');
+  t.ok(host.running.has('vm:1'), 'the resource keeps running where it was');
   t.same(world.violations, []);
 });
 
@@ -48,14 +48,14 @@ t.test('the electorate stays as it is while corosync.conf differs among the node
   t.same(world.violations, []);
 });
 
-t.test('a lost node that is removed from corosync.conf is fenced all the same, and then forgotten', async (t) => {
+t.test('a lost node that is removed from corosync.conf is still fenced, and then forgotten', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 4, nodes: 4 });
   const left = idsOf(others);
   host.powerOff();
   await world.runFor(3_000);
   world.configure({ nodes: world.nodeList(left) }, left);
   await world.runFor(60_000);
-  t.equal(world.where('vm:1').length, 1, 'its service runs on another node');
+  t.equal(world.where('vm:1').length, 1, 'its resource runs on another node');
   t.same(voters(world), left);
   t.ok(['gone', undefined].includes(world.state.nodes[host.nodeId]?.state));
   t.same(world.violations, []);
@@ -86,7 +86,7 @@ t.test('a quorum of a changing electorate is a quorum of both', async (t) => {
   );
 });
 
-t.test('an echo counts only from nodes that go by the same electorate', async (t) => {
+t.test('an echo counts only from nodes that use the same electorate', async (t) => {
   const three = {
     nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: '', votes: 1 })),
     expectedVotes: 3,

@@ -1,4 +1,4 @@
-/** Single messages with which one member could stop all others, or have a service run twice. */
+/** Single messages with which one member could stop all others, or have a resource run twice. */
 
 import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
@@ -46,7 +46,7 @@ t.test('a member cannot have another one declared fenced', async (t) => {
   t.strictSame(world.where('vm:1'), [host]);
   t.strictSame(violationsBut('node3', world), []);
   const refusals = lines.filter((line) => line.includes('was refused'));
-  t.strictSame(refusals, ['a message of node3 was refused: only the leader decides on the command node-fenced']);
+  t.strictSame(refusals, ['a message from node3 was refused: only the leader decides on the command node-fenced']);
 });
 
 t.test('a member cannot make itself the leader, or answer for the leader', async (t) => {
@@ -80,7 +80,7 @@ t.test('a member cannot use up the epochs', async (t) => {
   t.strictSame(world.violations, []);
 });
 
-/** Switches all nodes off, changes what they have stored, and switches them on. */
+/** Powers all nodes off, changes what they have stored, and powers them on. */
 async function withStored(change: (record: DurableRecord, nodeId: number) => DurableRecord): Promise<World> {
   const world = newWorld({ seed: 3, nodes: 3 });
   await world.run(5_000);
@@ -94,7 +94,7 @@ async function withStored(change: (record: DurableRecord, nodeId: number) => Dur
   return world;
 }
 
-t.test('a cluster recovers whose stores hold an impossible epoch', async (t) => {
+t.test('a cluster whose stores hold an impossible epoch recovers', async (t) => {
   const changes: readonly Partial<DurableRecord>[] = [
     { enteredEpoch: lastNumber, enteredFor: 3 },
     { enteredEpoch: lastNumber, viewEpoch: lastNumber },
@@ -107,7 +107,7 @@ t.test('a cluster recovers whose stores hold an impossible epoch', async (t) => 
   }
 });
 
-t.test('a node that has missed very many views gets in step by step', async (t) => {
+t.test('a node that has missed very many views catches up step by step', async (t) => {
   const enteredEpoch = 5 * 2 ** 24;
   const world = await withStored((record, nodeId) => (nodeId === 3 ? record : { ...record, enteredEpoch }));
   const epochs = world.nodes.map((node) => node.agent?.node.cluster?.replica.view?.epoch ?? 0);

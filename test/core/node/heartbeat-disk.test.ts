@@ -36,7 +36,7 @@ t.test('a slot counts for nothing before it has changed', async (t) => {
   t.equal(cluster.grants.lastGrantMs.get(2), nowMs);
 });
 
-t.test('a late write of a former agent does not hide the present one', async (t) => {
+t.test('a late write by a former agent does not hide the current one', async (t) => {
   const { node, cluster, pulse, nowMs } = await scene();
   const present = (number: number): void =>
     onDiskPulse(

@@ -1,6 +1,6 @@
 /**
- * Two nodes and a quorum device. The corosync of a node is stopped just before it delivers the start of a view. The other node
- * goes on alone, and commits a change that the stopped node lacks when it continues.
+ * Two nodes and a quorum device. One node's corosync is suspended just before it delivers the start of a view. The
+ * other node continues alone, and commits a change that the suspended node lacks when it resumes.
  */
 
 import t from 'tap';
@@ -62,7 +62,7 @@ const schedules: readonly Schedule[] = [
   { stoppedId: 2, cause: 'own empty disk', afterMs: 0, seed: 2 },
 ];
 for (const schedule of schedules)
-  t.test(`a held-back start of a view is no proof of quorum: ${schedule.cause}`, async (t) => {
+  t.test(`a held-back start of a view does not prove quorum: ${schedule.cause}`, async (t) => {
     const world = await play(schedule);
     // A node with an empty disk cannot continue alone by a view that its partner has not stored.
     const committed = schedule.cause === 'empty disk of the other' ? [] : ['vm:2'];

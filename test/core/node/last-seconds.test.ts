@@ -14,7 +14,7 @@ async function cluster() {
   return { ...found, said };
 }
 
-t.test('the end of a lease is not told as its renewal', async (t) => {
+t.test('the expiry of a lease is not logged as its renewal', async (t) => {
   const { world, host, others, said } = await cluster();
   world.partition([[host.nodeId], others.map(({ nodeId }) => nodeId)]);
   await world.runFor(38_000);
@@ -24,12 +24,12 @@ t.test('the end of a lease is not told as its renewal', async (t) => {
   t.equal(said().length, 2);
 });
 
-t.test('a node that has left the cluster because of its links says so', async (t) => {
+t.test('a node that has left the ring because of its links says so', async (t) => {
   const { world, host, others, said } = await cluster();
   const links = others.slice(1).map(({ nodeId }) => [host.nodeId, nodeId] as const);
   world.setLinks(links, false);
   await world.runFor(90_000);
-  t.match(said()[0], /will be reset in 10 s because its links are bad, and it left the cluster/);
+  t.match(said()[0], /will be reset in 10 s because its links are bad, and it has left the ring/);
   t.same(
     world.resets.map(({ node }) => node),
     [host.name],

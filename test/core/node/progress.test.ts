@@ -2,7 +2,7 @@ import t from 'tap';
 import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a view that cannot commit refuses changes, and takes them again when it can', async (t) => {
+t.test('a view that cannot commit refuses changes, and accepts them again when it can', async (t) => {
   const world = await clusterAtHome(1);
   const change = { type: 'options-set', changes: { maxWorkers: 2 } } as const;
   for (const nodeId of [2, 3]) world.node(nodeId).disk.full = true;
@@ -18,7 +18,7 @@ t.test('a view that cannot commit refuses changes, and takes them again when it 
 t.test('a node that was refused as the leader accepts changes in the idle cluster afterwards', async (t) => {
   const world = await clusterAtHome(1);
   const follower = world.node(2);
-  // It misjudges the leader as silent, and hears it again before its request to lead is delivered.
+  // It mistakes the leader for silent, and hears it again before its request to lead is delivered.
   const peers = follower.agent?.node.cluster?.peers;
   const leader = peers?.get(1);
   if (leader !== undefined) peers?.set(1, { ...leader, heardMs: 0 });

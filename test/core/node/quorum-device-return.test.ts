@@ -26,7 +26,7 @@ for (const { count, deviceVotes, backId, isEmpty } of cases)
     back.powerOff();
     if (isEmpty) back.disk.lose();
     await world.runFor(200_000);
-    t.ok(world.leader(), 'the others go on with the device');
+    t.ok(world.leader(), 'the others continue with the device');
     back.powerOn();
     await world.runFor(600_000);
     t.same(world.resets, []);

@@ -37,7 +37,7 @@ t.test(
   },
 );
 
-t.test('a survivor is none any more once its partner has rejoined', async (t) => {
+t.test('a node no longer counts as the survivor once its partner has rejoined', async (t) => {
   const world = await clusterAtHome(1, 2, short);
   await reboot(world, 2);
   world.node(2).powerOff();
@@ -54,7 +54,7 @@ t.test('two of three nodes need no proof, because the third cannot commit alone'
 });
 
 for (const fault of [{ full: true }, { hangsUntilMs: 400_000 }])
-  t.test(`a partner that cannot store holds nothing up: ${JSON.stringify(fault)}`, async (t) => {
+  t.test(`a partner that cannot store blocks nothing: ${JSON.stringify(fault)}`, async (t) => {
     const world = await clusterAtHome(1, 2, short);
     const { disk } = world.node(2);
     Object.assign(disk, fault);
@@ -96,7 +96,7 @@ t.test('a survivor whose own write fails once still takes over', async (t) => {
   t.ok(world.node(2).running.has('vm:1'));
 });
 
-t.test('a very slow disk causes no series of views', async (t) => {
+t.test('a very slow disk does not cause repeated view changes', async (t) => {
   for (const nodes of [2, 4]) {
     const world = await clusterAtHome(1, nodes, short);
     world.node(nodes).disk.delayMs = 6_000;
@@ -109,7 +109,7 @@ t.test('a very slow disk causes no series of views', async (t) => {
   }
 });
 
-t.test('a gap in a view that survives it does not count for ever', async (t) => {
+t.test('a gap in a view that survives it does not count forever', async (t) => {
   const world = await clusterAtHome(1, 2, short);
   const { hold, view } = world.node(2).agent?.node.cluster?.replica ?? {};
   if (hold && view) giveUpHold(hold, view.epoch);
@@ -119,7 +119,7 @@ t.test('a gap in a view that survives it does not count for ever', async (t) => 
   t.ok(world.node(2).running.has('vm:1'));
 });
 
-t.test('a vote that is withdrawn for a moment is no gap', async (t) => {
+t.test('a vote that is withdrawn for a moment is not a gap', async (t) => {
   const times = { deviceTimeoutMs: 500, deviceSyncTimeoutMs: 500 };
   const world = await clusterAtHome(1, 2, { ...short, ...times, tokenMs: 3_000, consensusMs: 3_600 });
   world.node(2).powerOff();
@@ -147,7 +147,7 @@ t.test("the leader's BMC is validated with the default times of a quorum device"
   t.match(deviceOf(world, 'node1/2'), { machine: 'machine1', problem: '' });
 });
 
-t.test('a power-off that meets the reset of its node is repeated at once', async (t) => {
+t.test("a power-off that coincides with its node's reset is repeated at once", async (t) => {
   const { world } = await withDevices(1, 2, { deviceVotes: 1 });
   const { bootId } = world.node(2);
   world.partition([[1], [2]]);
@@ -167,7 +167,7 @@ async function withIdlePartner(): Promise<World> {
   return world;
 }
 
-t.test('a partner whose agent is frozen costs no more than one that is off', async (t) => {
+t.test('a partner whose agent is frozen does no more harm than one that is off', async (t) => {
   const world = await withIdlePartner();
   world.node(2).stopAgent();
   await world.runFor(120_000);
@@ -193,7 +193,7 @@ t.test('a node keeps its lease while no view can begin, because its partner has 
   t.ok(isAtHome(world.node(1)));
 });
 
-t.test('a corosync that wakes and hands back old heartbeats does not make the partner look frozen', async (t) => {
+t.test('a corosync that resumes and delivers old heartbeats does not make the partner appear frozen', async (t) => {
   const world = await clusterAtHome(2, 2, short);
   const { corosync } = world.node(2);
   corosync.stop();
@@ -230,7 +230,7 @@ for (const [kind, deviceSyncTimeoutMs, settleMs, deviceTimeoutMs] of [
   ['longer', 40_000, 500_000, 50_000],
 ] as const)
   for (const afterMs of [20_000, 200_000])
-    t.test(`${kind} timeouts ${afterMs} ms after the loss of the partner reset nobody`, async (t) => {
+    t.test(`${kind} timeouts ${afterMs} ms after the loss of the partner reset no node`, async (t) => {
       const world = await clusterAtHome(1, 2, real);
       world.node(2).powerOff();
       await world.runFor(afterMs);
@@ -290,14 +290,14 @@ t.test(
     for (const count of [2, 4]) {
       const { world, shots } = await withDevices(1, count, real);
       const { node } = world.node(1).agent ?? {};
-      const toldMs =
+      const printedMs =
         node && timingReport(node, '').lines.find(({ name }) => name === 'fence device: takeover')?.valueMs;
       world.networkOff(2);
       const tookMs = 1_000 * ((await untilElsewhere(world, 2)) ?? Number.NaN);
       t.strictSame(shots, ['node2']);
       t.ok(
-        toldMs !== undefined && tookMs <= toldMs && tookMs > toldMs - 12_000,
-        `${tookMs} ms, and ${toldMs} are printed`,
+        printedMs !== undefined && tookMs <= printedMs && tookMs > printedMs - 12_000,
+        `${tookMs} ms, and ${printedMs} are printed`,
       );
     }
   },

@@ -61,7 +61,7 @@ t.test('what one node has committed with the device is not lost, because the oth
   t.same(world.violations, []);
 });
 
-t.test('a node whose disk was replaced joins the other again, and may then go on alone', async (t) => {
+t.test('a node whose disk was replaced rejoins the other, and may then continue alone', async (t) => {
   for (const isFirst of [true, false]) {
     const { world, host, other } = await twoNodes(6);
     const [first, second] = host.nodeId < other.nodeId ? [host, other] : [other, host];
@@ -99,7 +99,7 @@ t.test('a device with as many votes as all nodes is needed from the start, and a
   t.same(world.violations, []);
 });
 
-t.test('a node goes on alone without the agent of the other, while both corosyncs run', async (t) => {
+t.test("a node continues alone without the other's agent, while both corosyncs run", async (t) => {
   const { world, host, other } = await twoNodes(3);
   other.killAgent();
   await world.runFor(60_000);
@@ -109,7 +109,7 @@ t.test('a node goes on alone without the agent of the other, while both corosync
 });
 
 t.test(
-  'a node goes on without the agent of the other also while the device is off, because both nodes are there',
+  "a node continues without the other's agent even while the device is off, because both nodes are in the ring",
   async (t) => {
     const { world, host, other } = await twoNodes(5);
     world.quorumDevice.setUp(false);
@@ -143,16 +143,16 @@ t.test('corosync calls each of two nodes quorate, and the device votes for neith
   t.same(world.violations, []);
 });
 
-t.test('a node whose corosync is stopped is reset once the other node goes on without it', async (t) => {
+t.test('a node whose corosync is stopped is reset once the other node continues without it', async (t) => {
   const { world, host } = await twoNodes(4);
   host.corosync.stop();
-  // Until the other node may count the device's vote, it goes on granting leases, and nothing is taken over.
+  // Until the other node may count the device's vote, it keeps granting leases, and nothing fails over.
   await world.runFor(80_000);
   t.ok(world.resets.some(({ nodeId }) => nodeId === host.nodeId));
   t.same(world.violations, [], 'also not outlives-bound');
 });
 
-t.test('with the device, every agent in reach must have echoed, and corosync must have delivered', async (t) => {
+t.test('with the device, every reachable agent must have echoed, and corosync must have delivered', async (t) => {
   const lease = newLease(1, 'me', 7_000);
   stamp(lease, 1_000);
   lease.echoerIds = [1];
@@ -161,7 +161,7 @@ t.test('with the device, every agent in reach must have echoed, and corosync mus
   lease.echoerIds = null;
   t.notOk(renew(lease, electorate), 'the device does not count');
   lease.echoerIds = [1, 2];
-  t.notOk(renew(lease, electorate), 'node 2 is in reach and grants nothing');
+  t.notOk(renew(lease, electorate), 'node 2 is reachable and grants nothing');
   noteEcho(lease, 2, 'me', 1, '');
   t.ok(renew(lease, electorate));
   stamp(lease, 2_000);

@@ -26,7 +26,7 @@ function risks(world: World): string[] {
   return textsOf(risksOf(node, part));
 }
 
-t.test('it is said where no node may be lost, and what helps', async (t) => {
+t.test('a cluster that cannot lose a node gets a warning with a remedy', async (t) => {
   const two = await cluster(2);
   t.match(risks(two), [/^if any node fails now, .*: add a witness, a quorum device or a third node$/]);
   await two.runFor(130_000);
@@ -42,10 +42,10 @@ t.test('it is said where no node may be lost, and what helps', async (t) => {
   const uneven = await cluster(3, {
     nodes: [1, 2, 3].map((id) => ({ nodeId: id, name: `node${id}`, votes: id === 1 ? 3 : 1 })),
   });
-  t.match(risks(uneven), [/^if node1 fails now, .*: add a witness, a quorum device or a further node$/]);
+  t.match(risks(uneven), [/^if node1 fails now, .*: add a witness, a quorum device or another node$/]);
 });
 
-t.test('before a node is switched off, the quorum of the others is known', async (t) => {
+t.test('before a node is powered off, the quorum of the others is known', async (t) => {
   const left = (world: World): (string | null)[] => {
     const { node, part } = partOf(world);
     return world.nodes.map(({ nodeId }) => quorumWithout(node, part, nodeId));
@@ -60,7 +60,7 @@ t.test('before a node is switched off, the quorum of the others is known', async
   t.same(left(five), ['none', 'none', 'none', 'bare', 'bare']);
   five.node(3).powerOff();
   await five.runFor(10_000);
-  t.same(left(five), [null, null, null, null, null], 'without quorum, nobody can tell');
+  t.same(left(five), [null, null, null, null, null], 'without quorum, it is unknown');
   t.same(left(await cluster(2, { deviceVotes: 1 })), ['bare', 'bare']);
 });
 
@@ -69,7 +69,7 @@ t.test('a quorum device that does not vote is reported', async (t) => {
   t.same(risks(world), []);
   const { part } = partOf(world);
   part.configuration = { ...part.configuration, deviceIsVoting: false };
-  t.match(risks(world), [/^if any node fails now, .*: the quorum device does not vote: check corosync-qdevice/]);
+  t.match(risks(world), [/^if any node fails now, .*: the quorum device is not voting: check corosync-qdevice/]);
 });
 
 t.test('the advice for two_node does not make it worse', async (t) => {
@@ -90,11 +90,11 @@ t.test('while the votes change, the former ones count as well', async (t) => {
   await world.runUntil(() => partOf(world).node.membership.quorum?.members.length === 2, world.nowMs + 10_000);
   part.electorate = { ...part.electorate, former };
   t.match(risks(world), [
-    /^nothing can be decided, because the votes were changing when node2 was lost: bring it back, or run 'holdfast force-quorum'$/,
+    /^the cluster cannot commit, because the votes were changing when node2 was lost: bring it back, or run 'holdfast force-quorum'$/,
   ]);
 });
 
-/** Three nodes, of which only node1 runs a service. */
+/** Three nodes, of which only node1 runs a resource. */
 async function lastOneRuns(): Promise<World> {
   const world = await cluster(3);
   world.request('node1', { ...add('vm:1'), nodeId: 1 }).catch(() => undefined);
@@ -113,8 +113,8 @@ t.test('a node that shuts down waits while the last one would be reset without i
   await world.runFor(100_000);
   const [up, ...more] = [2, 3].filter((id) => world.node(id).up);
   t.same(more, [], 'one of them can go');
-  const waiting = lines.filter((line) => line.startsWith('this node is not switched off yet'));
-  t.match(waiting, [/because node1 would have no quorum without it, and be reset: bring back node\d, shut down/]);
+  const waiting = lines.filter((line) => line.startsWith('this node is delaying its shutdown'));
+  t.match(waiting, [/because node1 would lose quorum without it and be reset: bring back node\d, shut down/]);
   world.node([2, 3].find((id) => id !== up) ?? 0).powerOn();
   await world.runFor(40_000);
   t.equal(world.node(up ?? 0).up, false, 'the vote of the other one is enough');
@@ -137,7 +137,7 @@ t.test('of two nodes that are ready at the same time, only one may go', async (t
   t.equal(ready, 2);
 });
 
-t.test('a shutdown of all nodes, one after the other, ends without a reset', async (t) => {
+t.test('a shutdown of all nodes, one after another, ends without a reset', async (t) => {
   const world = await lastOneRuns();
   for (const id of [3, 2, 1]) {
     world.node(id).shutDown('poweroff');
@@ -151,7 +151,7 @@ t.test('a shutdown of all nodes, one after the other, ends without a reset', asy
   t.same(world.resets, []);
 });
 
-t.test('a node does not wait for others that are disarmed, nor without end', async (t) => {
+t.test('a node does not wait for others that are disarmed, and never waits forever', async (t) => {
   const world = await lastOneRuns();
   world.node(3).powerOff();
   await world.runFor(10_000);
@@ -171,14 +171,14 @@ t.test('a node does not wait for others that are disarmed, nor without end', asy
   t.equal(other.node(2).up, false, 'a shutdown by systemd cannot be refused');
 });
 
-t.test('maintenance warns of nodes that cannot be switched off together', async (t) => {
+t.test('maintenance warns of nodes that cannot be powered off together', async (t) => {
   const world = await cluster(3);
   t.equal(riskOfMaintenance(world.state, 3), null);
   world.request('node1', { type: 'node-maintenance', nodeId: 3, enabled: true }).catch(() => undefined);
   await world.runFor(5_000);
   t.match(
     riskOfMaintenance(world.state, 2),
-    /^if node2 and node3 are switched off together, the other nodes have no quorum/,
+    /^if node2 and node3 are powered off together, the other nodes lose quorum/,
   );
 });
 

@@ -17,7 +17,7 @@ function request(requested: 'started' | 'stopped'): Command {
   return { type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] };
 }
 
-t.test('a node that must not start services any more keeps its watchdog armed for those that run', async (t) => {
+t.test('a node that must not start resources any more keeps its watchdog armed for those that run', async (t) => {
   const { world, host } = await clusterWithService({ seed: 1, nodes: 3 });
   world.configure(unsafe, [host.name]);
   await world.runFor(20_000);
@@ -26,7 +26,7 @@ t.test('a node that must not start services any more keeps its watchdog armed fo
   t.same(world.violations, []);
 });
 
-t.test('an agent that ends before it knows what its predecessor left running does not disarm', async (t) => {
+t.test('an agent that exits before it knows what its predecessor left running does not disarm', async (t) => {
   const { world, host } = await clusterWithService({ seed: 2, nodes: 3 });
   host.killAgent();
   host.disk.lose();
@@ -70,7 +70,7 @@ t.test('a resource that waits for a node can be removed', async (t) => {
   t.equal(world.trueLog.length, commits, 'the manager asks for nothing more');
 });
 
-t.test('a service goes to another node if its node refuses services before it has started it', async (t) => {
+t.test('a resource goes to another node if its node refuses resources before it has started it', async (t) => {
   const world = newWorld({ seed: 4, nodes: 3 });
   await world.run(5_000);
   const added = world.request('node1', add('vm:1'));
@@ -114,19 +114,19 @@ t.test('views do not keep changing because one disk is always slow', async (t) =
   t.same(world.violations, []);
 });
 
-t.test('a node that has stepped aside returns although a new node was added meanwhile', async (t) => {
+t.test('a node that has left the ring rejoins although a new node was added meanwhile', async (t) => {
   const nodes = [1, 2, 3, 4].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isSpare: nodeId === 4 }));
   const world = new World({ seed: 1, nodes });
   await world.runFor(5_000);
   world.setLinks([[1, 3]], false);
-  const [, , odd, added] = world.nodes;
-  t.ok(await world.runUntil(() => odd?.corosync.state === 'down', world.nowMs + 60_000), 'node3 steps aside');
+  const [, , excluded, added] = world.nodes;
+  t.ok(await world.runUntil(() => excluded?.corosync.state === 'down', world.nowMs + 60_000), 'node3 leaves the ring');
   world.configure({ nodes: nodes.map(({ nodeId, name }) => ({ nodeId, name, votes: 1 })) });
   added?.powerOn();
   await world.runFor(20_000);
   world.setLinks([[1, 3]], true);
   await world.runFor(60_000);
-  t.equal(odd?.corosync.state, 'running');
+  t.equal(excluded?.corosync.state, 'running');
   t.same(world.violations, []);
 });
 
@@ -143,10 +143,10 @@ t.test('an agent may restart while a broken link keeps the ring from forming', a
   }
 });
 
-t.test('a new machine does not vouch for the silence towards the old one with its node id', async (t) => {
+t.test('a new host does not vouch for the silence towards the old one with its node id', async (t) => {
   const options = { offAfterResetMs: null, network: { blocksPulses: true } };
   const { world, host } = await clusterWithService({ seed: 1, nodes: 3, options }, 3);
-  // The old machine goes on with node 2, and the new one waits beside node 1.
+  // The old host continues with node 2, and the new one waits beside node 1.
   const withOld = new Set([world.node(2).corosync, host.corosync]);
   const { network } = world;
   const reaches = network.reaches.bind(network);
@@ -164,7 +164,7 @@ t.test('a new machine does not vouch for the silence towards the old one with it
   t.same(world.violations, []);
 });
 
-t.test('an agent does not go on under another node id', async (t) => {
+t.test('an agent does not continue under another node id', async (t) => {
   const configuration = (localNodeId: number): Configuration => ({
     localNodeId,
     clusterName: 'c',

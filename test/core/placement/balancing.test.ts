@@ -18,7 +18,7 @@ const margin = 0.1;
 
 type Guests = Record<string, ServiceSketch & { readonly nodeId: number }>;
 
-/** Three equal nodes that run only these services. */
+/** Three equal nodes that run only these resources. */
 function cluster(services: Guests, more: Partial<Sketch> = {}): PlacementContext {
   const used = (nodeId: number): { cpus: number; gib: number } => {
     const there = Object.values(services).filter((service) => service.nodeId === nodeId);
@@ -69,14 +69,14 @@ t.test('the imbalance is the standard deviation of the loads divided by their me
 
 for (const method of ['bruteforce', 'topsis'] as const) {
   t.test(
-    `${method}: services move one at a time, in the order of their names, until a move gains too little`,
+    `${method}: resources move one at a time, in the order of their names, until a move gains too little`,
     async (t) => {
       t.match(findMove(cluster(crowd), method, margin), { sids: ['a'], sourceNodeId: 1, targetNodeId: 2 });
       t.same(nodesOf(balanced(crowd, method)), [2, 3, 1, 1]);
       t.equal(
         findMove(cluster({ a: { ...guest, nodeId: 1 } }), method, margin),
         null,
-        'a single service gains nothing on another node',
+        'a single resource gains nothing on another node',
       );
     },
   );
@@ -88,7 +88,7 @@ for (const method of ['bruteforce', 'topsis'] as const) {
     t.same(
       nodesOf(balanced(crowd, method, preferring)),
       [1, 1, 1, 2],
-      'a service stays on the nodes that its rule prefers',
+      'a resource stays on the nodes that its rule prefers',
     );
     const apartFromD = { rules: [apart('s', 'a', 'd')] };
     const rival: Guests = {
@@ -115,7 +115,7 @@ for (const method of ['bruteforce', 'topsis'] as const) {
     t.match(
       findMove(cluster(still, { rules }), method, margin)?.sids,
       ['c'],
-      'one service of the bundle may not be moved',
+      'one resource of the bundle may not be moved',
     );
   });
 
@@ -128,7 +128,7 @@ for (const method of ['bruteforce', 'topsis'] as const) {
     t.equal(findMove(cluster(crowd, lost), method, margin)?.targetNodeId, 3);
   });
 
-  t.test(`${method}: nothing moves while another service is moving`, async (t) => {
+  t.test(`${method}: nothing moves while another resource is moving`, async (t) => {
     const context = cluster(crowd);
     context.move('d', 3);
     t.equal(findMove(context, method, margin), null);
@@ -144,7 +144,7 @@ t.test('a move that gains less than the margin is not made', async (t) => {
   t.match(findMove(cluster(services), 'bruteforce', 0.01), { sids: ['tiny'] });
 });
 
-t.test('static scheduling balances what services may use, not what they use now', async (t) => {
+t.test('static scheduling balances what resources may use, not what they use now', async (t) => {
   const idle = Object.fromEntries(
     ['a', 'b', 'c'].map((sid) => [sid, { cpus: 2, gib: 8, usedCpus: 0, usedGib: 0, nodeId: 1 }]),
   );

@@ -23,7 +23,7 @@ function nodeFor(context: PlacementContext, sid: string, preference: Preference,
   return select(context, sid, preference, failed).nodeId;
 }
 
-/** Places one service after the other, and adds each decision to the context. */
+/** Places one resource after the other, and adds each decision to the context. */
 function placeAll(context: PlacementContext, sids: string[]): (number | null)[] {
   return sids.map((sid) => {
     const nodeId = nodeFor(context, sid, 'best-score');
@@ -34,14 +34,14 @@ function placeAll(context: PlacementContext, sids: string[]): (number | null)[] 
 
 const waiting: ServiceSketch = { occupies: false };
 
-t.test('the node with the fewest services is the best, and names break a tie', async (t) => {
+t.test('the node with the fewest resources is the best, and names break a tie', async (t) => {
   const context = world({ nodes: 3, services: { a: 1, b: 2, c: 2, x: waiting } });
   t.equal(nodeFor(context, 'x', 'best-score'), 3);
   context.assign('x', 3);
-  t.equal(nodeFor(context, 'b', 'best-score'), 1, 'n1 and n3 run one service each');
+  t.equal(nodeFor(context, 'b', 'best-score'), 1, 'n1 and n3 run one resource each');
 });
 
-t.test('a service does not go to a node that cannot start it, but stays where it is', async (t) => {
+t.test('a resource does not go to a node that cannot start it, but stays where it is', async (t) => {
   const missing = new Map([['x', 'its disk is missing: mount it']]);
   const context = world({ nodes: 3, barred: { 1: missing }, services: { a: 2, b: 3, x: waiting } });
   t.equal(nodeFor(context, 'x', 'best-score'), 2, 'n1 runs nothing, but cannot run it');
@@ -55,14 +55,14 @@ t.test('a service does not go to a node that cannot start it, but stays where it
   const kept = world({ nodes: 3, rules, barred: { 2: missing }, services: { a: 2, x: waiting } });
   t.equal(nodeFor(kept, 'x', 'best-score'), 2, 'a rule is not broken because of a check');
   const running = world({ nodes: 2, barred: { 1: missing }, services: { x: 1 } });
-  t.equal(nodeFor(running, 'x', 'none'), 1, 'the check says nothing about a service that runs');
+  t.equal(nodeFor(running, 'x', 'none'), 1, 'the check says nothing about a resource that runs');
 });
 
-t.test('a service that moves counts on both nodes', async (t) => {
+t.test('a resource that moves counts on both nodes', async (t) => {
   const context = world({ nodes: 3, services: { a: 1, b: 2, x: waiting } });
   context.move('a', 3);
   context.move('b', 1);
-  t.equal(nodeFor(context, 'x', 'best-score'), 2, 'n1 has two services, n2 and n3 have one each');
+  t.equal(nodeFor(context, 'x', 'best-score'), 2, 'n1 has two resources, n2 and n3 have one each');
 });
 
 t.test('guests that Holdfast does not manage count too', async (t) => {
@@ -72,7 +72,7 @@ t.test('guests that Holdfast does not manage count too', async (t) => {
   t.equal(nodeFor(plain, 'x', 'best-score'), 2);
 });
 
-t.test('preference none: a service stays where it may run, and leaves where it may not', async (t) => {
+t.test('preference none: a resource stays where it may run, and leaves where it may not', async (t) => {
   const rules = [restrict('r', ['b'], 'n2')];
   const context = world({ nodes: 3, rules, services: { a: 1, b: 1, c: 1, d: 1 } });
   t.same([nodeFor(context, 'a', 'none'), nodeFor(context, 'b', 'none')], [1, 2]);
@@ -80,7 +80,7 @@ t.test('preference none: a service stays where it may run, and leaves where it m
   t.equal(nodeFor(drained, 'a', 'none'), 3);
 });
 
-t.test('a service moves back to a better class of nodes if its failback is on', async (t) => {
+t.test('a resource moves back to a better class of nodes if its failback is on', async (t) => {
   const rules = [prefer('r', ['a', 'b'], 'n2:1', 'n3:2')];
   const context = world({ nodes: 3, rules, services: { a: 2, b: { nodeId: 2, failback: false } } });
   t.equal(nodeFor(context, 'a', 'none'), 3);
@@ -105,8 +105,8 @@ t.test('if no preferred node is available, the next class of nodes is used', asy
     rules: [prefer('r', ['x', 'y'], 'n2', 'n3'), apart('s', 'x', 'y')],
     services: { y: 2, x: { nodeId: 3, occupies: false } },
   });
-  t.equal(nodeFor(blocked, 'x', 'best-score'), 1, 'a recovered service does not wait for a preferred node');
-  t.equal(nodeFor(blocked, 'x', 'none'), 1, 'nor does a service that has to leave its node');
+  t.equal(nodeFor(blocked, 'x', 'best-score'), 1, 'a recovered resource does not wait for a preferred node');
+  t.equal(nodeFor(blocked, 'x', 'none'), 1, 'nor does a resource that has to leave its node');
 });
 
 t.test('a strict rule is never broken', async (t) => {
@@ -118,7 +118,7 @@ t.test('a strict rule is never broken', async (t) => {
   });
   const { nodeId, reason } = select(context, 'x', 'best-score');
   t.equal(nodeId, null);
-  t.equal(reason, 'rule r allows only n1, and no such node can take services now');
+  t.equal(reason, 'rule r allows only n1, and no such node can take resources now');
 });
 
 t.test('nodes of a negative rule are used last, or never if the rule is strict', async (t) => {
@@ -130,7 +130,7 @@ t.test('nodes of a negative rule are used last, or never if the rule is strict',
   t.equal(nodeFor(world({ nodes: 3, unavailable, rules: [never], services: { x: waiting } }), 'x', 'best-score'), null);
 });
 
-t.test('try-next takes the node with the next score after the present one, and starts over at the end', async (t) => {
+t.test('try-next takes the node with the next score after the current one, and starts over at the end', async (t) => {
   const services = { a: 1, b: 1, c: 2, x: { nodeId: 2, occupies: false } };
   const context = world({ nodes: 3, services });
   t.equal(nodeFor(context, 'x', 'try-next'), 1, 'the order is n3, n2, n1, so n1 follows n2');
@@ -138,13 +138,13 @@ t.test('try-next takes the node with the next score after the present one, and s
   t.equal(nodeFor(context, 'x', 'try-next', [2]), 3, 'the present node has failed, so the first node is next');
 });
 
-t.test('a service does not move to a node where it failed, and does not leave it either', async (t) => {
+t.test('a resource does not move to a node where it failed, and does not leave it either', async (t) => {
   const rules = [prefer('r', ['x'], 'n1')];
   t.equal(nodeFor(world({ nodes: 2, rules, services: { x: 2 } }), 'x', 'none', [1]), 2);
   t.equal(nodeFor(world({ nodes: 2, rules, services: { x: 1 } }), 'x', 'none', [1]), 1);
 });
 
-t.test('a service that may not stay goes to a node where it failed only if there is no other', async (t) => {
+t.test('a resource that may not stay goes to a node where it failed only if there is no other', async (t) => {
   const strict = world({ nodes: 3, rules: [restrict('r', ['x'], 'n1')], services: { x: 2 } });
   const { nodeId, reason } = select(strict, 'x', 'none', [1]);
   t.equal(nodeId, 1);
@@ -156,35 +156,38 @@ t.test('a service that may not stay goes to a node where it failed only if there
   t.equal(nodeFor(kept, 'x', 'none', [1]), 1);
 });
 
-t.test('services that are kept apart avoid each other, and also the nodes that the others are moving to', async (t) => {
-  const rules = [apart('s', 'x', 'y')];
-  const context = world({ nodes: 4, rules, services: { y: { nodeId: 1, targetNodeId: 2 }, z: 3, x: 1 } });
-  t.equal(nodeFor(context, 'x', 'none'), 4);
-  t.equal(nodeFor(context, 'z', 'none'), 3);
-  context.release('y');
-  t.equal(nodeFor(context, 'x', 'none'), 1);
-});
+t.test(
+  'resources that are kept apart avoid each other, and also the nodes that the others are moving to',
+  async (t) => {
+    const rules = [apart('s', 'x', 'y')];
+    const context = world({ nodes: 4, rules, services: { y: { nodeId: 1, targetNodeId: 2 }, z: 3, x: 1 } });
+    t.equal(nodeFor(context, 'x', 'none'), 4);
+    t.equal(nodeFor(context, 'z', 'none'), 3);
+    context.release('y');
+    t.equal(nodeFor(context, 'x', 'none'), 1);
+  },
+);
 
-t.test('with too few nodes to keep all services apart, some of them wait', async (t) => {
+t.test('with too few nodes to keep all resources apart, some of them wait', async (t) => {
   const context = world({
     nodes: 2,
     rules: [apart('s', 'a', 'b', 'c')],
     services: { a: waiting, b: waiting, c: waiting },
   });
   t.same(placeAll(context, ['a', 'b', 'c']), [1, 2, null]);
-  t.match(select(context, 'c', 'best-score').reason, /\(n1 and n2\) has a service that rule s keeps it apart from/);
+  t.match(select(context, 'c', 'best-score').reason, /\(n1 and n2\) has a resource that rule s keeps it apart from/);
 });
 
 t.test('a bundle gathers on the node that has most of it', async (t) => {
   const rules = [together('k', 'a', 'b', 'c')];
   const context = world({ nodes: 3, rules, services: { a: 1, b: 3, c: 3, d: 2 } });
   t.equal(nodeFor(context, 'a', 'none'), 3);
-  t.equal(nodeFor(context, 'b', 'none'), 1, 'n1 and n3 have one service each, so the name decides');
+  t.equal(nodeFor(context, 'b', 'none'), 1, 'n1 and n3 have one resource each, so the name decides');
   context.move('a', 3);
   t.equal(nodeFor(context, 'b', 'none'), 3);
 });
 
-t.test('two services of a bundle that are on different nodes end up together', async (t) => {
+t.test('two resources of a bundle that are on different nodes end up together', async (t) => {
   const context = world({ nodes: 2, rules: [together('k', 'a', 'b')], services: { a: 1, b: 2 } });
   t.equal(nodeFor(context, 'a', 'none'), 2);
   context.move('a', 2);
@@ -196,7 +199,7 @@ t.test('a bundle without failback gathers too', async (t) => {
   t.equal(nodeFor(world({ nodes: 2, rules: [together('k', 'a', 'b')], services }), 'a', 'none'), 2);
 });
 
-t.test('the whole bundle moves to the nodes that one of its services prefers', async (t) => {
+t.test('the whole bundle moves to the nodes that one of its resources prefers', async (t) => {
   const rules = [together('k', 'a', 'b'), prefer('p', ['b'], 'n2')];
   const context = world({ nodes: 3, rules, services: { a: 3, b: 3 } });
   t.equal(nodeFor(context, 'a', 'none'), 2);
@@ -212,7 +215,7 @@ t.test('a bundle is recovered on one node', async (t) => {
   t.same(placeAll(context, ['a', 'b', 'c']), [2, 2, 2]);
 });
 
-t.test('a service that fails to start beside its running bundle cannot go anywhere else', async (t) => {
+t.test('a resource that fails to start beside its running bundle cannot go anywhere else', async (t) => {
   const rules = [together('k', 'a', 'b')];
   const context = world({ nodes: 2, rules, services: { a: 1, b: { nodeId: 1, running: false } } });
   const { nodeId, reason } = select(context, 'b', 'try-next', [1]);
@@ -222,14 +225,14 @@ t.test('a service that fails to start beside its running bundle cannot go anywhe
   t.equal(nodeFor(world({ nodes: 2, rules, services: { a: neither, b: neither } }), 'b', 'try-next', [1]), 2);
 });
 
-t.test('a service returns to the node that it left because of maintenance', async (t) => {
+t.test('a resource returns to the node that it left for maintenance', async (t) => {
   const services = { a: { nodeId: 2, originNodeId: 1 }, b: { nodeId: 2, originNodeId: 1, failback: false } };
   t.equal(nodeFor(world({ nodes: 2, services }), 'a', 'none'), 1);
   t.equal(nodeFor(world({ nodes: 2, services }), 'b', 'none'), 2, 'not without failback');
   t.equal(nodeFor(world({ nodes: 2, unavailable: { 1: 'is in maintenance' }, services }), 'a', 'none'), 2);
 });
 
-t.test('a bundle that left a node because of maintenance returns together', async (t) => {
+t.test('a bundle that left a node for maintenance returns together', async (t) => {
   const away = { nodeId: 2, originNodeId: 1 };
   const rules = [together('k', 'a', 'b', 'c')];
   const context = world({ nodes: 3, rules, services: { a: away, b: away, c: away } });
@@ -238,7 +241,7 @@ t.test('a bundle that left a node because of maintenance returns together', asyn
     context.move(sid, 1);
   }
   const mixed = world({ nodes: 3, rules, services: { a: away, b: away, c: 2 } });
-  t.equal(nodeFor(mixed, 'a', 'none'), 2, 'one service of the bundle was never on the other node');
+  t.equal(nodeFor(mixed, 'a', 'none'), 2, 'one resource of the bundle was never on the other node');
 });
 
 t.test('a node without enough free memory is used only if there is no other, and the reason says so', async (t) => {
@@ -247,14 +250,11 @@ t.test('a node without enough free memory is used only if there is no other, and
   t.equal(
     nodeFor(world({ ...sketch, services }), 'x', 'best-score'),
     2,
-    'n1 has fewer services, but not enough free memory',
+    'n1 has fewer resources, but not enough free memory',
   );
   const only = select(world({ ...sketch, unavailable: { 2: 'is lost' }, services }), 'x', 'best-score');
   t.equal(only.nodeId, 1);
-  t.match(
-    only.reason,
-    /no node that it may use has enough free memory; it may need 6 GiB of memory, and n1 has 4 GiB free$/,
-  );
+  t.match(only.reason, /no allowed node has enough free memory; it may need 6 GiB of memory, and n1 has 4 GiB free$/);
 });
 
 t.test('free memory matters more than a preferred node, and measured load counts', async (t) => {
@@ -282,13 +282,13 @@ t.test('a bundle is placed on a node with enough free memory for all of it', asy
   t.same(placeAll(context, ['a', 'b']), [2, 2]);
 });
 
-t.test('a service may stay on a node without enough free memory', async (t) => {
+t.test('a resource may stay on a node without enough free memory', async (t) => {
   const services = { a: { nodeId: 1, gib: 9 }, b: { nodeId: 1, gib: 9 } };
   const context = world({ nodes: 2, nodeGib: { 1: 10, 2: 100 }, scheduling: 'static', services });
   t.equal(nodeFor(context, 'a', 'none'), 1);
 });
 
-t.test('static: larger nodes get more services', async (t) => {
+t.test('static: larger nodes get more resources', async (t) => {
   const sizes = { 1: 100, 2: 200, 3: 100 };
   const services = Object.fromEntries(
     ['a', 'b', 'c', 'd', 'e', 'f'].map((sid) => [sid, { ...waiting, cpus: 2, gib: 4 }]),
@@ -317,7 +317,7 @@ t.test('static: memory matters more than CPU, and CPU breaks a tie', async (t) =
   );
 });
 
-t.test('dynamic: measured load decides, and a service that is starting counts with its maximum', async (t) => {
+t.test('dynamic: measured load decides, and a resource that is starting counts with its maximum', async (t) => {
   const idle = { ...waiting, cpus: 4, gib: 8, usedCpus: 0, usedGib: 0 };
   const services = { a: 1, b: 1, x: idle, y: idle };
   const measured = { 1: { cpus: 1, gib: 2 }, 2: { cpus: 1, gib: 9 } };
@@ -325,20 +325,20 @@ t.test('dynamic: measured load decides, and a service that is starting counts wi
   t.same(placeAll(context, ['x', 'y']), [1, 2]);
 });
 
-t.test('if a load is unknown, the number of services decides', async (t) => {
+t.test('if a load is unknown, the number of resources decides', async (t) => {
   const services = { a: { nodeId: 1, cpus: 1, gib: 1 }, x: { ...waiting, cpus: 1, gib: 1 }, y: waiting };
   const unknown = world({ nodes: 2, nodeGib: { 1: 64 }, scheduling: 'static', services });
   t.match(
     select(unknown, 'x', 'best-score'),
-    { nodeId: 2, reason: /fewest services/ },
+    { nodeId: 2, reason: /fewest resources/ },
     'the load of a node is unknown',
   );
   const known = world({ nodes: 2, nodeGib: { 1: 64, 2: 1 }, scheduling: 'static', services });
   t.match(select(known, 'x', 'best-score'), { nodeId: 1, reason: /n1 balances the load best/ });
   t.match(
     select(known, 'y', 'best-score'),
-    { nodeId: 2, reason: /fewest services/ },
-    'the load of the service is unknown',
+    { nodeId: 2, reason: /fewest resources/ },
+    'the load of the resource is unknown',
   );
 });
 
@@ -361,17 +361,17 @@ t.test('an explanation covers every node', async (t) => {
   t.same(
     selection.considered.map(({ name, suitability, sentences }) => [name, suitability, ...sentences]),
     [
-      ['n1', 'best', 'Rule r allows n1.', 'x is on n1 now.', 'n1 runs 1 service.'],
-      ['n2', 'excluded', 'x failed to start on n2.', 'Rule r allows n2.', 'n2 runs 0 services.'],
-      ['n3', 'excluded', 'Rule s keeps it apart from y on n3.', 'Rule r allows n3.', 'n3 runs 1 service.'],
+      ['n1', 'best', 'Rule r allows n1.', 'x is on n1 now.', 'n1 runs 1 resource.'],
+      ['n2', 'excluded', 'x failed to start on n2.', 'Rule r allows n2.', 'n2 runs 0 resources.'],
+      ['n3', 'excluded', 'Rule s keeps it apart from y on n3.', 'Rule r allows n3.', 'n3 runs 1 resource.'],
       ['n4', 'excluded', 'n4 is in maintenance.', 'Rule r allows n4.', 'It returns to n4 after maintenance.'],
-      ['n5', 'excluded', 'Rule r does not allow n5.', 'n5 runs 0 services.'],
+      ['n5', 'excluded', 'Rule r does not allow n5.', 'n5 runs 0 resources.'],
     ],
   );
   t.same(select(context, 'x', 'none').considered, [], 'no explanation unless it is requested');
 });
 
-t.test('an explanation names the services that a rule keeps on another node', async (t) => {
+t.test('an explanation names the resources that a rule keeps on another node', async (t) => {
   const context = world({ nodes: 2, rules: [together('k', 'a', 'b')], services: { a: 2, b: waiting } });
   const { considered } = selectNode(context, { sid: 'b', preference: 'best-score', failedNodeIds: [], explain: true });
   t.match(considered[0], { suitability: 'excluded', sentences: ['Rule k keeps it together with a on n2.'] });
@@ -426,7 +426,7 @@ function made({ rules, lost, services, scheduling }: AnyWorld, order: readonly s
   });
 }
 
-t.test('the chosen node is available and allowed, and no rule or failed start speaks against it', async (t) => {
+t.test('the chosen node is available and allowed, and no rule or failed start excludes it', async (t) => {
   const check = (): void =>
     fc.assert(
       fc.property(anyWorld, (sketch) => {
@@ -452,7 +452,7 @@ function occupied(context: PlacementContext, sid: string): number | null {
   return service?.occupies ? service.nodeId : null;
 }
 
-t.test('bundles are placed on one node, and no service waits that could run', async (t) => {
+t.test('bundles are placed on one node, and no resource waits that could run', async (t) => {
   const check = (): void =>
     fc.assert(
       fc.property(anyWorld, (sketch) => {
@@ -476,7 +476,7 @@ t.test('bundles are placed on one node, and no service waits that could run', as
   t.doesNotThrow(check);
 });
 
-t.test('the order of the services in the input does not matter', async (t) => {
+t.test('the order of the resources in the input does not matter', async (t) => {
   const check = (): void =>
     fc.assert(
       fc.property(anyWorld, fc.shuffledSubarray(sids, { minLength: sids.length }), (sketch, order) => {
@@ -493,7 +493,7 @@ t.test('the order of the services in the input does not matter', async (t) => {
   t.doesNotThrow(check);
 });
 
-t.test('if every service follows the decisions, the moves come to an end', async (t) => {
+t.test('if every resource follows the decisions, the moves terminate', async (t) => {
   const check = (): void =>
     fc.assert(
       fc.property(anyWorld, (sketch) => {
@@ -509,7 +509,7 @@ t.test('if every service follows the decisions, the moves come to an end', async
           if (JSON.stringify(next) === JSON.stringify(services)) return;
           services = next;
         }
-        assert.fail('services still move after 12 rounds');
+        assert.fail('resources still move after 12 rounds');
       }),
       { numRuns: 1_000 },
     );

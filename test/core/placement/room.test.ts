@@ -24,7 +24,7 @@ function start(context: PlacementContext, sids: readonly string[]): (number | nu
   });
 }
 
-t.test('services that are apart from the same others share a node, if there are few nodes', async (t) => {
+t.test('resources that are apart from the same others share a node, if there are few nodes', async (t) => {
   const sids = groups.flat();
   const services = Object.fromEntries(sids.map((sid) => [sid, waiting]));
   const rules = groupsApart(...groups);
@@ -36,7 +36,7 @@ t.test('services that are apart from the same others share a node, if there are 
 
 const always = () => true;
 
-t.test('a running service makes room, and the fewest move', async (t) => {
+t.test('a running resource makes room, and the fewest move', async (t) => {
   const rules = groupsApart(...groups);
   const services = { 'g1-1': 1, 'g1-2': 2, 'g1-3': 3, 'g2-1': waiting, 'g3-1': waiting };
   const context = world({ nodes: 3, rules, services });
@@ -68,7 +68,7 @@ t.test('nothing moves if that does not help', async (t) => {
   t.equal(findRoom(free, ['x'], always).size, 0, 'it finds a node');
 });
 
-t.test('services that are kept together make room together', async (t) => {
+t.test('resources that are kept together make room together', async (t) => {
   const rules = [together('ab', 'a', 'b'), apart('ax', 'a', 'x'), restrict('x', ['x'], 'n1')];
   const context = world({ nodes: 3, rules, services: { a: 1, b: 1, x: waiting } });
   t.strictSame(
@@ -89,5 +89,5 @@ t.test('the work of a round is limited, however many rules there are', async (t)
   const services = Object.fromEntries(sids.map((sid, i) => [sid, i < 20 ? i + 1 : waiting]));
   const context = world({ nodes: 20, rules, services });
   t.equal(findRoom(context, sids.slice(20), always).size, 0);
-  t.ok(context.stepsLeft > 40_000, 'steps are left for the services that start');
+  t.ok(context.stepsLeft > 40_000, 'steps are left for the resources that start');
 });

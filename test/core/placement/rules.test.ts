@@ -119,7 +119,7 @@ t.test('resources that are restricted to the same node cannot be kept apart', as
   t.same(droppedBy(rules, ['a', 'b', 'c']), ['s']);
 });
 
-t.test('preferred nodes do not prevent that resources are kept apart', async (t) => {
+t.test('preferred nodes do not prevent resources from being kept apart', async (t) => {
   t.same(droppedBy([apart('s', 'a', 'b', 'c'), prefer('p', ['a', 'b'], 'n1')], ['a', 'b', 'c']), []);
 });
 

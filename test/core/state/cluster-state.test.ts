@@ -43,14 +43,14 @@ function commandFor(state: ClusterState) {
   );
 }
 
-/** Returns the node and boot in which the service may run, or null. */
+/** Returns the node and boot in which the resource may run, or null. */
 function place(state: ClusterState, service: ServiceRecord | undefined): string | null {
   if (service === undefined || !mayRun(service.state) || service.nodeId === null || service.bootId === null)
     return null;
   return isFenced(state, service.nodeId, service.bootId) ? null : `${service.nodeId}/${service.bootId}`;
 }
 
-t.test('no sequence of commands moves a service away from a node that may still run it', async (t) => {
+t.test('no sequence of commands moves a resource away from a node that may still run it', async (t) => {
   fc.assert(
     fc.property(fc.array(fc.nat(), { minLength: 1, maxLength: 80 }), (seeds) => {
       const state = emptyState();
@@ -78,7 +78,7 @@ t.test('no sequence of commands moves a service away from a node that may still 
   t.pass();
 });
 
-t.test('a service leaves a lost node only after the node was declared fenced', async (t) => {
+t.test('a resource leaves a lost node only after the node was declared fenced', async (t) => {
   const state = emptyState();
   let index = 0;
   const run = (command: Command) => apply(state, command, ++index);
@@ -90,7 +90,7 @@ t.test('a service leaves a lost node only after the node was declared fenced', a
   t.ok(run(to('fence', 1)).ok);
   t.notOk(run(to('recovery', 1)).ok, 'it is not recovered before the declaration');
   t.ok(run({ type: 'node-fenced', nodeId: 1, bootId: 'b1', proof: 'takeover' }).ok);
-  t.notOk(run(to('started', 1)).ok, 'a fenced boot does not get the service back');
+  t.notOk(run(to('started', 1)).ok, 'a fenced boot does not get the resource back');
   t.notOk(run(nodeUp(1)).ok, 'a fenced boot does not come up again');
   t.ok(run(to('recovery', 1)).ok);
   t.ok(run(to('started', 2)).ok);

@@ -13,7 +13,7 @@ t.test('a probe is an address, a page at an address, or a command', async (t) =>
   for (const [text, probe] of cases) t.strictSame(parseProbe(text), probe, text);
 });
 
-t.test('anything else is refused, and so are names of hosts and passwords', async (t) => {
+t.test('anything else is refused, and so are host names and passwords', async (t) => {
   const refused = [
     ...['', 'tcp:192.0.2.7', 'tcp:192.0.2.7:0', 'tcp:192.0.2.7:65536', 'tcp:192.0.2.256:80', 'tcp:192.0.2.7/x:80'],
     ...['tcp:db.example:5432', 'http://localhost/', 'https://web.example/health', 'http://1.2.3.4.example/'],

@@ -1,11 +1,14 @@
-/** Keeps services away from nodes that lack their storage or their network. `barredBy` in placement/situation.ts enforces it. */
+/** Keeps resources off nodes that lack their storage or network. `barredBy` in placement/situation.ts enforces it. */
 
 import type { CompiledRules } from '../../placement/rules.js';
 import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState } from '../../state/cluster-state.js';
 import { healthFaults, recentHealthFaults, wordsForLack } from './faults.js';
 
-/** The services that must not come to one node, each with the reason. `PlacementNode` says how the two kinds differ. */
+/**
+ * The resources that must not be placed on one node, each with the reason. `PlacementNode` says how the two kinds
+ * differ.
+ */
 export interface HealthBars {
   readonly barred: Map<string, string>;
   readonly lacking: Map<string, string>;
@@ -13,22 +16,22 @@ export interface HealthBars {
 
 type Loads = ReadonlyMap<number, NodeReport>;
 
-/** Returns the bars by node id. A node that lacks nothing is left out. */
+/** Returns the bars by node id. Healthy nodes are omitted. */
 export function healthBars(loads: Loads, state: ClusterState, rules: CompiledRules): ReadonlyMap<number, HealthBars> {
   const all = new Map<number, HealthBars>();
   for (const { kind, name, nodeId, better, sids, lastsS, error } of healthFaults(loads)) {
     const isElsewhere = better.length > 0 && lastsS !== null;
-    // A network that no node has is no reason to start nowhere. A start on storage that hangs would block libvirt.
+    // A network that every node has lost must not prevent a start. A start on hung storage would block libvirt.
     if (!isElsewhere && kind !== 'storage') continue;
     const bars = all.get(nodeId) ?? { barred: new Map(), lacking: new Map() };
     all.set(nodeId, bars);
-    const trouble = wordsForLack({ kind, name, error });
+    const fault = wordsForLack({ kind, name, error });
     for (const sid of sids) {
-      bars.barred.set(sid, `its ${trouble}`);
+      bars.barred.set(sid, `its ${fault}`);
       if (!isElsewhere) continue;
-      bars.lacking.set(sid, `its ${trouble}`);
+      bars.lacking.set(sid, `its ${fault}`);
       for (const mate of withMates(sid, state, rules)) {
-        if (!bars.lacking.has(mate)) bars.lacking.set(mate, `it is kept together with ${sid}, whose ${trouble}`);
+        if (!bars.lacking.has(mate)) bars.lacking.set(mate, `it is kept together with ${sid}, whose ${fault}`);
       }
     }
   }
@@ -36,8 +39,8 @@ export function healthBars(loads: Loads, state: ClusterState, rules: CompiledRul
 }
 
 /**
- * Returns a function that says why a service that runs should not move to a node; null if nothing speaks against that. Most such
- * moves can wait, so the node has to show first that its storage and its networks work.
+ * Returns a function that says why a running resource should not move to a node; null if there is no objection. Most
+ * such moves can wait, so the node first has to show that its storage and networks work.
  */
 export function healthDoubts(
   loads: Loads,
@@ -52,19 +55,19 @@ export function healthDoubts(
     for (const sid of sids) for (const each of withMates(sid, state, rules)) ofNode.set(each, text);
   };
   for (const { name, nodeId, sids } of recentHealthFaults(loads)) {
-    const text = `that node's connection to ${name} has failed recently: wait until that has worked for ten minutes`;
+    const text = `that node's connection to ${name} failed recently: wait until it has been healthy for ten minutes`;
     doubt(nodeId, sids, text);
   }
-  for (const trouble of healthFaults(loads, 0)) {
-    const isWorse = trouble.kind === 'storage' || trouble.better.length > 0;
-    if (isWorse) doubt(trouble.nodeId, trouble.sids, `its ${wordsForLack(trouble)}`);
+  for (const fault of healthFaults(loads, 0)) {
+    const isWorse = fault.kind === 'storage' || fault.better.length > 0;
+    if (isWorse) doubt(fault.nodeId, fault.sids, `its ${wordsForLack(fault)}`);
   }
   const isWatched = [...loads.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
   );
   const isLooking = (nodeId: number): boolean =>
     isWatched && (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
-  // A service that is off cannot wait.
+  // A resource that is not running cannot wait.
   const runsElsewhere = (sid: string, nodeId: number): boolean => {
     const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
     return now === 'started' && running === true && hostId !== null && hostId !== nodeId && members.has(hostId);
@@ -75,9 +78,9 @@ export function healthDoubts(
   };
 }
 
-const stillProbing = 'that node has not tried the storage and the networks of guests yet: wait a moment';
+const stillProbing = 'that node has not checked its VM storage and networks yet: wait a moment';
 
-/** A mate that went to a node would pull the service after it. */
+/** A mate that moved to a node would pull the resource after it. */
 function withMates(sid: string, { services }: ClusterState, { bundles }: CompiledRules): readonly string[] {
   return (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
 }

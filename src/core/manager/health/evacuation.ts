@@ -1,7 +1,7 @@
 /**
- * Takes services away from nodes that live but are of no use to them: their storage does not answer there, or their network has
- * gone. It must never make things worse, so each move needs a node that has what is missing, and only a few move at a time. The
- * next ones move only if the trouble still lasts then.
+ * Evacuates degraded nodes, which are up but have lost the storage or the network of their VMs (§8). This must never
+ * make things worse, so each move needs a target that has what is missing, and only a few run at a time. The next ones
+ * begin only if the fault persists.
  */
 
 import { selectNode } from '../../placement/placement.js';
@@ -26,29 +26,36 @@ import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faul
 const evacuationSince = 2;
 
 /**
- * Others must have been better for this long. When storage or a switch comes back after an outage, the nodes notice and report it
- * one after the other, and the last ones would seem to be useless. Storage is asked every ten seconds, and reported as often.
+ * Other nodes must have been healthy for this long. When storage or a switch recovers from an outage, the nodes detect
+ * and report that one after another, and the last ones would appear degraded. Storage is checked every ten seconds, and
+ * reported as often.
  */
 const contrastMs = 25_000;
 /** All nodes that see the same change have reported it within this time. */
 const reportSpreadMs = 3_000;
-/** Storage may come back minutes later on one node than on the others, and a machine that was killed has lost its memory. */
+/** Storage may recover minutes later on one node than on the others, and a killed VM loses its RAM contents. */
 const killContrastMs = 120_000;
 /** The first failed migration may be the fault of its target, so a second one is tried before a paused VM is killed. */
 const migrationsBeforeKill = 2;
-/** If the trouble has followed a service to its new node, more moves would not help. It also does not return before. */
+/**
+ * If the fault has followed a resource to its new node, more moves would not help. It also does not fail back before
+ * this time.
+ */
 const staysMs = 3_600_000;
-/** With thousands of services that find no room elsewhere, a round would take too long. The next one goes on with the rest. */
+/**
+ * With thousands of resources that find no room elsewhere, a round would take too long. The next one continues with the
+ * rest.
+ */
 const triesPerRound = 200;
 
-/** A trouble, with what has been seen of it so far. */
+/** A fault, with what has been observed of it so far. */
 interface Lack extends HealthFault {
   readonly users: ReadonlySet<string>;
-  /** The nodes that have been better for long enough to kill a service for it. */
+  /** The nodes that have been healthy for long enough to justify killing a resource. */
   readonly surelyBetter: readonly number[];
 }
 
-/** A service that can leave its node, and the way in which it does. */
+/** A resource that can leave its node, and how. */
 interface Departure {
   readonly service: ServiceRecord;
   readonly rescue: Rescue;
@@ -66,7 +73,7 @@ export function evacuateDegradedNodes(round: Round): void {
   memory.triedEvacuations = 0;
   let tried = 0;
   for (const lack of lacks) {
-    // The bridge may belong to a network of its own if no beacon was ever heard there.
+    // If no beacon was ever heard there, the bridge may be on a separate network.
     if (lack.better.length === 0 || lack.lastsS === null || lack.lastsS < lastingS) continue;
     for (const sid of lack.sids) {
       const service = state.services[sid];
@@ -83,7 +90,7 @@ export function evacuateDegradedNodes(round: Round): void {
   }
 }
 
-/** The end of the hour goes into the log, because the next leader would count it anew. */
+/** The end of the hour is recorded in the log, or the next leader would start it again. */
 function expireEvacuations({ services, input, decided, commands }: Round): void {
   const since = input.memory.evacuatedSince;
   for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
@@ -98,20 +105,21 @@ function lacksIn({ input }: Round): Lack[] {
   const { memory, nowMs } = input;
   const all = healthFaults(presentLoads(input), 0);
   const keyOf = ({ name, nodeId }: HealthFault, betterId: number): string => `${nodeId} ${betterId} ${name}`;
-  const lacking = new Set(all.flatMap((trouble) => trouble.better.map((id) => keyOf(trouble, id))));
+  const lacking = new Set(all.flatMap((fault) => fault.better.map((id) => keyOf(fault, id))));
   for (const key of memory.lacksSinceMs.keys()) if (!lacking.has(key)) memory.lacksSinceMs.delete(key);
   for (const key of lacking) if (!memory.lacksSinceMs.has(key)) memory.lacksSinceMs.set(key, nowMs);
-  return [...all, ...justEnded(all, input)].map((trouble) => {
+  return [...all, ...justEnded(all, input)].map((fault) => {
     const betterFor = (ms: number): number[] =>
-      trouble.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(trouble, id)) ?? nowMs) >= ms);
+      fault.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(fault, id)) ?? nowMs) >= ms);
     const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
-    return { ...trouble, better, surelyBetter, users: new Set(trouble.sids) };
+    return { ...fault, better, surelyBetter, users: new Set(fault.sids) };
   });
 }
 
 /**
- * Returns the faults that have ended a moment ago. The first report of a change can hide a fault that the next one reveals: one
- * node hears beacons again, but it takes two to show that a third is cut off. With no better node, these faults only block moves.
+ * Returns the faults that have just ended. The first report of a change can hide a fault that the next one reveals: one
+ * node hears beacons again, but it takes two to show that a third is isolated. With no better node, these faults only
+ * block moves.
  */
 function justEnded(current: readonly HealthFault[], { memory, nowMs }: ManagerInput): HealthFault[] {
   const { recentFaults } = memory;
@@ -125,7 +133,10 @@ function justEnded(current: readonly HealthFault[], { memory, nowMs }: ManagerIn
   );
 }
 
-/** Returns the departures of the service and of those that a rule keeps on the same node; null if one of them has to stay. */
+/**
+ * Returns the departures of the resource and of those that a rule keeps on the same node; null if one of them has to
+ * stay.
+ */
 function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departure[] | null {
   const departures: Departure[] = [];
   for (const service of [first, ...matesBeside(first, round)]) {
@@ -138,8 +149,9 @@ function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Rou
 }
 
 /**
- * True if a VM that a storage error has paused is to be killed. QEMU flushes its disks at the end of a live migration, so with an
- * unflushed write, every migration fails for as long as the storage does. They are still tried until a kill is allowed.
+ * True if a VM that is paused on an I/O error must be killed. QEMU flushes its disks at the end of a live migration, so
+ * with an unflushed write, every migration fails for as long as the storage does. They are still tried until a kill is
+ * allowed.
  */
 function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Round): boolean {
   if (input.state.options.uselessNodes !== 'all' || service.failedMoves < migrationsBeforeKill) return false;
@@ -154,8 +166,9 @@ function isAtRest(service: ServiceRecord, round: Round): boolean {
 }
 
 /**
- * Returns how the service can leave its node, or why it stays, as the rest of a sentence that begins with the service.
- * @param own the troubles of its node that concern the service
+ * Returns how the resource can leave its node, or why it stays, as the rest of a sentence that begins with the
+ * resource.
+ * @param own the faults of its node that affect the resource
  */
 function wayOut(
   service: ServiceRecord,
@@ -163,36 +176,40 @@ function wayOut(
   round: Round,
 ): { readonly rescue: Rescue } | { readonly stays: string } {
   if (hasJustLeft(service))
-    return { stays: "stays there, because it has left another node within the last hour: 'holdfast migrate' moves it" };
+    return {
+      stays: "stays there, because it was already evacuated within the last hour: move it with 'holdfast migrate'",
+    };
   const mayInterrupt = round.input.state.options.uselessNodes === 'all';
   const silent = own.filter(({ kind }) => kind === 'storage');
   if (silent.length === 0 || isHalted(round.input, service)) {
     if (mayInterrupt || movesLive(service, hostOf(round, service))) return { rescue: 'move' };
-    return { stays: 'stays there, because it cannot move while it runs' };
+    return { stays: 'stays there, because it cannot migrate live' };
   }
-  // Its system may have chosen to get the errors, for instance because it mirrors its disks.
+  // The guest may want to see the errors, for instance because it mirrors its disks.
   if (silent.some(({ error }) => error !== null))
-    return { stays: 'stays there, because the errors have not paused it' };
-  // A live move waits for its last writes, and they never end.
-  return mayInterrupt ? { rescue: 'kill' } : { stays: 'waits for that, because a live move would freeze it' };
+    return { stays: 'stays there, because the I/O errors have not paused it' };
+  // A live migration waits for its last writes, which never complete.
+  return mayInterrupt
+    ? { rescue: 'kill' }
+    : { stays: 'waits for the storage, because a live migration would freeze it' };
 }
 
-/** Moves the group of the service. Returns false if no node is fit for it. */
+/** Moves the resource's group. Returns false if no node is suitable. */
 function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): boolean {
   const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
   const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
   const isKill = group.some(({ rescue }) => rescue === 'kill');
-  // The last node with an uplink hears nobody, because this one has lost its own.
+  // The last node with an uplink hears no beacons, because this one has lost its own uplink.
   const isExplained = ({ kind, name }: Lack): boolean =>
     kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
-  // The other node has to have all that they need, and not only what is missing here.
+  // The target must have everything they need, not only what is missing here.
   const isFit = (id: number): boolean =>
     here.every(
       ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
     ) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
   const targetId = targetOf(first, isFit, round);
   if (targetId === null) return false;
-  const reason = `${loss(here, round)}, and ${nameOf(round, targetId)} has it`;
+  const reason = `${loss(here, round)}, which ${nameOf(round, targetId)} still has`;
   for (const { service, rescue } of group) {
     const kind = rescue === 'kill' ? 'relocate' : 'migrate';
     round.decided.add(service.sid);
@@ -202,8 +219,8 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
 }
 
 /**
- * Returns a node that is fit and has room; null if there is none. A move may have failed because of its target, so the nodes take
- * turns. A service whose mates have already left follows them.
+ * Returns a suitable node with room; null if there is none. A move may have failed because of its target, so the
+ * targets take turns. A resource whose mates have already left follows them.
  */
 function targetOf(
   { sid, nodeId: hostId, failedMoves }: ServiceRecord,
@@ -229,10 +246,10 @@ function loss(here: readonly HealthFault[], round: Round): string {
   return `${nameOf(round, here[0]?.nodeId ?? null)} has lost its ${names.join(' and its ')}`;
 }
 
-/** Says what its node lacks for a service that runs, and what follows from that; null if it lacks nothing. */
+/** Says what a running resource lacks on its node, and what follows from that; null if it lacks nothing. */
 export function whatItLacks(service: ServiceRecord, round: Round): string | null {
-  const troubles = faultsToReport(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
-  const faultsOf = ({ sid }: ServiceRecord): HealthFault[] => troubles.filter(({ sids }) => sids.includes(sid));
+  const faults = faultsToReport(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+  const faultsOf = ({ sid }: ServiceRecord): HealthFault[] => faults.filter(({ sids }) => sids.includes(sid));
   const own = faultsOf(service);
   if (own.length === 0 || !service.running) return null;
   const what = loss(own, round);
@@ -242,7 +259,7 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (nowhere !== undefined)
     return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
   if (own.every(({ lastsS }) => lastsS === null))
-    return `${what}, or has a network of its own there, so ${service.sid} stays: 'holdfast migrate' moves it`;
+    return `${what}, or is on a separate network, so ${service.sid} stays: move it with 'holdfast migrate'`;
   if (round.input.state.options.uselessNodes === 'tell')
     return `${what}, and ${service.sid} stays there, because the option on-degraded is 'warn'`;
   for (const each of [service, ...matesBeside(service, round)]) {
@@ -257,9 +274,9 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
   if (service.failedMoves > 0 && isHalted(round.input, service)) {
     const next =
       round.input.state.options.uselessNodes === 'all'
-        ? 'it is restarted on another node if that lasts'
+        ? 'it will be restarted on another node if the fault persists'
         : "it waits for the storage, unless you restart it on another node with 'holdfast relocate'";
-    return `${what}, and the live migration of ${service.sid} has failed, as it does while writes cannot be flushed: ${next}`;
+    return `${what}, and the live migration of ${service.sid} has failed, which is expected while writes cannot be flushed: ${next}`;
   }
-  return `${what}, and ${service.sid} moves as soon as a node with room has had that for long enough`;
+  return `${what}, and ${service.sid} will be evacuated once a node with room has been healthy for long enough`;
 }

@@ -1,14 +1,14 @@
 /**
- * Compares what the nodes report about the storage and the networks of guests. If others can use what one node cannot, the fault is
- * at that node. If nobody can, no other node helps its guests.
+ * Compares the nodes' health reports on VM storage and networks. If others can use what one node cannot, the fault is
+ * at that node. If none can, an evacuation would not help.
  */
 
 import type { BridgeHealth, NodeReport, StorageHealth } from '../../protocol/messages.js';
 
-/** Seconds after which a trouble counts. A switch that restarts, or a cable that is changed, is back before that. */
+/** Seconds after which a fault counts. A switch reboot or a cable swap is over before that. */
 export const lastingS = 30;
 
-/** The error of storage that can still be read. */
+/** The error of storage that is still readable. */
 export const readOnlyError = 'EROFS';
 
 /** Something that a node cannot use. It counts only after `lastingS`. */
@@ -18,15 +18,17 @@ export interface HealthFault {
   /** The `place` of the storage, or the `bridge`. */
   readonly name: string;
   readonly nodeId: number;
-  /** Seconds so far; null if nobody knows. */
+  /** Seconds so far; null if unknown. */
   readonly lastsS: number | null;
   /** The last error of the storage, such as `EIO`; null if it gives none. */
   readonly error: string | null;
   /** The nodes that can use it now. */
   readonly better: readonly number[];
-  /** A single node that hears others on the bridge. That does not show whose fault the silence is, but that node is no worse. */
+  /**
+   * A single node that hears others on the bridge. That does not show which node is at fault, but that one is no worse.
+   */
   readonly noWorse?: readonly number[];
-  /** Other nodes watch it, too. */
+  /** Other nodes monitor it too. */
   readonly isShared: boolean;
   /** Nothing that needs it may run on the node. */
   readonly isUnused: boolean;
@@ -44,12 +46,12 @@ export interface RecentFault {
 /** The last load report of each node that counts. */
 type Loads = ReadonlyMap<number, Pick<NodeReport, 'supplies'>>;
 
-interface Seen<Supply> {
+interface Seen<Health> {
   readonly nodeId: number;
-  readonly supply: Supply;
+  readonly health: Health;
 }
 
-/** Returns the troubles that have lasted for so many seconds, by name and node. */
+/** Returns the faults that have lasted for this many seconds, by name and node. */
 export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
   const all = [
     ...byName(loads, storageOf).flatMap(([place, seen]) => storageFaults(place, seen)),
@@ -58,24 +60,30 @@ export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
   return all.filter(({ lastsS }) => lastsS === null || lastsS >= forS);
 }
 
-/** Returns the troubles that people are told about. A node hears nobody while the others are off, and its network may be fine. */
+/**
+ * Returns the faults that are reported to the operator. A node hears no beacons while the others are off, although its
+ * network may be fine.
+ */
 export function faultsToReport(loads: Loads): HealthFault[] {
   return healthFaults(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
 }
 
-/** Returns what may fail again soon, as far as other nodes give no cause for that. */
+/**
+ * Returns the recent faults that may recur, as long as some other node shows that the storage or network itself is
+ * sound.
+ */
 export function recentHealthFaults(loads: Loads): RecentFault[] {
   return [...byName<StorageHealth | BridgeHealth>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(
     ([name, seen]) => {
-      const isProven = seen.some(({ supply }) => supply.sids.length === 0);
-      return seen.flatMap(({ nodeId, supply: { isSuspect, sids } }) =>
+      const isProven = seen.some(({ health }) => health.sids.length === 0);
+      return seen.flatMap(({ nodeId, health: { isSuspect, sids } }) =>
         isSuspect && isProven ? [{ name, nodeId, sids }] : [],
       );
     },
   );
 }
 
-/** True if the node cannot use the storage of the service now. */
+/** True if the node cannot use the resource's storage now. */
 export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: string; readonly nodeId: number | null }) {
   const report = nodeId === null ? undefined : loads.get(nodeId);
   return storageOf(report ?? {}).some(([, { silentS, sids }]) => silentS > 0 && sids.includes(sid));
@@ -83,13 +91,13 @@ export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: stri
 
 /** Returns the cause and the remedy, to follow "its". */
 export function wordsForLack({ kind, name, error }: Pick<HealthFault, 'kind' | 'name' | 'error'>): string {
-  if (kind !== 'storage') return `network ${name} is cut off: check the cable and the switch`;
+  if (kind !== 'storage') return `network ${name} is down: check the cable and the switch`;
   return error === readOnlyError
-    ? `storage ${name} is read-only: see the kernel's log, and mount it again`
-    : `storage ${name} does not answer: check the node's connection to it`;
+    ? `storage ${name} is read-only: check the kernel log, and remount it`
+    : `storage ${name} is not responding: check the node's connection to it`;
 }
 
-type Named<Supply> = readonly (readonly [name: string, supply: Supply])[];
+type Named<Health> = readonly (readonly [name: string, health: Health])[];
 
 function storageOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<StorageHealth> {
   return (supplies?.storage ?? []).map((each) => [each.place, each]);
@@ -99,40 +107,40 @@ function bridgesOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<BridgeHeal
   return (supplies?.bridges ?? []).map((each) => [each.bridge, each]);
 }
 
-function byName<Supply>(
+function byName<Health>(
   loads: Loads,
-  healthNeedsOf: (load: Pick<NodeReport, 'supplies'>) => Named<Supply>,
-): (readonly [string, readonly Seen<Supply>[]])[] {
-  const all = new Map<string, Seen<Supply>[]>();
+  entriesOf: (load: Pick<NodeReport, 'supplies'>) => Named<Health>,
+): (readonly [string, readonly Seen<Health>[]])[] {
+  const all = new Map<string, Seen<Health>[]>();
   for (const [nodeId, load] of [...loads].sort(([a], [b]) => a - b)) {
-    for (const [name, supply] of healthNeedsOf(load)) {
+    for (const [name, health] of entriesOf(load)) {
       const seen = all.get(name);
-      if (seen === undefined) all.set(name, [{ nodeId, supply }]);
-      else seen.push({ nodeId, supply });
+      if (seen === undefined) all.set(name, [{ nodeId, health }]);
+      else seen.push({ nodeId, health });
     }
   }
   return [...all].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 function storageFaults(name: string, seen: readonly Seen<StorageHealth>[]): HealthFault[] {
-  const better = seen.flatMap(({ nodeId, supply }) => (supply.silentS === 0 ? nodeId : []));
+  const better = seen.flatMap(({ nodeId, health }) => (health.silentS === 0 ? nodeId : []));
   const isShared = seen.length > 1;
-  return seen.flatMap(({ nodeId, supply: { silentS, error, sids, isUnused = false } }): HealthFault[] =>
+  return seen.flatMap(({ nodeId, health: { silentS, error, sids, isUnused = false } }): HealthFault[] =>
     silentS === 0 ? [] : [{ kind: 'storage', name, nodeId, lastsS: silentS, error, better, isShared, isUnused, sids }],
   );
 }
 
 function bridgeFaults(name: string, seen: readonly Seen<BridgeHealth>[]): HealthFault[] {
-  const beaconing = seen.filter(({ supply }) => !supply.isCarrierOnly);
-  const linked = beaconing.filter(({ supply }) => supply.downS === 0);
-  const hearing = linked.filter(({ supply }) => supply.deafS === 0).map(({ nodeId }) => nodeId);
-  const withCarrier = seen.flatMap(({ nodeId, supply }) => (supply.isCarrierOnly && supply.downS === 0 ? nodeId : []));
+  const beaconing = seen.filter(({ health }) => !health.isCarrierOnly);
+  const linked = beaconing.filter(({ health }) => health.downS === 0);
+  const hearing = linked.filter(({ health }) => health.deafS === 0).map(({ nodeId }) => nodeId);
+  const withCarrier = seen.flatMap(({ nodeId, health }) => (health.isCarrierOnly && health.downS === 0 ? nodeId : []));
   const better = [...(hearing.length === 0 ? lastLinked(linked, beaconing) : hearing), ...withCarrier];
   // Two nodes that do not hear each other cannot tell on which side the fault is.
   const isIsolated = hearing.length > 1;
-  const isAnySettling = linked.some(({ supply }) => supply.isSettling);
-  return seen.flatMap(({ nodeId, supply }): HealthFault[] => {
-    const { downS, deafS, sids, isSettling, isUnused = false } = supply;
+  const isAnySettling = linked.some(({ health }) => health.isSettling);
+  return seen.flatMap(({ nodeId, health }): HealthFault[] => {
+    const { downS, deafS, sids, isSettling, isUnused = false } = health;
     const common = { name, nodeId, error: null, isUnused, sids };
     if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better, isShared: seen.length > 1 }];
     // If no node hears beacons, and this one never has, the bridges may belong to separate networks.
@@ -147,13 +155,13 @@ function bridgeFaults(name: string, seen: readonly Seen<BridgeHealth>[]): Health
 const reportSkewS = 20;
 
 /**
- * A single node that still has a carrier hears nobody, although its network may work. Returns its id, unless the others went on
+ * The last node with a carrier hears no beacons, although its network may work. Returns its id, unless the others kept
  * hearing each other after it had stopped hearing them.
  */
 function lastLinked([last, ...more]: readonly Seen<BridgeHealth>[], seen: readonly Seen<BridgeHealth>[]): number[] {
   if (last === undefined || more.length > 0) return [];
   // It may have booted after the others had lost their carrier.
-  const lastDeafS = last.supply.deafS ?? 0;
-  const wasIsolated = seen.some(({ supply: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
+  const lastDeafS = last.health.deafS ?? 0;
+  const wasIsolated = seen.some(({ health: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
   return wasIsolated ? [] : [last.nodeId];
 }

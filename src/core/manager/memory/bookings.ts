@@ -1,4 +1,7 @@
-/** Keeps memory for services that only wait for their turn, so that a lower priority does not take it meanwhile. */
+/**
+ * Reserves memory for resources that are only waiting for their turn, so that a lower priority does not take it
+ * meanwhile.
+ */
 
 import { headingFor } from '../../placement/context.js';
 import { selectNode } from '../../placement/placement.js';
@@ -10,8 +13,9 @@ import { basesOf, whyStartWaits } from '../services/requirements.js';
 import { limitsMemory } from './limit.js';
 
 /**
- * Books the room that the service has a claim to: beside its base, or where it ran until its requirement stopped it.
- * @param isItsTurn all higher priorities have chosen, so it may book any node
+ * Reserves the memory that the resource is entitled to: beside its base, or where it ran until its requirement stopped
+ * it.
+ * @param isItsTurn all higher priorities have been placed, so it may reserve any node
  */
 export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolean): void {
   const { placement, input } = round;
@@ -30,7 +34,7 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
   const node = placement.node(claimedId() ?? 0);
   if (node?.unavailable !== null || lackOfMemory(placement, sid, node) !== null) return;
   placement.book(sid, node.nodeId);
-  // The room is of no use to it if what it waits for finds no node, perhaps because of this very booking.
+  // The reservation is useless if what it waits for finds no node, perhaps because of this very reservation.
   const hasPlace = ({ sid: other }: ServiceRecord): boolean =>
     placement.service(other)?.occupies === true ||
     selectNode(placement, { sid: other, preference: 'none', failedNodeIds: [] }).nodeId !== null;

@@ -1,4 +1,7 @@
-/** Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/situation.ts enforces that. */
+/**
+ * Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/situation.ts enforces
+ * that.
+ */
 
 import type { PlacementNode } from '../../placement/context.js';
 import type { Heartbeat, NodeReport } from '../../protocol/messages.js';
@@ -24,7 +27,7 @@ interface Measurements {
 /** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
 const loadWaitMs = 25_000;
 
-/** Returns the limit of each node. Most rounds place nothing, so the figures are worked out only when they are asked for. */
+/** Returns the limit of each node. Most rounds place nothing, so the figures are computed lazily. */
 export function memoryLimits(
   input: Measurements,
   services: readonly ServiceRecord[],
@@ -66,8 +69,8 @@ function byNode(services: readonly ServiceRecord[]): Map<number | null, ServiceR
 }
 
 /**
- * Returns the memory of a node, less what everything but the resources with a known size uses. Those count with their full size
- * instead, because a VM that has just booted uses little of it.
+ * Returns a node's memory, minus what is used by everything other than resources of known size. Those count with their
+ * full size instead, because a VM that has just booted uses little of it.
  */
 function usableBytes(
   { services }: ClusterState,
@@ -85,7 +88,7 @@ function usableBytes(
     else if (maxMemoryBytes === 0) continue;
     otherBytes -= memoryBytes;
   }
-  // An OCF resource is not measured, so it is assumed to use what was stated.
+  // An OCF resource is not measured, so it is assumed to use its configured size.
   for (const { sid, memoryMiB } of hosted) if (!measured.has(sid)) otherBytes -= memoryMiB * bytesPerMiB;
   const strayBytes = strays.reduce((sum, sid) => sum + statedBytes(sid), 0);
   return report.node.memoryBytes - Math.max(strayBytes, otherBytes);

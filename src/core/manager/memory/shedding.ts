@@ -7,7 +7,7 @@ import { bundleOf, hostOf, isWanted, movesLive, nameOf, type Round } from '../ro
 import { isPausing, moveAlong } from '../services/moves.js';
 import { limitsMemory } from './limit.js';
 
-/** Each try compares all nodes, so a round makes only this many for each overfull node. */
+/** Each attempt compares all nodes, so a round makes only this many for each overcommitted node. */
 const mostTries = 16;
 
 /** Moves one bundle at a time: one that can migrate live if possible, and the lowest priority first. */
@@ -41,7 +41,7 @@ function isMovable(service: ServiceRecord, round: Round): boolean {
   return isCalm && sizeOf(service, round) > 0 && !isPausing(service, round);
 }
 
-/** Returns a running part of the service's bundle if the service cannot join the rest for lack of memory. */
+/** Returns a running part of the resource's bundle if the resource cannot join the rest for lack of memory. */
 function partWithoutRoom(service: ServiceRecord, round: Round): ServiceRecord | undefined {
   const { placement, input } = round;
   const bundle = input.rules.bundles.get(service.sid);

@@ -1,9 +1,9 @@
 /**
- * Follows a service that has vanished from its node, as a VM does after `virsh migrate`.
+ * Tracks down a resource that has vanished from its node, as a VM does after `virsh migrate`.
  *
- * If another node reports it as a stray, the log records the migration after the fact, and that node adopts it. Otherwise it
- * goes through `request_stop` to `request_start`, in which every node looks for it before any starts it. The log remembers
- * that it has vanished, because its old node may fail meanwhile.
+ * If another node reports it as a stray, the log records the migration after the fact, and that node adopts it.
+ * Otherwise it goes through `request_stop` to `request_start`, in which every node probes it before any starts it. The
+ * log records that it has vanished, because its old node may fail meanwhile.
  */
 
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
@@ -11,10 +11,10 @@ import { tracksOwnership } from '../../state/needed-version.js';
 import { list } from '../../text.js';
 import { ageMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from '../round.js';
 
-/** The target of a migration reports within this time that the service has arrived. Older agents never do. */
+/** The target of a migration reports the arrival within this time. Older agents never do. */
 const arrivalMs = 10_000;
 
-/** Decides about a started service. Returns null while the node that runs it arms its watchdog. */
+/** Decides about a started resource. Returns null while the node that runs it is arming its watchdog. */
 export function afterVanishing(service: ServiceRecord, round: Round): Command | null {
   const targetId = round.strays.get(service.sid);
   if (targetId === undefined) return search(service, round);
@@ -28,18 +28,19 @@ export function afterVanishing(service: ServiceRecord, round: Round): Command | 
   return transition(service, 'migrate', service.nodeId, reason, { targetId, memo });
 }
 
-/** Decides about a migrating service that has vanished from its node, and that the target has not reported. */
+/** Decides about a migrating resource that has vanished from its node, and that the target has not reported. */
 export function awaitArrival(service: ServiceRecord, round: Round): Command | null {
   return ageMs(round.input.memory, service, round.input.nowMs) < arrivalMs ? null : search(service, round);
 }
 
 export function vanishedFrom({ nodeId }: ServiceRecord, round: Round): string {
-  return `it has left ${nameOf(round, nodeId)}, and all nodes have to look for it`;
+  return `it has vanished from ${nameOf(round, nodeId)}, and all nodes have to probe it`;
 }
 
 /**
- * Returns why a service that has vanished cannot be started, as a clause; null if it can, or has not vanished. libvirt accepts a
- * migration without the agent, so a node that cannot be asked may run it. An operator who knows better stops it first.
+ * Returns why a vanished resource cannot be started, as a clause; null if it can, or has not vanished. libvirt accepts
+ * a migration without the agent, so a node that cannot be probed may be running it. An operator can override this by
+ * stopping it first.
  */
 export function whyNotFound(service: ServiceRecord, round: Round): string | null {
   const hasVanished = service.hasVanished ?? answerOfHost(round, service)?.hasVanished;
@@ -51,17 +52,17 @@ export function whyNotFound(service: ServiceRecord, round: Round): string | null
     return inRing.includes(nodeId) || !provedDead(state, nodeId, bootId);
   });
   if (unasked.length === 0) return null;
-  const remedy = `start the agent there, or make sure that it does not run there, then run 'holdfast stop ${service.sid}' and 'holdfast start ${service.sid}'`;
-  return `it may have been migrated to ${list(unasked.map(({ name }) => name))}, which cannot be asked: ${remedy}`;
+  const remedy = `start the agent there, or make sure that the resource is not running there and run 'holdfast stop ${service.sid}' and 'holdfast start ${service.sid}'`;
+  return `it may have been migrated to ${list(unasked.map(({ name }) => name))}, where it cannot be probed: ${remedy}`;
 }
 
-/** Returns what the next transition has to note, if the service's node has answered that it has vanished. */
+/** Returns what the next transition has to record, if the resource's node has reported that it has vanished. */
 export function vanishingOf(service: ServiceRecord, round: Round): Partial<ServiceMemo> {
   return answerOfHost(round, service)?.hasVanished && tracksOwnership(round.input.state) ? { hasVanished: true } : {};
 }
 
 function search(service: ServiceRecord, round: Round): Command | null {
-  // A log that cannot note it leaves it on its node, unless that node waits to go down.
+  // If the log cannot record that, the resource stays on its node, unless that node is waiting to go down.
   const staysOnNode = !tracksOwnership(round.input.state) && hostOf(round, service)?.lrm.leaving !== true;
   if (staysOnNode && whyNotFound(service, round) !== null) return null;
   const memo = vanishingOf(service, round);

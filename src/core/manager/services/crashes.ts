@@ -1,4 +1,7 @@
-/** Gives up on a bad node: a service that keeps crashing there moves, and nothing fails back to a node that keeps crashing. */
+/**
+ * Gives up on a bad node: a resource that keeps crashing there moves, and nothing fails back to a node that keeps
+ * crashing.
+ */
 
 import { selectNode } from '../../placement/placement.js';
 import { type Command, limits, type ServiceRecord } from '../../state/cluster-state.js';
@@ -7,10 +10,12 @@ import { isPausing, matesBeside, moveAlong, moveTo } from './moves.js';
 
 /** A node that has been up for this long is stable again. */
 export const stableNodeMs = 2 * 3_600_000;
-/** A service that has crashed on all nodes is itself at fault. It tries the others again only after this time. */
+/** A resource that has crashed on all nodes is itself at fault. It tries the others again only after this time. */
 const nextTourMs = 3_600_000;
 
-/** Moves a service that has crashed as often as `maxCrashes` allows. Until it can move, its node keeps restarting it. */
+/**
+ * Moves a resource that has crashed as often as `maxCrashes` allows. Until it can move, its node keeps restarting it.
+ */
 export function leaveAfterCrashes(service: ServiceRecord, round: Round): Command | null {
   const { sid, nodeId, maxCrashes } = service;
   const { memory, nowMs, state } = round.input;
@@ -33,7 +38,7 @@ export function leaveAfterCrashes(service: ServiceRecord, round: Round): Command
   return moveTo(service, round, selection.nodeId, reason, { kind: 'relocate', memo: { failedNodeIds } });
 }
 
-/** Forgets the crashes of nodes that have been up for long enough. */
+/** Resets the crash count of nodes that have been up for long enough. */
 export function noteStableNodes({ input: { state, members, memory, nowMs }, commands }: Round): void {
   for (const [nodeId, { bootId }] of members) {
     if (state.nodes[nodeId]?.crashes === undefined) continue;

@@ -1,9 +1,10 @@
 /**
- * Decides what follows when a service could not be started or stopped.
+ * Decides what happens when a resource could not be started or stopped.
  *
- * The cause is rarely known here: a disk that comes late after a power cut, a device that only one node has, a database that
- * waits for its storage. So there is one rule for all of them. The other nodes try. When they have failed too, the service is
- * in `error`, and is tried again on all nodes after a pause, until the cause has ended or somebody no longer wants it to run.
+ * The cause is rarely known here: a disk that appears late after a power cut, a device that only one node has, a
+ * database that waits for its storage. So one rule covers them all. The other nodes try. When they have failed too, the
+ * resource is in `error`, and is retried on all nodes after a delay, until the cause is gone or it is no longer
+ * requested to run.
  */
 
 import { selectNode } from '../../placement/placement.js';
@@ -27,22 +28,23 @@ import {
 import { endsByItself } from '../unstoppable.js';
 import { matesBeside, moveAlong } from './moves.js';
 
-/** Pause before a service in `error` is tried again. It grows with each failed start, up to the longest one. */
+/** Delay before a resource in `error` is retried. It grows with each failed start, up to the maximum. */
 const pausePerStartMs = 15_000;
 const shortestPauseMs = 30_000;
 const longestPauseMs = 180_000;
-/** A stop that has failed takes its full time once more, so it is repeated less often. */
+/** A failed stop takes its full timeout again, so it is retried less often. */
 const stopPauseMs = 120_000;
 
 /**
- * The node has tried to start the service as often as `maxRestart` allows (core/lrm/outcome.ts), and has given up. The
- * next node tries, as often as `maxRelocate` allows; if there is no other, the same node tries again. After that the
- * service is in `error`.
+ * The node has tried to start the resource as often as `maxRestart` allows (lrm/outcome.ts), and has given up. The next
+ * node tries, as often as `maxRelocate` allows; if there is no other, the same node retries. After that the resource is
+ * in `error`.
  */
 export function afterFailedStart(service: ServiceRecord, round: Round, { detail, permanent }: LrmResult): Command {
   const { nodeId, maxRelocate } = service;
   const strayOn = round.strays.get(service.sid);
-  // It already runs on a node that was out of reach when this one was chosen, so no other node may try to start it.
+  // It is already running on a node that was unreachable when this one was selected, so no other node may try to start
+  // it.
   if (strayOn !== undefined) {
     const reason = `${detail}; it was found running on ${nameOf(round, strayOn)}`;
     return transition(service, 'request_stop', nodeId, reason);
@@ -63,11 +65,11 @@ export function afterFailedStart(service: ServiceRecord, round: Round, { detail,
   }
   const name = nameOf(round, nodeId);
   if (selection.nodeId === null || selection.nodeId === nodeId) {
-    const reason = `${detail}; no other node can take it, so ${name} tries again`;
+    const reason = `${detail}; no other node can take it, so ${name} retries`;
     return transition(service, 'started', nodeId, reason, { memo });
   }
   round.placement.move(service.sid, selection.nodeId);
-  moveAlong(mates, round, selection.nodeId, `it is kept together with ${service.sid}, which does not start on ${name}`);
+  moveAlong(mates, round, selection.nodeId, `it is kept together with ${service.sid}, which fails to start on ${name}`);
   const reason = `${detail}; ${selection.reason}`;
   return transition(service, 'relocate', nodeId, reason, { targetId: selection.nodeId, memo });
 }
@@ -82,19 +84,22 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   }
   const failedMs = failedForMs(service, round);
   if (hostOf(round, service) === undefined || nodeOf(round, service.nodeId)?.state !== 'online') return null;
-  // Parts of it may still run, so it is stopped first.
+  // Parts of it may still be running, so it is stopped first.
   if (isCleared && !service.stopFailed) {
     return transition(service, 'request_stop', service.nodeId, `the error is cleared because ${asRequested(service)}`);
   }
-  // The reset of its node is about to end what another stop would only try.
+  // Its node is about to be reset, which is certain to end it, unlike another stop.
   if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;
-  const reason = `${service.stopFailed ? 'the stop' : 'it'} is tried again`;
-  // If it cannot be stopped although its storage is back, it is treated like any other service.
+  const reason = `${service.stopFailed ? 'the stop' : 'it'} is being retried`;
+  // If it cannot be stopped although its storage is back, it is treated like any other resource.
   const rescue = endsByItself(service, round.input.loads) ? {} : evacuationOf(service);
   return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
 }
 
-/** Whatever was left of it has gone with the machine. A node that could not stop it is used again only if no other can take it. */
+/**
+ * The reset has ended whatever was left of it. A node that could not stop it is used again only if no other can take
+ * it.
+ */
 function afterReset(service: ServiceRecord, round: Round): Command {
   const { sid, nodeId, stopFailed } = service;
   const failedNodeIds = stopFailed && nodeId !== null ? [nodeId] : [];
@@ -113,12 +118,12 @@ function failedForMs(service: ServiceRecord, { input: { memory, nowMs } }: Round
   return ageMs({ since: memory.failedSince }, service, nowMs);
 }
 
-/** True if a node could take the service now, and the pause since the last attempt is over. */
+/** True if a node could take the resource now, and the delay since the last attempt is over. */
 function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boolean {
   const { sid, failedStarts, stopFailed } = service;
   const { memory, nowMs, state, loads } = round.input;
   if (stopFailed && endsByItself(service, loads) && state.disarm === null) return true;
-  // The pause begins again in each view, and an unknown part of it has passed in earlier ones.
+  // The delay restarts in each view, and an unknown part of it has passed in earlier ones.
   const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
   const isPausing =

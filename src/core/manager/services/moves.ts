@@ -1,6 +1,5 @@
 /**
- * Moves of running services: requested by the operator, because of a rule, because their node has to become empty, or
- * to balance the load.
+ * Moves of running resources: on an operator's request, because of a rule, to drain their node, or to balance the load.
  */
 
 import { findMove, imbalance } from '../../placement/balancing.js';
@@ -27,22 +26,26 @@ import {
 import { resumeAtDeparture } from './pauses.js';
 import { basesOf } from './requirements.js';
 
-/** Pause after a failed move before the manager tries it again. It doubles with each further failure. */
+/** Delay before the manager retries a failed move. It doubles with each further failure. */
 const failedMovePauseMs = 10_000;
 const longestMovePauseMs = 900_000;
 /**
- * A node that has to become empty tries to migrate a service live until its migrate timeout is over, or this often. Then it stops
- * it, and another node starts it. Quick failures take about two minutes if the node is about to go down. In a maintenance,
- * operators have more time to fix the cause, such as missing ssh keys.
+ * A node that is being drained tries to migrate a resource live until its migrate timeout is over, or this many times.
+ * Then it stops it, and another node starts it. Quick failures take about two minutes if the node is about to go down.
+ * During maintenance, operators have more time to fix the cause, such as missing SSH keys.
  */
 const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
 
-/** When the first node of a preferred class is back, services wait this long for the next one before they return. */
+/**
+ * When the first node of a preferred class is back, resources wait this long for the next one before they fail back.
+ */
 const othersReturnMs = 120_000;
-/** A service that runs apart from its mates waits this long before it tries their node again. */
+/** A resource that runs apart from its mates waits this long before it tries their node again. */
 const forgiveMs = 120_000;
 
-/** The command that moves the service: while it runs if its node can do that, otherwise by a stop and a start. */
+/**
+ * The command that moves the resource: by live migration if its node supports that, otherwise by a stop and a start.
+ */
 export function moveTo(
   service: ServiceRecord,
   round: Round,
@@ -60,7 +63,7 @@ export function moveTo(
 
 // ---- moves that the operator has requested ----
 
-/** Begins the requested move, together with the services that a rule keeps on the same node; or drops the order. */
+/** Begins the requested move, together with the resources that a rule keeps on the same node, or drops the request. */
 export function carryOutOrder(service: ServiceRecord, round: Round): Command | null {
   const { order } = service;
   if (order === null) return null;
@@ -69,7 +72,7 @@ export function carryOutOrder(service: ServiceRecord, round: Round): Command | n
   if (!service.running) return null;
   for (const mate of matesOf(service, round)) {
     if (mate.nodeId === order.nodeId || round.decided.has(mate.sid)) continue;
-    const reason = `it is kept together with ${service.sid}, which was requested to move`;
+    const reason = `it is kept together with ${service.sid}, whose move was requested`;
     round.decided.add(mate.sid);
     round.commands.push(moveTo(mate, round, order.nodeId, reason, { kind: order.kind, memo: afterOrder(mate, round) }));
   }
@@ -79,7 +82,7 @@ export function carryOutOrder(service: ServiceRecord, round: Round): Command | n
   });
 }
 
-/** A machine that arrives on storage that hangs would block libvirt there. Returns that as a clause, or null. */
+/** A VM that arrives on hung storage would block libvirt there. Returns that as a clause, or null. */
 function missingStorage(service: ServiceRecord, round: Round, nodeId: number): string | null {
   const user = [service, ...matesOf(service, round)].find(({ sid }) =>
     lacksStorage(round.input.loads, { sid, nodeId }),
@@ -92,8 +95,8 @@ export function dropOrder({ sid, uid }: ServiceRecord, reason: string): Command 
 }
 
 /**
- * A requested move clears the record of failures. It also gives the service a new home, unless it has only left the old
- * one because of a maintenance that still lasts.
+ * A requested move clears the record of failures. It also gives the resource a new home, unless it left the old one
+ * only for maintenance that is still in progress.
  */
 function afterOrder({ maintenanceNodeId }: ServiceRecord, round: Round): Partial<ServiceMemo> {
   const origin = maintenanceNodeId === null ? null : round.placement.node(maintenanceNodeId);
@@ -104,14 +107,14 @@ function afterOrder({ maintenanceNodeId }: ServiceRecord, round: Round): Partial
   };
 }
 
-/** Returns the running services that a rule keeps on the same node. */
+/** Returns the running resources that a rule keeps on the same node. */
 function matesOf(service: ServiceRecord, round: Round): ServiceRecord[] {
   return bundleOf(service, round).filter(
     ({ sid, state, running }) => sid !== service.sid && state === 'started' && running,
   );
 }
 
-/** Returns the services that a rule keeps on the same node and that are there, running or starting. */
+/** Returns the resources that a rule keeps on the same node and that are running or starting there. */
 export function matesBeside(service: ServiceRecord, round: Round): ServiceRecord[] {
   return bundleOf(service, round).filter(
     ({ sid, state, nodeId }) =>
@@ -119,7 +122,7 @@ export function matesBeside(service: ServiceRecord, round: Round): ServiceRecord
   );
 }
 
-/** True if a service that a rule keeps on the same node is on its way there. */
+/** True if a resource that a rule keeps on the same node is on its way there. */
 export function awaitsMate(service: ServiceRecord, round: Round): boolean {
   return bundleOf(service, round).some(
     ({ state, targetId }) => (state === 'migrate' || state === 'relocate') && targetId === service.nodeId,
@@ -133,22 +136,22 @@ export function moveAlong(mates: readonly ServiceRecord[], round: Round, targetI
   }
 }
 
-/** Returns why the service cannot be moved to that node, as a clause; null if it can. */
+/** Returns why the resource cannot be moved to that node, as a clause; null if it can. */
 export function obstacleOn(service: ServiceRecord, round: Round, nodeId: number): string | null {
   const target = round.placement.node(nodeId);
-  if (target === null) return `node ${nodeId} is not known`;
+  if (target === null) return `node ${nodeId} is unknown`;
   if (service.nodeId === nodeId) return `it is already on ${target.name}`;
   if (round.input.state.disarm !== null) return `the cluster is ${round.input.state.disarm.phase}`;
   if (target.unavailable !== null) return `${target.name} ${target.unavailable}`;
   return obstacleToPlace(service, round, target);
 }
 
-/** Returns how the rules or the memory limit keep the service off that node, as a clause; null if they do not. */
+/** Returns how the rules or the memory limit keep the resource off that node, as a clause; null if they do not. */
 export function obstacleToPlace(service: ServiceRecord, round: Round, target: PlacementNode): string | null {
   const { placement: context } = round;
   const bundle = context.bundle(service.sid);
   if (context.isKeptApart(bundle, target.nodeId)) {
-    return `a rule keeps it apart from a service that is on ${target.name} or on its way there or away`;
+    return `a rule keeps it apart from a resource that is on ${target.name}, or moving to or from it`;
   }
   return obstacleByRule(service, round, target) ?? whyTooSmall(context, service.sid, target);
 }
@@ -159,9 +162,9 @@ function obstacleByRule({ sid }: ServiceRecord, round: Round, { name }: Placemen
   return isAllowed ? null : `rule ${choice.ruleId} does not allow ${name}`;
 }
 
-// ---- moves that the manager finds necessary ----
+// ---- moves that the manager initiates ----
 
-/** Moves the service if it should be on another node by now. */
+/** Moves the resource if it should be on another node by now. */
 export function settle(service: ServiceRecord, round: Round): Command | null {
   const { sid, nodeId } = service;
   if (!isWanted(service) || nodeId === null) return null;
@@ -170,14 +173,14 @@ export function settle(service: ServiceRecord, round: Round): Command | null {
   const selection = destination(service, round);
   const host = round.placement.node(nodeId);
   const roomTargetId = host?.unavailable === null ? roomOf(round).moves.get(sid) : undefined;
-  // Another service may have been sent there since the moves were planned.
+  // Another resource may have been sent there since the moves were planned.
   if (roomTargetId !== undefined && obstacleOn(service, round, roomTargetId) === null) {
-    return moveTo(service, round, roomTargetId, 'it makes room for a service that finds no other node');
+    return moveTo(service, round, roomTargetId, 'it makes room for a resource that no other node can take');
   }
-  // A node that takes no new services keeps those that it runs, unless it has to become empty.
+  // A node that takes no new resources keeps those that it runs, unless it is being drained.
   if (selection.nodeId === nodeId || (!isToBeEmptied(service, round) && host?.unavailable != null)) return null;
   if (selection.nodeId === null) return host?.unavailable == null ? null : waitForNode(service, round);
-  // It only follows what it requires on its own node.
+  // It only follows a requirement on its own node.
   const base = basesOf(service, round).find((each) => headingOf(each, round) !== selection.nodeId);
   if (base !== undefined) return base.state === 'freeze' ? waitForNode(service, round) : null;
   if (host?.unavailable === null && returnsLater(service, round, selection.nodeId)) return null;
@@ -193,8 +196,8 @@ function headingOf({ sid }: ServiceRecord, { placement }: Round): number | null 
 }
 
 /**
- * Returns where the service should be: the node that placement selects, unless a service that a rule keeps together with
- * it does not start there. The other one cannot follow, so this one stays with it or joins it.
+ * Returns where the resource should be: the node that placement selects, unless one of its mates fails to start there.
+ * That mate cannot follow, so this resource stays with it or joins it.
  */
 function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 'nodeId' | 'reason'> {
   const { sid } = service;
@@ -217,13 +220,13 @@ function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 
   const isBase = bound.requires.includes(sid) && host !== null && obstacleByRule(service, round, host) === null;
   const home = [...mates, ...(isBase ? [service] : [])].find(isFit);
   if (home === undefined) return selection;
-  const reason = `it is kept together with ${bound.sid}, which does not start on ${nameOf(round, selection.nodeId)}`;
+  const reason = `it is kept together with ${bound.sid}, which fails to start on ${nameOf(round, selection.nodeId)}`;
   return { nodeId: home.nodeId, reason };
 }
 
 /**
- * True if the service may move to a node where it once failed to start, because it runs apart from services that a rule keeps
- * together with it. The cause may have ended, and a live move that fails does no harm.
+ * True if the resource may move to a node where it once failed to start, because it runs apart from its mates. The
+ * cause may be gone, and a failed live migration does no harm.
  */
 function isForgiving(service: ServiceRecord, mates: readonly ServiceRecord[], round: Round): boolean {
   const isApart = mates.some(({ state, nodeId }) => state === 'started' && nodeId !== service.nodeId);
@@ -232,8 +235,8 @@ function isForgiving(service: ServiceRecord, mates: readonly ServiceRecord[], ro
 }
 
 /**
- * True if the service will move to a node that it prefers, but not yet. After a power cut, the nodes of a site come back one
- * after the other, and the first one must not get everything. And a waiting service that can only start there goes first.
+ * True if the resource will move to a preferred node, but not yet. After a power cut, the nodes of a site come back one
+ * by one, and the first must not get everything. Also, a waiting resource that can only start there goes first.
  */
 function returnsLater(service: ServiceRecord, round: Round, targetId: number): boolean {
   const { input, placement } = round;
@@ -254,17 +257,17 @@ function returnsLater(service: ServiceRecord, round: Round, targetId: number): b
     return preferred.includes(name) && unavailable !== null && node?.state !== 'gone' && node?.maintenance === false;
   };
   if (service.maintenanceNodeId !== null || !placement.nodes.some(isMissing)) return false;
-  // The memory begins anew with each node that comes back.
+  // The timer restarts with each node that comes back.
   return ageMs(input.memory, service, input.nowMs) < othersReturnMs;
 }
 
-/** The waiting services that rules keep apart from others, and what has to move so that they find a node. */
+/** The waiting resources that rules keep apart from others, and what has to move so that they find a node. */
 interface Room {
   readonly waiting: readonly string[];
   readonly moves: RoomMoves;
 }
 
-/** Each round works this out once, when the first service asks. */
+/** Computed once per round, on first use. */
 const rooms = new WeakMap<Round, Room>();
 
 function roomOf(round: Round): Room {
@@ -281,7 +284,7 @@ function findRoomIn(round: Round): Room {
     seeksNode(service.state) && isWanted(service) && placement.bundle(service.sid).separations.length > 0;
   const waiting = services.filter((service) => isWaiting(service) && waitsFor(input.state, service) === null);
   const sids = [...waiting].sort((a, b) => b.priority - a.priority).map(({ sid }) => sid);
-  // One after the other: what moves now may be all that is needed.
+  // One at a time: the move in progress may be all that is needed.
   const isMoving = services.some(({ state }) => state === 'migrate' || state === 'relocate');
   if (sids.length === 0 || isMoving || input.unheard.size > 0) return { waiting: sids, moves: new Map() };
   const isMovable = (sid: string): boolean => {
@@ -292,7 +295,7 @@ function findRoomIn(round: Round): Room {
   return { waiting: sids, moves: findRoom(placement, sids, isMovable) };
 }
 
-/** Says why the service leaves its node, if that is not clear from why it prefers the other one. */
+/** Says why the resource leaves its node, if that is not clear from why it prefers the other one. */
 function reasonToMove(service: ServiceRecord, round: Round, host: PlacementNode | null, preference: string): string {
   if (host === null) return preference;
   const obstacle =
@@ -300,7 +303,7 @@ function reasonToMove(service: ServiceRecord, round: Round, host: PlacementNode 
   return obstacle === null ? preference : `${obstacle}; ${preference}`;
 }
 
-/** True if its node has to become empty, and has tried often enough to move the service while it runs. */
+/** True if its node is being drained, and has made enough attempts to migrate the resource live. */
 function cannotWait(service: ServiceRecord, round: Round): boolean {
   const { failedMoves, nodeId } = service;
   if (isOutOfTime(service, round)) return true;
@@ -320,14 +323,14 @@ function isToBeEmptied(service: ServiceRecord, round: Round): boolean {
   );
 }
 
-/** No other node can take the service. If its node shuts down, the service stops with it and waits for its return. */
+/** No other node can take the resource. If its node shuts down, the resource stops with it and waits for its return. */
 function waitForNode(service: ServiceRecord, round: Round): Command | null {
   if (hostOf(round, service)?.lrm.leaving !== true) return null;
-  const reason = `${nameOf(round, service.nodeId)} shuts down, and no other node can take it`;
+  const reason = `${nameOf(round, service.nodeId)} is shutting down, and no other node can take it`;
   return transition(service, 'freeze', service.nodeId, reason);
 }
 
-/** Returns the node to which the service returns after a maintenance: the first one that it had to leave. */
+/** Returns the node to which the resource returns after maintenance: the first one that it had to leave. */
 export function originOf(service: ServiceRecord, round: Round): number | null {
   return service.maintenanceNodeId ?? (isToBeEmptied(service, round) ? service.nodeId : null);
 }
@@ -343,8 +346,8 @@ function pauseMs({ failedMoves }: ServiceRecord): number {
 }
 
 /**
- * Returns how long it takes at most until a move is tried again; 0 if none has failed. Only the leader knows since when the
- * service pauses. It notes nothing, because people may ask at any time.
+ * Returns the maximum time until a move is retried; 0 if none has failed. Only the leader knows when the delay began.
+ * This records nothing, because operators may ask at any time.
  */
 export function pauseLeftMs(service: ServiceRecord, { input }: Round): number {
   const seen = input.memory.since.get(service.sid);
@@ -353,8 +356,8 @@ export function pauseLeftMs(service: ServiceRecord, { input }: Round): number {
 }
 
 /**
- * Balances the load: one move at a time, once the imbalance has lasted and while nothing else starts or moves. The next
- * move waits until the loads show the effect of the last one.
+ * Balances the load: one move at a time, once the imbalance has persisted and while nothing else starts or moves. The
+ * next move waits until the loads show the effect of the last one.
  */
 export function balance(round: Round): void {
   const { state, memory, nowMs } = round.input;
@@ -378,7 +381,7 @@ export function balance(round: Round): void {
   }
 }
 
-/** True if every node has measured its load since a service last started, stopped or moved anywhere. */
+/** True if every node has measured its load since a resource last started, stopped or moved anywhere. */
 function areLoadsCurrent({ input, placement }: Round): boolean {
   return placement.available.every(({ nodeId }) => {
     const report = input.loads.get(nodeId);

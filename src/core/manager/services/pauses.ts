@@ -1,7 +1,7 @@
 /**
- * Decides whether the target of a live migration resumes a VM that arrives paused. libvirt does not carry the cause of a pause
- * over, so the target cannot tell a storage error from an operator's `virsh suspend`. The answer goes into the log with the move,
- * because either agent, or the source node, may fail before the VM has resumed.
+ * Decides whether the target of a live migration resumes a VM that arrives paused. libvirt does not carry the cause of
+ * a pause over, so the target cannot distinguish an I/O error from an operator's `virsh suspend`. The answer goes into
+ * the log with the move, because either agent, or the source node, may fail before the VM has resumed.
  */
 
 import type { LrmResult } from '../../protocol/messages.js';
@@ -10,8 +10,8 @@ import { resumeSince } from '../../state/needed-version.js';
 import type { Round } from '../round.js';
 
 /**
- * Returns what the start of a migration records. The storage may still fail after this decision, so every VM is to be resumed
- * unless its node reports that something else has paused it.
+ * Returns what the start of a migration records. The storage may still fail after this decision, so every VM is marked
+ * for resuming unless its node reports that something else has paused it.
  */
 export function resumeAtDeparture({ sid, nodeId }: ServiceRecord, { input }: Round): Partial<ServiceMemo> {
   const supplies = input.loads.get(nodeId ?? 0)?.supplies;
@@ -19,7 +19,7 @@ export function resumeAtDeparture({ sid, nodeId }: ServiceRecord, { input }: Rou
   return { isToResume: true };
 }
 
-/** Returns what the end of a migration records. A source that saw the VM leave knows better than its earlier report. */
+/** Returns what the end of a migration records. What the source saw when the VM left overrides its earlier report. */
 export function resumeAtArrival(service: ServiceRecord, left: LrmResult, { input }: Round): Partial<ServiceMemo> {
   if (left.isHalted) return input.usableVersion < resumeSince ? {} : { isToResume: true };
   return left.isWitnessed ? noResume(service) : {};

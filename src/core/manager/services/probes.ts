@@ -3,8 +3,8 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import { mayRunUnreachable, type Round } from '../round.js';
 
 /**
- * Has the node looked whether the service runs there, since it was added and since it was last to be started? A service manager
- * that hangs holds up only the looks at its own services.
+ * Has the node probed the resource since it was added, and since its start was last requested? A hung service manager
+ * blocks only the probes of its own resources.
  */
 export function hasProbedFor({ probedThrough, lookedThrough, looking }: LrmReport, service: ServiceRecord): boolean {
   const { sid, addedIndex, uid, state } = service;
@@ -16,8 +16,8 @@ export function hasProbedFor({ probedThrough, lookedThrough, looking }: LrmRepor
 }
 
 /**
- * True if every member has looked for the service, and it cannot have been left running on an unreachable node. Somebody may
- * have started it by hand while it was not to run, so the nodes look again each time.
+ * True if every member has probed the resource, and it cannot have been left running on an unreachable node. It may
+ * have been started manually while it was meant to be stopped, so the nodes probe again before each start.
  */
 export function isKnownToBeStopped(service: ServiceRecord, round: Round): boolean {
   const { input, probedThrough, lookedThrough, reports } = round;

@@ -1,6 +1,6 @@
 /**
- * The manager's part in `requires`: it stops the dependants of a service that is down or about to be, and starts them again when
- * it is ready. The nodes keep the order of the operations themselves (lrm/order.ts).
+ * The manager's part in `requires`: it stops the dependants of a resource that is down or about to be, and restarts
+ * them when it is ready. The nodes enforce the order of the operations themselves (lrm/order.ts).
  */
 
 import { typeOf } from '../../names.js';
@@ -11,13 +11,16 @@ import { mayRun, seeksNode } from '../../state/service-states.js';
 import { ageMs, hostOf, nameOf, type Round } from '../round.js';
 import { isKnownToBeStopped } from './probes.js';
 
-/** `after` waits this long for a service that finds no node. In a cold start, its node may still be booting. */
+/** `after` waits this long for a resource that finds no node. In a cold start, its node may still be booting. */
 const noNodePatienceMs = 300_000;
 
-/** Returns why the service has to stop for the time being, as a clause that could follow "because"; null if it need not. */
+/**
+ * Returns why the resource has to stop for the time being, as a clause that could follow "because"; null if it need
+ * not.
+ */
 export function interruptedRequirement(service: ServiceRecord, round: Round): string | null {
   const { services } = round.input.state;
-  // The loop also visits what it adds to the map: each service, with whether all on the path to it share one node.
+  // The loop also visits what it adds to the map: each resource, and whether all on the path to it share one node.
   const all = new Map([[service, true]]);
   for (const [dependant, isOnOneNode] of all) {
     for (const required of dependant.requires.flatMap((sid) => services[sid] ?? [])) {
@@ -41,14 +44,14 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
     case 'started':
     case 'freeze':
       if (round.down.has(sid)) return 'is down';
-      return state === 'freeze' && host === undefined ? `waits for ${nameOf(round, required.nodeId)}` : null;
+      return state === 'freeze' && host === undefined ? `is waiting for ${nameOf(round, required.nodeId)}` : null;
     case 'relocate':
-      return `moves to ${nameOf(round, required.targetId)}`;
+      return `is moving to ${nameOf(round, required.targetId)}`;
     case 'request_stop':
       return hasVanished ? null : 'is being stopped';
     case 'fence':
-      // After an interrupted migration, it may run on the target.
-      return required.targetBootId === null ? 'was on a node that is lost' : null;
+      // After an interrupted migration, it may be running on the target.
+      return required.targetBootId === null ? 'was on a lost node' : null;
     case 'recovery':
     case 'stopped':
     case 'request_start':
@@ -62,7 +65,7 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
   }
 }
 
-/** Returns why the service must not be started yet, as a clause that could follow "because"; null if it may be. */
+/** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(service: ServiceRecord, round: Round): string | null {
   const { state } = round.input;
   const waits =
@@ -82,7 +85,10 @@ function findsNoNode(service: ServiceRecord, { input, placement }: Round): boole
   return selectNode(placement, { sid: service.sid, preference: 'none', failedNodeIds: [] }).nodeId === null;
 }
 
-/** Returns what the service requires on its own node: the lower parts of its stack, or what a rule keeps together with it. */
+/**
+ * Returns the resource's requirements on its own node: the lower parts of its stack, or what a rule keeps together with
+ * it.
+ */
 export function basesOf({ sid, requires }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
   if (requires.length === 0) return [];
   const { sids } = placement.bundle(sid);

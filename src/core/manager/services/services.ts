@@ -40,8 +40,8 @@ import { basesOf, interruptedRequirement, whyStartWaits } from './requirements.j
 import { selectStart } from './starts.js';
 
 /**
- * Decides what happens next to one service. core/state/service-states.ts lists all transitions and when they happen;
- * here is a function for each state that picks one of them, or null if the service has to wait.
+ * Decides what happens next to one resource. state/service-states.ts lists all transitions and when they happen. Here,
+ * a function for each state picks one of them, or returns null if the resource has to wait.
  */
 const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Round) => Command | null>> = {
   request_start: whileSeekingNode,
@@ -67,27 +67,27 @@ export function decideInFull(service: ServiceRecord, round: Round): Command | nu
 }
 
 /**
- * True if the service runs as requested, and nothing calls for a change. That holds for most services at most times, and
- * `decideInFull` would need much longer to say the same.
+ * True if the resource runs as requested, and nothing calls for a change. That holds for most resources most of the
+ * time, and `decideInFull` would take much longer to find the same.
  */
 export function keepsRunning(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
   const { sid, state, running, nodeId, bootId, order, requires, maintenanceNodeId, failedMoves } = service;
   if (state !== 'started' || !running || nodeId === null || bootId === null || calmBoots.get(nodeId) !== bootId)
     return false;
-  // After a failed move, `decideInFull` has to note since when the service has stayed.
+  // After a failed move, `decideInFull` has to record since when the resource has stayed.
   if (failedMoves > 0 || down.has(sid)) return false;
   const isBusy = order !== null || requires.length > 0 || maintenanceNodeId !== null || !isWanted(service);
   return !isBusy && answers.get(nodeId)?.has(sid) !== true && placement.mayStay(sid, nodeId);
 }
 
 /**
- * The operator's order to move a service is carried out when the service is `started` or `stopped`. It is kept only in
- * states that lead there by themselves.
+ * An operator's move request is carried out when the resource is `started` or `stopped`. It is kept only in states that
+ * lead there by themselves.
  */
 function dropImpossibleOrder(service: ServiceRecord): Command | null {
   const { state, order } = service;
   if (order === null || state === 'started' || state === 'stopped' || seeksNode(state)) return null;
-  // Its node sees this order, and ends the move.
+  // Its node sees this request, and cancels the move.
   if (isCalledBack(service)) return null;
   return dropOrder(service, `its state is ${state}`);
 }
@@ -102,7 +102,9 @@ function fence(service: ServiceRecord, round: Round): Command {
   return transition(service, 'fence', service.nodeId, `${nameOf(round, service.nodeId)} is lost`);
 }
 
-/** The service is known to be on that node: it goes on there, or is stopped if it is no longer requested to run. */
+/**
+ * The resource is known to be on that node: it keeps running there, or is stopped if it is no longer requested to run.
+ */
 function resume(
   service: ServiceRecord,
   nodeId: number | null,
@@ -113,7 +115,7 @@ function resume(
   return transition(service, 'request_stop', nodeId, `${reason}; ${asRequested(service)}`, more);
 }
 
-// ---- to be started ----
+// ---- waiting to start ----
 
 function whileSeekingNode(service: ServiceRecord, round: Round): Command | null {
   if (service.removing) return forget(service, round);
@@ -122,7 +124,12 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
   if (round.input.state.disarm !== null || !isKnownToBeStopped(service, round)) return null;
   const remainsOn = round.remains.get(service.sid);
   if (remainsOn !== undefined) {
-    return transition(service, 'stopped', service.nodeId, `parts of it still run on ${nameOf(round, remainsOn)}`);
+    return transition(
+      service,
+      'stopped',
+      service.nodeId,
+      `parts of it are still running on ${nameOf(round, remainsOn)}`,
+    );
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
@@ -147,14 +154,14 @@ function start(service: ServiceRecord, round: Round, nodeId: number, reason: str
   return transition(service, 'started', nodeId, reason, { memo });
 }
 
-/** Forgets the node that the service left because of maintenance, if the service is back there. */
+/** Forgets the node that the resource left for maintenance, if the resource is back there. */
 function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
   return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
 }
 
 /**
- * Assigns a stray to the node on which it was found running. Returns undefined if the service runs nowhere, and null if
- * it has to wait until its node is protected: before that, the node could be lost and go on running it.
+ * Assigns a stray to the node on which it was found running. Returns undefined if the resource runs nowhere, and null
+ * if it has to wait until its node is protected: before that, the node could be lost and keep running it.
  */
 function takeOver(service: ServiceRecord, round: Round): Command | null | undefined {
   const nodeId = round.strays.get(service.sid);
@@ -163,7 +170,7 @@ function takeOver(service: ServiceRecord, round: Round): Command | null | undefi
   return start(service, round, nodeId, `it was found running on ${nameOf(round, nodeId)}`);
 }
 
-/** Writes into the log where a stray runs, in case its node is lost before it is protected. */
+/** Records in the log where a stray runs, in case its node is lost before it is protected. */
 function noteFound(service: ServiceRecord, nodeId: number, round: Round): Command | null {
   const node = nodeOf(round, nodeId);
   const isNoted = service.nodeId === nodeId && service.bootId === node?.bootId;
@@ -179,7 +186,7 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
   const isEnding = hostOf(round, service)?.lrm.mode === 'shutdown';
   if (answer?.outcome === 'left' && !isToBeIgnored(service)) return afterVanishing(service, round);
   if (answer?.outcome === 'error' && isWanted(service) && !isEnding) {
-    // If it went on alone now, neither of the two could join the other one where that has failed.
+    // If it moved on alone now, neither of the two could join the other on a node where it has failed.
     return awaitsMate(service, round) ? null : afterFailedStart(service, round, answer);
   }
   if (answer?.outcome === 'running' && !service.running) {
@@ -191,7 +198,7 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
   const stop = stopIfNeeded(service, round);
   if (stop !== undefined) return stop;
   if (host.lrm.mode === 'restart') {
-    return transition(service, 'freeze', service.nodeId, `${nameOf(round, service.nodeId)} restarts`);
+    return transition(service, 'freeze', service.nodeId, `${nameOf(round, service.nodeId)} is restarting`);
   }
   if (isEnding) return handOver(service, round);
   if (service.order !== null) return carryOutOrder(service, round);
@@ -199,7 +206,7 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
   return leaveAfterCrashes(service, round) ?? settle(service, round);
 }
 
-/** Returns undefined if the service is to keep running, and null if its dependants have to be stopped first. */
+/** Returns undefined if the resource should keep running, and null if its dependants have to be stopped first. */
 function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | undefined {
   const { sid, nodeId } = service;
   const lasting = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
@@ -217,14 +224,14 @@ function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | un
   return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
 }
 
-/** True if its node shuts down. What cannot be stopped there ends with the machine, and is recovered after that. */
+/** True if its node is shutting down. What cannot be stopped there dies with the node, and is recovered after that. */
 function endsWithItsNode(service: ServiceRecord, round: Round): boolean {
   return hostOf(round, service)?.lrm.leaving === true;
 }
 
 /**
- * Its node shuts down and stops its services, which other nodes start as soon as the node has gone. If an operation
- * failed there, that may take until the node is fenced, so the services that can be stopped are moved away before that.
+ * Its node is shutting down and stops its resources, which other nodes start as soon as it has gone. If an operation
+ * has failed there, that may take until the node is fenced, so the resources that can be stopped are moved away first.
  */
 function handOver(service: ServiceRecord, round: Round): Command | null {
   const { sid, nodeId, failedNodeIds } = service;
@@ -232,7 +239,7 @@ function handOver(service: ServiceRecord, round: Round): Command | null {
   if (!ofHost.some(({ outcome }) => outcome === 'error')) return null;
   const { nodeId: targetId, reason } = selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds });
   if (targetId !== null) {
-    const why = `${nameOf(round, nodeId)} shuts down; ${reason}`;
+    const why = `${nameOf(round, nodeId)} is shutting down; ${reason}`;
     return moveTo(service, round, targetId, why, { kind: 'relocate' });
   }
   // No other node can take it, but what is left of its failed start still has to be stopped.
@@ -240,17 +247,17 @@ function handOver(service: ServiceRecord, round: Round): Command | null {
   return hasFailed ? transition(service, 'request_stop', nodeId, reason) : null;
 }
 
-/** Stops a service that its node has not started and can no longer start, so that another node can start it. */
+/** Stops a resource that its node has not started and can no longer start, so that another node can start it. */
 function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
   const host = hostOf(round, service);
   const node = round.placement.node(service.nodeId ?? 0);
   if (host === undefined || host.lrm.canRun || node === null || node.unavailable === null) return null;
-  // It may run there after a move that failed. The node reports that as soon as it knows the present request.
+  // It may be running there after a failed move. The node reports that as soon as it sees the current request.
   if (answerOfHost(round, service) !== undefined || host.commitIndex < service.uid) return null;
   return transition(service, 'request_stop', service.nodeId, `${node.name} ${node.unavailable}`);
 }
 
-// ---- to be stopped, stopped ----
+// ---- stopping, stopped ----
 
 function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
@@ -303,19 +310,19 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
 }
 
 /**
- * Returns why a stopped service has to stay assigned to its node, as a clause; null if it need not. The record of a
- * service that may still run there would be lost with another node in its place.
+ * Returns why a stopped resource has to stay assigned to its node, as a clause; null if it need not. Reassigning it
+ * would lose the record that it may still be running there.
  */
 function obstacleToLeave(service: ServiceRecord, round: Round): string | null {
   if (service.bootId === null || isKnownToBeStopped(service, round)) return null;
-  return `it may still run on ${nameOf(round, service.nodeId)}, where it was not managed`;
+  return `it may still be running on ${nameOf(round, service.nodeId)}, where it was unmanaged`;
 }
 
-/** Finds another node for the next start of a stopped service whose node was fenced. */
+/** Finds another node for the next start of a stopped resource whose node was fenced. */
 function rehome(service: ServiceRecord, round: Round): Command | null {
   const node = nodeOf(round, service.nodeId);
   const dead = node?.fencedBootIds.includes(node.bootId) === true;
-  // Services that are to run choose their nodes first.
+  // Resources that should run are placed first.
   if (!dead || service.bootId !== null || round.isFencing) return null;
   const { nodeId } = selectNode(round.placement, { sid: service.sid, preference: 'best-score', failedNodeIds: [] });
   if (nodeId === null || nodeId === service.nodeId) return null;
@@ -324,7 +331,7 @@ function rehome(service: ServiceRecord, round: Round): Command | null {
   return transition(service, 'stopped', nodeId, reason);
 }
 
-// ---- on the move ----
+// ---- moving ----
 
 function whileMigrating(service: ServiceRecord, round: Round): Command | null {
   const { nodeId, targetId, targetBootId } = service;
@@ -339,7 +346,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
     if (provedDead(round.input.state, targetId, targetBootId)) {
       return transition(service, 'recovery', targetId, `${target} was fenced after the move from ${host}`);
     }
-    // Its new node looks whether it runs before it does anything else.
+    // Its new node probes it before doing anything else.
     const reason = isCalledBack(service) ? 'it had already left when its move was cancelled' : service.reason;
     return resume(service, targetId, reason, {
       memo: {
@@ -355,7 +362,7 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
   return null;
 }
 
-/** The move has failed, and the service still runs on its node. */
+/** The move has failed, and the resource is still running on its node. */
 function stay(service: ServiceRecord, round: Round, detail: string): Command {
   const memo = { failedMoves: service.failedMoves + 1, ...forgetOrigin(service, service.nodeId), ...noResume(service) };
   const what = isCalledBack(service) ? 'was cancelled' : `failed: ${detail}`;
@@ -384,13 +391,14 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   const { targetId } = service;
   const target = targetId === null ? null : round.placement.node(targetId);
   const memo = evacuationOf(service);
-  // Minutes pass after a kill, in which the target may have become useless, too.
+  // Minutes pass after a kill, in which the target may have become degraded too.
   if (target === null || target.unavailable !== null || (hasJustLeft(service) && target.lacking.has(service.sid))) {
-    const reason = `its move to ${nameOf(round, targetId)} failed: that node can no longer take it`;
+    const reason = `its move to ${nameOf(round, targetId)} failed, because that node can no longer take it`;
     return transition(service, 'request_start', service.nodeId, reason, { memo });
   }
   const isApart = basesOf(service, round).some(({ nodeId }) => nodeId !== targetId);
-  const waits = whyStartWaits(service, round) ?? (isApart ? `what it requires is not on ${target.name}` : null);
+  const waits =
+    whyStartWaits(service, round) ?? (isApart ? `a resource that it requires is not on ${target.name}` : null);
   if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });
   return start(service, round, target.nodeId, service.reason);
 }
@@ -412,8 +420,8 @@ function recover(service: ServiceRecord, round: Round): Command {
 }
 
 /**
- * The node was lost during a move, so the service may be on either node. Each of them has to be proved dead, or to
- * report whether the service runs there.
+ * The node was lost during a move, so the resource may be on either node. Each of them has to be proved dead, or to
+ * report whether the resource is running there.
  */
 function whileFencingBoth(service: ServiceRecord, round: Round, hostDead: boolean): Command | null {
   const { nodeId, targetId, targetBootId } = service;
@@ -438,7 +446,7 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   if (service.removing) return forget(service, round);
   if (isToBeIgnored(service)) return ignore(service);
   if (round.input.state.disarm?.phase === 'disarmed') return null;
-  // If its node is back already, in a new boot, the service can start there again.
+  // If its node is back already, in a new boot, the resource can start there again.
   const isBack = round.placement.node(service.nodeId ?? 0)?.unavailable === null;
   const preference = isBack ? 'none' : 'best-score';
   const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
@@ -448,7 +456,7 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
-  // Only `request_start` has all nodes look for it.
+  // Only `request_start` makes all nodes probe it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
   if (whyStartWaits(service, round) !== null || round.input.unheard.size > 0) return null;
   if (awaitsProbe(service, round)) return null;
@@ -456,12 +464,12 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);
 }
 
-/** A failover waits this long for a probe. One hung driver must not keep the service down on all nodes. */
+/** A failover waits this long for a probe. One hung driver must not keep the resource down on all nodes. */
 const probeWaitMs = 10_000;
 
 /**
- * True while a member does not know whether the service runs there, as after it has joined the view. The other members have
- * probed it long before, so an ordinary failover does not wait.
+ * True while a member does not know whether the resource is running there, as after it has joined the view. The other
+ * members have probed it long before, so an ordinary failover does not wait.
  */
 function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
   if (reports.every((report) => hasProbedFor(report, service))) return false;
@@ -473,7 +481,7 @@ function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean
 function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const { state, memory, nowMs, members } = round.input;
   if (state.disarm !== null) return null;
-  // Its node shuts down, and has not stopped it yet. What it requires waits for that.
+  // Its node is shutting down, and has not stopped it yet. Its requirements wait for that.
   const lost = hostOf(round, service) && (lostRequirement(state, service) ?? interruptedRequirement(service, round));
   if (lost) return transition(service, 'request_stop', service.nodeId, lost);
   const strayOn = round.strays.get(service.sid);
@@ -486,13 +494,13 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const managesServices =
     heartbeat?.lrm.mode === 'active' || (heartbeat?.lrm.mode === 'maintenance' && !heartbeat.lrm.leaving);
   if (node?.state === 'online' && heartbeat?.bootId === node.bootId && managesServices && !node.unprotected) {
-    return resume(service, service.nodeId, `${node.name} manages its services again`);
+    return resume(service, service.nodeId, `${node.name} is managing its resources again`);
   }
   if (heartbeat !== undefined) return null;
   const limitS = freezeLimitOf(state.options);
   const ageSoFarMs = ageMs(memory, service, nowMs);
   if (limitS === null || ageSoFarMs < limitS * 1_000 || node?.unprotected) return null;
-  const reason = `${nameOf(round, service.nodeId)} has not come back within ${limitS} s`;
+  const reason = `${nameOf(round, service.nodeId)} did not return within ${limitS} s`;
   const dead = provedDead(state, service.nodeId, service.bootId);
   return transition(service, dead ? 'recovery' : 'fence', service.nodeId, reason);
 }

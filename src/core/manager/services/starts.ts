@@ -1,4 +1,4 @@
-/** Chooses the node for a service that is to be started. One that requires something on its own node has no choice. */
+/** Selects the node on which a resource starts. One with a requirement on its own node has no choice. */
 
 import { type NodeSelection, selectNode } from '../../placement/placement.js';
 import type { PlacementQuery } from '../../placement/situation.js';
@@ -7,7 +7,7 @@ import { hostOf, nodeOf, type Round } from '../round.js';
 import { obstacleToPlace } from './moves.js';
 import { basesOf } from './requirements.js';
 
-/** Call this only when all that the service requires is running. */
+/** Call this only when all of the resource's requirements are running. */
 export function selectStart(
   service: ServiceRecord,
   round: Round,
@@ -20,7 +20,7 @@ export function selectStart(
     if (selection.nodeId === null && selection.lacksMemory) round.withoutRoom.add(service.sid);
     return selection;
   }
-  const beside = `it has to run beside ${base.sid} on ${node.name}`;
+  const beside = `it has to run together with ${base.sid} on ${node.name}`;
   const apart = others.find(({ nodeId }) => nodeId !== base.nodeId);
   if (apart !== undefined) return { nodeId: null, reason: `${beside}, and ${apart.sid} is not there yet` };
   const unavailable =
@@ -31,7 +31,7 @@ export function selectStart(
     : { nodeId: null, reason: `${beside}, but ${obstacle}` };
 }
 
-/** A stack whose base cannot leave a node in maintenance had better run there than nowhere. */
+/** If the base of a stack cannot leave a node in maintenance, the stack runs there rather than nowhere. */
 function isOnlyInMaintenance(base: ServiceRecord, round: Round): boolean {
   const record = nodeOf(round, base.nodeId);
   const lrm = hostOf(round, base)?.lrm;

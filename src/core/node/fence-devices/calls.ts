@@ -8,7 +8,7 @@ import type { Call, Failure, PowerMemory, Round } from './memory.js';
 export const statusLimitMs = 20_000;
 /** A BMC that shares the host's NIC is unreachable for up to 30 s after the power has changed, while the link comes back. */
 export const linkOutageMs = 35_000;
-/** The agent gives up a call at its limit. If it does not, the call counts as failed this much later. */
+/** The agent aborts a call at its limit. If it does not, the call counts as failed this much later. */
 const overdueMs = 5_000;
 const firstRetryMs = 5_000;
 const longestRetryMs = 300_000;
@@ -39,7 +39,7 @@ export function onPowered({ unanswered }: PowerMemory, callId: number, answer: P
 export function failuresOf({ sentMs, limitMs, calls }: Round, wanted: 'on' | 'off', nowMs: number): Failure[] | null {
   if (nowMs - sentMs < limitMs + overdueMs && calls.some(({ answer }) => answer === null)) return null;
   return calls.flatMap(({ device, answer }): Failure[] => {
-    if (answer === null) return [{ device, problem: 'does not answer: check the network path to it' }];
+    if (answer === null) return [{ device, problem: 'is not responding: check the network path to it' }];
     if ('problem' in answer) return [{ device, problem: answer.problem }];
     return answer.power === wanted ? [] : [{ device, problem: null }];
   });
@@ -47,10 +47,10 @@ export function failuresOf({ sentMs, limitMs, calls }: Round, wanted: 'on' | 'of
 
 /** Returns the failure as a clause that begins with the id of the device. */
 export function describe({ device, problem }: Failure, wanted: 'on' | 'off'): string {
-  return `${device.id} ${problem ?? `says that the machine is ${wanted === 'on' ? 'off' : 'on'}`}`;
+  return `${device.id} ${problem ?? `reports that the node is ${wanted === 'on' ? 'off' : 'on'}`}`;
 }
 
-/** Returns the pause after all levels have failed this many times. */
+/** Returns the delay after all levels have failed this many times. */
 export function retryPauseMs(failedPasses: number): number {
   return Math.min(longestRetryMs, firstRetryMs * 2 ** (failedPasses - 1));
 }

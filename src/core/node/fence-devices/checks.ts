@@ -1,6 +1,6 @@
 /**
- * Asks the fence devices now and then whether they still work (§2.7), so that people learn of a fault before a node is lost. The
- * leader asks often, and the others rarely, in case one of them becomes the leader. A node that lives must read `on`.
+ * Checks the fence devices periodically (§2.7), so that a fault is reported before a node is lost. The leader checks
+ * often, and the others rarely, in case one of them becomes the leader. A running node must read `on`.
  */
 
 import { isSettledLeader } from '../../log/replica.js';
@@ -14,13 +14,13 @@ import type { Failure } from './memory.js';
 
 const leaderIntervalMs = 300_000;
 const memberIntervalMs = 3_600_000;
-/** Something may be wrong for a moment, for instance while a BMC restarts. */
+/** A failure may be transient, for instance while a BMC restarts. */
 const repeatMs = 30_000;
-/** A fault counts from the second time on. */
+/** A fault counts from its second occurrence. */
 const certainFailures = 2;
 /** A message may arrive this long after its sender has died. */
 const heardAfterMs = 2_000;
-/** A BMC has few sessions, so the nodes ask a new device one after the other. */
+/** A BMC has few sessions, so the nodes check a new device one at a time. */
 const staggerMs = 3_000;
 
 export function checkDevices(turn: Turn): void {
@@ -43,7 +43,7 @@ export function checkDevices(turn: Turn): void {
     if (last === undefined || !isSameWay(last.device, device)) return true;
     return nowMs - last.atMs >= (last.failures === 1 ? repeatMs : intervalMs);
   };
-  // Its machine is being switched off and on.
+  // Its node is being power-cycled.
   const isBusy = ({ nodeId }: FenceDevice): boolean => node.log.committed.nodes[nodeId]?.power !== undefined;
   const device = Object.values(fenceDevices).find((each) => isDue(each) && !isBusy(each));
   if (device === undefined) return;
@@ -64,7 +64,7 @@ export function onChecked({ node, cluster, nowMs }: Turn, callId: number, answer
   deviceChecks.call = null;
   const { device } = call;
   const name = 'power' in answer && answer.power === 'off' ? runningNode(node, cluster, device) : null;
-  const misread = `says that the machine is off while ${name} runs: check its address and its outlet`;
+  const misread = `reports ${name} as off although it is running: check the device's address and outlet`;
   const problem = 'problem' in answer ? answer.problem : name === null ? null : misread;
   const before = done.get(device.id);
   const known = before !== undefined && isSameWay(before.device, device) ? before : null;
@@ -79,13 +79,13 @@ export function onChecked({ node, cluster, nowMs }: Turn, callId: number, answer
   });
 }
 
-/** Returns the name of the device's node if that lives, else null. */
+/** Returns the name of the device's node if that node is up, else null. */
 function runningNode({ log }: LocalNode, cluster: ClusterPart, { nodeId }: FenceDevice): string | null {
   const record = log.committed.nodes[nodeId];
   return isInView(cluster, nodeId) && record?.state === 'online' && record.power === undefined ? record.name : null;
 }
 
-/** Withdraws the trust in a device that has twice called a living node off. */
+/** Marks a device as untrusted after it has twice reported a running node as off. */
 function distrust(turn: Turn): void {
   const { node, cluster, effects } = turn;
   const { deviceChecks, replica } = cluster;
@@ -93,7 +93,7 @@ function distrust(turn: Turn): void {
   const { fenceDevices = {} } = node.log.committed;
   for (const { device, atMs, problem, misreadings } of deviceChecks.done.values()) {
     const present = fenceDevices[device.id];
-    // A node that has just lost its power counts as present until corosync has missed it.
+    // A node that has just lost power counts as present until corosync detects the loss.
     const wasHeard = (cluster.heartbeats.heardMs.get(device.nodeId) ?? 0) > atMs + heardAfterMs;
     if (misreadings < certainFailures || !wasHeard || present?.machine == null || !isSameWay(device, present)) continue;
     const command = { type: 'fence-device-judged', ids: [device.id], machine: null, problem: `it ${problem}` } as const;
@@ -102,7 +102,7 @@ function distrust(turn: Turn): void {
   }
 }
 
-/** Takes note of devices that have failed when they were needed. */
+/** Records devices that failed when they were needed. */
 export function noteFailures({ deviceChecks }: ClusterPart, failures: readonly Failure[], nowMs: number): void {
   for (const { device, problem } of failures) {
     if (problem === null) continue;
@@ -114,7 +114,7 @@ export function noteFailures({ deviceChecks }: ClusterPart, failures: readonly F
   }
 }
 
-/** Returns the devices that this node cannot use now, with what is wrong. */
+/** Returns the devices that this node cannot use now, each with its problem. */
 export function deviceProblems({ deviceChecks }: ClusterPart): { readonly id: string; readonly problem: string }[] {
   const problems = [...deviceChecks.done.values()].flatMap(({ device, failures, hasWorked, problem }) =>
     problem === null || (hasWorked && failures < certainFailures) ? [] : { id: device.id, problem },

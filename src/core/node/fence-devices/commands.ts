@@ -7,7 +7,9 @@ export function enterPhase(nodeId: number, { bootId, testedLevel }: PowerCycle, 
   return { type: 'node-power', nodeId, bootId, phase, testedLevel };
 }
 
-/** Records that the devices are valid for a machine, or, with a `machine` of null, why their answers prove nothing. */
+/**
+ * Records that the devices are valid for a machine id, or, with a `machine` of null, why their answers prove nothing.
+ */
 export function judge(devices: readonly FenceDevice[], machine: string | null, problem: string): Command[] {
   return devices.length === 0
     ? []

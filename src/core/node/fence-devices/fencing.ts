@@ -19,10 +19,10 @@ import { beginPowerOff, continuePowerOff } from './power-off.js';
 import { lateMs } from './power-on.js';
 import { presentBootId, vanishMs } from './presence.js';
 
-/** A level that has not answered by then gets help from the next one. It may still succeed first. */
+/** If a level has not answered by then, the next one is tried as well. The first may still succeed sooner. */
 const escalateMs = 15_000;
 
-/** Returns what follows for the log. */
+/** Returns the resulting commands for the log. */
 export function continueFencing(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   if (job.cycle.phase !== 'off') return awaitPowerOn(turn, record, job);
   for (const attempt of job.attempts) follow(turn, record, attempt);
@@ -38,13 +38,16 @@ function follow(turn: Turn, { nodeId, name }: NodeRecord, attempt: PowerOff): vo
   const hadFailed = attempt.firstFailed !== null;
   continuePowerOff(turn, attempt);
   for (const failure of hadFailed ? [] : attempt.failures) {
-    const text = `${name} could not be switched off: the fence device ${describe(failure, 'off')}`;
+    const text = `${name} could not be powered off: the fence device ${describe(failure, 'off')}`;
     notice(turn.effects, 'node', 'warn', text, { nodeId });
   }
 }
 
-/** Returns what the members hear of the boot that is to end, and the time limit for a power-off; null if none may be sent. */
-function look(
+/**
+ * Returns what the members hear from the boot being fenced, and the time limit for a power-off; null if none may be
+ * sent.
+ */
+function assess(
   { node, cluster, nowMs }: Turn,
   record: NodeRecord,
   { cycle }: PowerJob,
@@ -62,15 +65,16 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   const last = attempts.at(-1);
   const waitedMs = last === undefined ? 0 : nowMs - (last.firstFailed?.atMs ?? last.beganMs + escalateMs);
   if (waitedMs < 0) return [];
-  const { presence, limitMs } = look(turn, record, job);
-  // The node may be off all the same, or go off later, by a command of this leader or of a former one.
+  const { presence, limitMs } = assess(turn, record, job);
+  // The node may be off anyway, or go off later, because of a command from this leader or a former one.
   const undo = [enterPhase(nodeId, job.cycle, 'undo')];
   if (presence === 'settled') return attempts.every(isFailing) ? undo : [];
   if (limitMs === null) return attempts.every(({ result }) => result === 'failed') ? undo : [];
-  // A validation may power this node off in a moment, and nobody would be left to power the other one on.
+  // A validation may power this node off in a moment, leaving no node to power the other one on.
   if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power?.testedLevel != null) return [];
   const levels = provingLevels(node.log.committed, nodeId, bootId);
-  // With a quorum device, the command may meet the node's own reset, which reads as `off`. The fence device has not failed then.
+  // With a quorum device, the command may coincide with the node's own reset, which reads as `off`. That is not a
+  // device failure.
   const hasMetReset = tried === 1 && hasDevice(cluster.electorate) && last?.firstFailed?.cameBackOn === true;
   const pauseMs = tried > 0 && tried % levels.length === 0 && !hasMetReset ? retryPauseMs(tried / levels.length) : 0;
   if (waitedMs < pauseMs) return [];
@@ -78,7 +82,7 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   const earlier = attempts.find((attempt) => attempt.devices[0]?.level === devices[0]?.level);
   if (earlier !== undefined && !isFailing(earlier)) return [];
   const names = `its fence device${devices.length === 1 ? '' : 's'} ${list(devices.map(({ id }) => id))}`;
-  notice(effects, 'node', 'warn', `${name} is being switched off by ${names}`, { nodeId });
+  notice(effects, 'node', 'warn', `${name} is being powered off by ${names}`, { nodeId });
   job.tried++;
   job.attempts = [...attempts.filter((attempt) => attempt !== earlier), beginPowerOff(turn, devices, limitMs)];
   return [];
@@ -96,12 +100,12 @@ function awaitSilence(turn: Turn, record: NodeRecord, job: PowerJob, attempt: Po
   // Another power-off may still land, even after the node is back. So may this one if it failed: a reset reads as `off` too.
   const mayLand = job.tried > 1 || job.isInherited || firstFailed !== null;
   const powerOn = enterPhase(nodeId, job.cycle, mayLand ? 'undo' : 'on');
-  const { presence } = look(turn, record, job);
+  const { presence } = assess(turn, record, job);
   if (presence === 'silent') return [{ type: 'node-fenced', nodeId, bootId, proof: 'device' }, powerOn];
   const isBack = presentBootId(turn, nodeId) === bootId;
   if (turn.nowMs - answeredMs < vanishMs) return presence === 'heard' || isBack ? [] : [powerOn];
   if (!isBack) return [powerOn];
-  return [...judge(devices, null, `${name} went on running after they had said that it was off`), powerOn];
+  return [...judge(devices, null, `${name} kept running after the devices had reported it off`), powerOn];
 }
 
 function awaitPowerOn(turn: Turn, { nodeId }: NodeRecord, { cycle, sinceMs }: PowerJob): Command[] {

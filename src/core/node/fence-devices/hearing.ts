@@ -5,7 +5,7 @@ import { isSameMachine } from '../../state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../../state/electorate.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 
-/** Pulses come every second and up to 250 ms late. One lost pulse is no outage. */
+/** Pulses come every second and up to 250 ms late. One lost pulse is not an outage. */
 const gapMs = 2_500;
 /** After a power outage of the whole cluster, some servers take this much longer to boot than others. */
 const bootSpreadMs = 300_000;
@@ -55,11 +55,11 @@ export function unheardMs(node: LocalNode, cluster: ClusterPart, nodeId: number,
   const { quorumSinceMs, diskMs } = cluster.hearing;
   const lastMs = Math.max(networkMs(cluster, nodeId), diskMs.get(nodeId) ?? 0);
   if (lastMs === 0) {
-    // If no member has heard it since its own start, all may have lost power, and this one may still be booting.
+    // If no member has heard it since starting, all may have lost power, and that node may still be booting.
     const graceMs = isSilenceReported(cluster, nodeId) ? 0 : bootSpreadMs;
     return Math.max(0, nowMs - quorumSinceMs - graceMs);
   }
-  // Without pulses, nobody hears a quorum while the ring forms. `requiredSilenceMs` already allows for that time.
+  // Without pulses, no node hears a quorum while the ring forms. `requiredSilenceMs` already allows for that time.
   return Math.max(0, nowMs - Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster)));
 }
 

@@ -1,4 +1,4 @@
-/** The in-memory state of the modules in this directory. None of it survives a restart of the agent. */
+/** The in-memory state of the modules in this directory. None of it survives an agent restart. */
 
 import type { FenceDevice, PowerAnswer, PowerCycle } from '../../state/fence-devices.js';
 
@@ -58,7 +58,7 @@ export interface PowerOn {
   readonly cycle: PowerCycle;
   /** The devices that could be used when this agent learned of the cycle. */
   readonly devices: readonly FenceDevice[];
-  /** Null while another node is in charge, or the node is still to be powered off. */
+  /** Null while another node is in charge, or the node has yet to be powered off. */
   run: PowerOnRun | null;
 }
 
@@ -69,7 +69,7 @@ export interface PowerOnRun {
   round: Round | null;
   /** A pass goes through all levels. This is the position in it. */
   level: number;
-  /** When the present pass began, or the next one is due. */
+  /** When the current pass began, or the next one is due. */
   passMs: number;
   hasPassFailed: boolean;
   failedPasses: number;
@@ -83,13 +83,13 @@ export interface PowerMemory {
   /** By node id. */
   readonly jobs: Map<number, PowerJob>;
   readonly powerOns: Map<number, PowerOn>;
-  /** The latest leadership of this node that has looked at the power cycles in the log. */
+  /** The latest leadership of this node that has checked the power cycles in the log. */
   epoch: number;
   /** Number of calls so far. */
   calls: number;
   /** By call id. */
   readonly unanswered: Map<number, Call>;
-  /** The state at this commit index has no power cycle, so that most events need not look for one. */
+  /** The state at this commit index has no power cycle, so most events need not search for one. */
   idleIndex: number | null;
 }
 
@@ -101,7 +101,7 @@ export function newPowerMemory(): PowerMemory {
 export interface Hearing {
   /** Since when this node has heard a quorum without a break, provided that it still does. */
   quorumSinceMs: number;
-  /** By node id, the last write to the heartbeat disk by the machine that the log knows under that id. */
+  /** By node id, the last write to the heartbeat disk by the host that the log knows under that id. */
   readonly diskMs: Map<number, number>;
 }
 
@@ -110,22 +110,22 @@ export function newHearing(startedMs: number): Hearing {
 }
 
 export interface DeviceCheck {
-  /** The device as it was asked. If it has changed, the answer is out of date. */
+  /** The device as it was configured for the check. If it has changed, the answer is stale. */
   readonly device: FenceDevice;
   /** Time of the last answer. */
   readonly atMs: number;
-  /** The number of failures in a row. */
+  /** The number of consecutive failures. */
   readonly failures: number;
   /** It has worked at least once as it is configured now. */
   readonly hasWorked: boolean;
-  /** The present fault, as a clause about the device; null if there is none. */
+  /** The current fault, as a clause about the device; null if there is none. */
   readonly problem: string | null;
-  /** The number of times in a row that it has called a machine off whose node lives. */
+  /** How many times in a row it has reported a running node as off. */
   readonly misreadings: number;
 }
 
 export interface DeviceChecks {
-  /** By the id of the device. */
+  /** By device id. */
   readonly done: Map<string, DeviceCheck>;
   call: { readonly callId: number; readonly device: FenceDevice; readonly sinceMs: number } | null;
 }

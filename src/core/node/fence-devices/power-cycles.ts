@@ -29,7 +29,7 @@ export function continuePowerCycles(turn: Turn): void {
   }
   continuePowerOns(turn);
   if (replica.leadership === null) power.jobs.clear();
-  // While something is being committed, its result is not known yet.
+  // While a commit is pending, its result is not known yet.
   if (!isSettledLeader(replica)) return;
   const epoch = replica.leadership?.epoch ?? 0;
   const isFirstProbe = power.epoch !== epoch;

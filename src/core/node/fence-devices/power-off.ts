@@ -62,13 +62,13 @@ export function untilReadingMs({ jobs }: PowerMemory, nowMs: number): number {
 
 /** Returns why the attempt has failed, as clauses about its devices. */
 export function whyFailed({ failures, firstFailed, beganMs }: PowerOff): string {
-  // A command that ran into its time limit says no more than that the device is slow.
+  // A command that timed out shows only that the device is slow.
   const early =
     firstFailed !== null && firstFailed.atMs - beganMs < switchLimitMs - confirmMs ? firstFailed.failures : [];
   const clauses = failures.map((failure) => {
     if (failure.problem !== null) return describe(failure, 'off');
     const { id } = failure.device;
-    const slow = `${id} has not powered the node off within ${switchLimitMs / 1_000} s, so it is too slow or ignores the command`;
+    const slow = `${id} did not power the node off within ${switchLimitMs / 1_000} s, so it is too slow or ignores the command`;
     const problem = early.find(({ device }) => device.id === id)?.problem ?? null;
     return problem === null ? slow : `${slow} (it ${problem})`;
   });

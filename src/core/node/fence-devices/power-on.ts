@@ -29,14 +29,14 @@ import { absentOther, presentBootId } from './presence.js';
 
 /** After this time without progress, nodes no longer wait for the leader. */
 const stalledMs = 30_000;
-/** A new view commits within this time. Until then, a power cycle that it has brought is left to its leader. */
+/** A new view commits within this time. Until then, a power cycle that arrived with it is left to its leader. */
 const catchUpMs = 2_000;
 /** A BMC may carry out a power-off long after its call has ended. So a node counts as on only if it still is after this time. */
 export const lateMs = 60_000;
 const recheckMs = 15_000;
 /** The leader knows whether the node is still wanted, so it can wait for a power supply or a device to come back. */
 const patientMs = 86_400_000;
-/** A stalled node cannot know that, and a validation cannot tell its own maintenance from a repair. */
+/** A stalled node cannot know that, and a validation cannot distinguish its own maintenance from a repair. */
 const briefMs = 900_000;
 /** Failures are logged for this many passes. */
 const loggedPasses = 3;
@@ -111,8 +111,8 @@ function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): 
 }
 
 /**
- * Returns the devices that may have powered the node off, with their present credentials. Any other device may belong to another
- * machine. The highest level comes first, because an outlet has to be on before the BMC behind it can answer.
+ * Returns the devices that may have powered the node off, with their current credentials. Any other device may belong
+ * to another host. The highest level comes first, because an outlet has to be on before the BMC behind it can answer.
  */
 function levelsToUse({ node }: Turn, nodeId: number, { devices }: PowerOn): FenceDevice[][] {
   const wasUsable = (device: FenceDevice): boolean => devices.some((old) => switchesTheSame(old, device));
@@ -141,9 +141,15 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
     whyLeftAlone(turn, record, powerOn.cycle) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
   if (why !== null) {
     run.result = 'left-alone';
-    notice(effects, 'node', 'warn', `${name} is not powered on, because ${why}: if it is off, power it on by hand`, {
-      nodeId,
-    });
+    notice(
+      effects,
+      'node',
+      'warn',
+      `${name} will not be powered on, because ${why}: if it is off, power it on manually`,
+      {
+        nodeId,
+      },
+    );
     return;
   }
   // There is no point in waiting for one more call to devices that do not work.
@@ -182,7 +188,7 @@ function report(
   if (run.round !== null && run.round.sentMs - run.sinceMs >= lateMs + linkOutageMs)
     noteFailures(cluster, failures, nowMs);
   for (const failure of run.failedPasses < loggedPasses ? failures : []) {
-    const text = `${name} could not be switched on: the fence device ${describe(failure, 'on')}`;
+    const text = `${name} could not be powered on: the fence device ${describe(failure, 'on')}`;
     notice(effects, 'node', 'warn', text, { nodeId });
   }
 }
@@ -199,12 +205,12 @@ function endPass(turn: Turn, { nodeId, name }: NodeRecord, cycle: PowerCycle, ru
   if (isOn && run.passMs - run.sinceMs >= lateMs) run.result = 'on';
   else if (!isOn && nowMs - run.sinceMs >= giveUpMs) {
     run.result = 'failed';
-    const text = `${name} may still be off, because its fence devices cannot power it on: power it on by hand`;
+    const text = `${name} may still be off, because its fence devices cannot power it on: power it on manually`;
     notice(effects, 'node', 'error', text, { nodeId });
   }
   if (!isOn) run.failedPasses++;
   const nextMs = nowMs + (isOn ? recheckMs : retryPauseMs(run.failedPasses));
-  // The pass that can end the run is not put off.
+  // The pass that can end the run is not delayed.
   run.passMs = isOn ? Math.min(nextMs, Math.max(nowMs, run.sinceMs + lateMs)) : nextMs;
   run.level = 0;
   run.hasPassFailed = false;

@@ -19,10 +19,10 @@ import { absentOther, presentBootId, vanishMs } from './presence.js';
 
 /** Heartbeats come every second. */
 const freshMs = 1_500;
-/** A server may check its memory for a quarter of an hour before it boots. */
+/** A server may test its memory for a quarter of an hour before it boots. */
 const returnMs = 1_200_000;
 
-/** Returns what follows for the log. */
+/** Returns the resulting commands for the log. */
 export function continueValidation(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   return new Validation(turn, record, job).continue();
 }
@@ -49,7 +49,7 @@ class Validation {
       return precheck === null ? this.#begin() : this.#awaitPrecheck(precheck);
     }
     const result = this.#turn.cluster.power.powerOns.get(this.#record.nodeId)?.run?.result ?? null;
-    if (result === 'failed') return this.#reject('they cannot switch the machine on', 'done');
+    if (result === 'failed') return this.#reject('the devices cannot power the node on', 'done');
     if (cycle.phase === 'on') return this.#awaitReturn(result !== null);
     return result === null ? [] : [this.#enter('done')];
   }
@@ -58,7 +58,7 @@ class Validation {
     const { nodeId, bootId, name } = this.#record;
     const presentId = presentBootId(this.#turn, nodeId);
     if (bootId !== this.#job.cycle.bootId || (presentId !== null && presentId !== bootId)) {
-      return this.#reject(`${name} has booted again before they could switch it off`, 'undo');
+      return this.#reject(`${name} rebooted before the devices could power it off`, 'undo');
     }
     // A new leader may find the node off already.
     if (presentId === null) return this.#powerOff();
@@ -67,7 +67,7 @@ class Validation {
     return [];
   }
 
-  /** A device that refuses its password, for instance, has switched nothing, and can be corrected at once. */
+  /** A device that rejects its password, for instance, has powered nothing off, and can be corrected at once. */
   #awaitPrecheck(precheck: Round): Command[] {
     const failures = failuresOf(precheck, 'on', this.#turn.nowMs);
     if (failures === null) return [];
@@ -81,10 +81,10 @@ class Validation {
     return [];
   }
 
-  /** With another node missing, nobody may be left to power this one on. That says nothing about the devices. */
+  /** With another node missing, there may be none left to power this one on. That says nothing about the devices. */
   #cancel(): Command[] {
     const { nodeId, name } = this.#record;
-    const text = `${name} is not switched off for a test now, because another node is out of reach`;
+    const text = `the test power-off of ${name} is cancelled, because another node is unreachable`;
     notice(this.#turn.effects, 'node', 'warn', text, { nodeId });
     return [this.#enter(this.#job.isInherited ? 'undo' : 'done')];
   }
@@ -103,7 +103,7 @@ class Validation {
     const isSilent = unheardMs(node, cluster, nodeId, nowMs) >= requiredSilenceMs(node, cluster);
     if (isSilent && !isInView(this.#turn.cluster, nodeId) && this.#areOthersHeard()) return [this.#enter('on')];
     if (nowMs - attempt.answeredMs < vanishMs + requiredSilenceMs(node, cluster)) return [];
-    return this.#reject(`${name} went on running after they had said that it was off`, 'undo');
+    return this.#reject(`${name} kept running after the devices had reported it off`, 'undo');
   }
 
   /** @param hasStayedOn the devices have reported `on` for so long that no power-off can land any more */
@@ -115,11 +115,11 @@ class Validation {
     const bootId = presentBootId(this.#turn, nodeId);
     if (bootId === null) {
       const isLate = this.#turn.nowMs - sinceMs >= returnMs;
-      return isLate ? this.#reject(`${name} has not come back since they switched it on`, 'done') : [];
+      return isLate ? this.#reject(`${name} has not come back since the devices powered it on`, 'done') : [];
     }
-    if (bootId === cycle.bootId) return this.#reject(`${name} came back without a new boot`, 'undo');
-    if (!isSameMachine(bootId, cycle.bootId)) return this.#reject(`another machine came back as ${name}`, 'undo');
-    // The power-off of the last leader may still be under way.
+    if (bootId === cycle.bootId) return this.#reject(`${name} came back without having rebooted`, 'undo');
+    if (!isSameMachine(bootId, cycle.bootId)) return this.#reject(`a different host came back as ${name}`, 'undo');
+    // The previous leader's power-off may still be in progress.
     if (this.#job.isInherited && !hasStayedOn) return [];
     return this.#areOthersHeard() ? [...judge(this.#devices, machineOf(bootId), ''), this.#enter('done')] : [];
   }
@@ -128,7 +128,7 @@ class Validation {
     return absentOther(this.#turn, this.#record.nodeId);
   }
 
-  /** Corosync may need some seconds to miss a node that was powered off as well. */
+  /** Corosync may need a few seconds to detect that another node was powered off as well. */
   #areOthersHeard(): boolean {
     const { cluster, nowMs } = this.#turn;
     const isHeard = (nodeId: number): boolean => nowMs - (cluster.heartbeats.heardMs.get(nodeId) ?? 0) < freshMs;
@@ -136,7 +136,7 @@ class Validation {
   }
 
   #rejectFor(other: NodeRecord): Command[] {
-    return this.#reject(`${other.name} vanished when they switched off ${this.#record.name}`, 'undo');
+    return this.#reject(`${other.name} went down when the devices powered off ${this.#record.name}`, 'undo');
   }
 
   #reject(problem: string, phase: PowerStep['phase']): Command[] {

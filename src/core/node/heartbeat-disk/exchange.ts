@@ -1,6 +1,6 @@
 /**
- * Pulses over a disk that all nodes share (§2.6). They only ever add grants. If the disk fails, hangs or is slow, that costs
- * nobody anything as long as the network works.
+ * Pulses over the heartbeat disk (§2.6). They only ever add grants. A failed, hung or slow disk does no harm as long as
+ * the network works.
  */
 
 import { grant, noteEcho } from '../../fencing/lease.js';
@@ -58,7 +58,7 @@ function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView 
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }
 
-/** Notes which agents are running, and returns which of the nodes this agent hears through the disk. */
+/** Records which agents are running, and returns which nodes this agent hears through the disk. */
 function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): DiskHearing {
   const heardIds: number[] = [];
   const missedIds: number[] = [];
@@ -75,10 +75,10 @@ function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): 
 }
 
 /**
- * Handles what is in the slot of another node. It counts for the leases like a heartbeat.
+ * Handles the content of another node's slot. For leases, it counts like a heartbeat.
  *
- * A slot keeps its content for years. So what this agent finds there first is no sign of life: its writer may have died
- * long ago.
+ * A slot keeps its content for years. So what this agent first finds there is not a sign of life: its writer may have
+ * died long ago.
  */
 export function onDiskPulse(
   node: LocalNode,
@@ -103,7 +103,7 @@ export function onDiskPulse(
   hearOfView(node, cluster, fromId, pulse, nowMs);
 }
 
-/** A slot that has not changed for longer than this says nothing about now. A slow disk may need some seconds. */
+/** A slot that has not changed for longer than this is stale. A slow disk may need a few seconds. */
 export const slotLifeMs = 12_000;
 
 function isFresh(slot: DiskSlot | undefined, nowMs: number): boolean {
@@ -114,8 +114,8 @@ function isFresh(slot: DiskSlot | undefined, nowMs: number): boolean {
 const networkSilentMs = 5_000;
 
 /**
- * Returns for how long no other node was heard over the network, if some are heard over the disk now; null if one of the two
- * is not so.
+ * Returns how long no other node has been heard over the network, provided that some are heard over the disk now;
+ * otherwise null.
  */
 export function withoutNetworkMs({ disk, links, heartbeats, otherIds }: ClusterPart, nowMs: number): number | null {
   if (![...disk.slots.values()].some((slot) => isFresh(slot, nowMs))) return null;
@@ -126,12 +126,12 @@ export function withoutNetworkMs({ disk, links, heartbeats, otherIds }: ClusterP
   return nowMs - lastMs < networkSilentMs ? null : nowMs - lastMs;
 }
 
-/** The last pulses of a dying node arrive this long after its last heartbeat at most. */
+/** The last pulses of a dying node arrive at most this long after its last heartbeat. */
 const lastPulsesMs = 5_000;
 
 /**
- * True if the agent of a node is certain to live although corosync does not reach it: its pulses go on, over the network or
- * over the disk.
+ * True if a node's agent is certainly alive although corosync does not reach it: its pulses continue, over the network
+ * or the disk.
  */
 export function livesOutside({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
   const pulseMs = Math.max(disk.slots.get(nodeId)?.atMs ?? 0, links.heard.get(nodeId)?.atMs ?? 0);

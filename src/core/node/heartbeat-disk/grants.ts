@@ -8,11 +8,12 @@ import { isHolder } from '../members.js';
 import { isBarred, mayGrant } from '../pulses.js';
 
 /**
- * May this node grant the sender of a pulse on the disk a lease? It may if `mayGrant` allows it, or if it keeps the sender. That
- * is safe for the same reason as `isGranting`: the break is shorter than the silence after which the sender is declared fenced.
+ * May this node grant a lease to the sender of a pulse on the disk? It may if `mayGrant` allows it, or if it keeps the
+ * sender. That is safe for the same reason as `isGranting`: the break is shorter than the silence after which the
+ * sender is declared fenced.
  *
- * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first has to catch
- * up in a view, which settles any declaration that rests on that report.
+ * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first
+ * has to catch up in a view, which settles any declaration that rests on that report.
  */
 export function mayGrantOnDisk(
   node: LocalNode,
@@ -31,23 +32,23 @@ export function mayGrantOnDisk(
 }
 
 /**
- * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long then,
- * because nobody waits for the silence of this boot.
+ * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long
+ * then, because no failover depends on the silence of this boot.
  */
 export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   return cluster.disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !isHolder(node, cluster, nodeId);
 }
 
-/** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not end. */
+/** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
 function isStalled({ replica, progress, lease }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
   return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
 }
 
 /**
- * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them would run
- * nowhere: the node cannot restart it, or it is between two nodes, about to start or waits for the node to be fenced, of which
- * the node may never have heard.
+ * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them
+ * would run nowhere: the node cannot restart it, or it is moving, about to start or waiting for the node to be fenced,
+ * which the node may never have learned.
  */
 export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
@@ -60,7 +61,7 @@ export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart
   );
 }
 
-/** Returns how long the longest break between two grants to a node outside the view may be. 0: no node is kept. */
+/** Returns the longest allowed break between two grants to a node outside the view. 0: no node is kept. */
 export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): number {
   if (options.pulseDisk === null) return 0;
   if (isStalled(cluster)) return cluster.lease.leaseMs;

@@ -1,13 +1,15 @@
 /**
- * A node that is cut off from the network, and still has the pulse disk (§2.6). The leader of the others tells it over the disk
- * that they go on without it. Before its lease ends, the node stops its services, and says so over the disk. The others then
- * start them at once, and no watchdog has to reset it.
+ * The isolation response of a node that has lost the network but still has the heartbeat disk (§2.6). The leader of the
+ * others announces over the disk that they continue without it. Before its lease expires, the node stops its resources,
+ * and reports that over the disk: the _withdrawal_. The others then start them at once, and the node need not be reset.
  *
- * The word is bound to the view that the node is outside of. Only the leader of that very view may use it. The node starts
- * nothing before it has caught up in a later view, because only then does it know what was committed in the former.
+ * The withdrawal is bound to the view that the node is outside of, and only the leader of that view may use it. The
+ * node starts nothing before it has caught up in a later view, because only then does it know what was committed in the
+ * earlier one.
  *
- * An agent that was restarted outside a view may not know all that its predecessor has started. Only the leader can judge that,
- * so the watchdog stays armed, and the others renew the lease once their log has nothing on this node (grants.ts).
+ * An agent that was restarted outside a view may not know everything that its predecessor started. Only the leader can
+ * check that, so the watchdog stays armed, and the others renew the lease once their log has nothing on this node
+ * (grants.ts).
  */
 
 import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
@@ -32,11 +34,11 @@ import { hasProbed, runsNothing } from '../shutdown/shutdown.js';
 const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> = {
   none: ['stopping'],
   stopping: ['withdrawn', 'none'],
-  // Somebody may start a service by hand.
+  // A resource may be started manually.
   withdrawn: ['none', 'stopping'],
 };
 
-/** The word of the leader that it has a view counts for this long. A slow disk may need some seconds. */
+/** The leader's announcement of its view counts for this long. A slow disk may need a few seconds. */
 const gossipLifeMs = 10_000;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
@@ -44,8 +46,8 @@ function enter(isolation: Isolation, phase: IsolationPhase): void {
 }
 
 /**
- * Notes what a pulse on the disk says about views. Only the leader's word counts: nobody else can use the word of this node,
- * and a leader that is not heard probably does not hear this node either.
+ * Records what a pulse on the disk says about views. Only the leader's announcement counts: no other node can use this
+ * node's withdrawal, and a leader that is not heard probably does not hear this node either.
  */
 export function hearOfView(
   node: LocalNode,
@@ -65,17 +67,17 @@ export function hearOfView(
   isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, mayArrive, isHolder };
 }
 
-/** Returns the view that the others have without this node, if its leader has confirmed it lately. */
+/** Returns the view that the others have without this node, if its leader has confirmed it recently. */
 export function othersView({ isolation: { others } }: ClusterPart, nowMs: number): Isolation['others'] {
   return others !== null && nowMs - others.heardMs < gossipLifeMs ? others : null;
 }
 
-/** A corosync that hangs never ends the view of its node. Then only the disk shows that the others have a later one. */
+/** A hung corosync never ends its node's view. Then only the disk shows that the others have a later one. */
 export function hasCurrentView({ replica: { view }, isolation: { others } }: ClusterPart): boolean {
   return view !== null && view.epoch > (others?.epoch ?? 0);
 }
 
-/** Goes on with the isolation of this node. It is called after every event. */
+/** Advances this node's isolation response. It is called after every event. */
 export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void {
   const { isolation, replica, watchdog, lrm } = cluster;
   // Entering a view is not enough: it may end before this node has a lease, or learns that its resources have failed over.
@@ -88,9 +90,9 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
   if (isolation.phase === 'none') {
     if (!mustStop(node, cluster, nowMs)) return;
     enter(isolation, 'stopping');
-    // The word of this node must not rest on old looks.
+    // The withdrawal must not rest on stale probes.
     probeAll(lrm);
-    const text = 'this node is cut off from the others, which go on without it: its services are stopped here';
+    const text = 'this node is isolated, and the others continue without it: stopping its resources';
     notice(effects, 'node', 'warn', text);
     return;
   }
@@ -103,8 +105,8 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
     const text = cluster.acting.hasKnownAll
-      ? 'nothing runs here any more: the others may start what ran here, and this node need not be reset'
-      : 'all resources that this agent knows have stopped: this node self-fences unless the leader confirms that there are no others';
+      ? 'this node has released its resources, so they can start elsewhere and it need not be reset'
+      : 'all resources known to this agent have stopped: this node will self-fence unless the leader confirms that there are no others';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
   // It may have been armed again meanwhile.
@@ -120,13 +122,13 @@ function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
 }
 
 /**
- * The services are stopped when this share of the lease has passed without a renewal. Short faults cost nothing then, and
- * enough time is left for virtual machines to shut down.
+ * The resources are stopped when this share of the lease has passed without a renewal. Short faults then cost nothing,
+ * and VMs still have enough time to shut down.
  */
 export const patience = 1 / 3;
 /**
- * The node waits for this share if its corosync is restarting, or if the others may go on granting it leases over a slow disk
- * (`isolated=keep`).
+ * The node waits for this share if its corosync is restarting, or if the others may keep granting it leases over a slow
+ * disk (`isolated=keep`).
  */
 const longPatience = 1 / 2;
 
@@ -135,20 +137,20 @@ function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean
   const { lease, watchdog } = cluster;
   const others = othersView(cluster, nowMs);
   if (others === null) return false;
-  // An idle node has nothing to stop and no reset to fear, but the others would wait for the takeover time.
+  // An idle node has nothing to stop and would not be reset, but the others would wait for the takeover time.
   if (!isEnforced(watchdog) && !(others.isHolder && runsNothing(node))) return false;
   return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
 }
 
 /**
- * Returns how much of the lease is left when the services are stopped. The better the chance of a return, the longer the node
- * waits, but never beyond the time at which it can still stop them by force.
+ * Returns how much of the lease is left when the resources are stopped. The better the chance of rejoining, the longer
+ * the node waits, but never so long that it can no longer force-stop them.
  */
 function stopsWithLeftMs({ log }: LocalNode, cluster: ClusterPart, leaderId: number, nowMs: number): number {
   const { lease, aside, connected, replica } = cluster;
   const lastMs = forcedStopLeadMs(lease.leaseMs);
   if (hasCurrentView(cluster)) return lastMs;
-  // While nothing points to a return, a clean shutdown gets a few seconds.
+  // While there is no sign of a recovery, a clean shutdown gets a few seconds.
   const earlierMs = 1.5 * lastMs;
   if (aside.state !== 'in') return isAboutToReturn(aside) ? lastMs : earlierMs;
   if (connected && areLinked(cluster, leaderId, nowMs)) return replica.view === null ? lastMs : earlierMs;
@@ -156,24 +158,24 @@ function stopsWithLeftMs({ log }: LocalNode, cluster: ClusterPart, leaderId: num
   return lease.leaseMs * (1 - (waits ? longPatience : patience));
 }
 
-/** Do the pulses of this node and of that one arrive at each other? */
+/** Do pulses pass in both directions between this node and that one? */
 function areLinked(cluster: ClusterPart, nodeId: number, nowMs: number): boolean {
   const reports = linkReports(cluster, nowMs);
   const isBad = ({ a, b }: BadLink): boolean => [a, b].includes(nodeId) && [a, b].includes(cluster.selfId);
   return reports.some((report) => report.nodeId === nodeId) && !badLinks(reports).some(isBad);
 }
 
-/** True from the moment when this node begins to stop its services until it has caught up in a view again. */
+/** True from when this node begins to stop its resources until it has caught up in a view again. */
 export function isIsolated({ isolation }: ClusterPart): boolean {
   return isolation.phase !== 'none';
 }
 
-/** Returns when the services of an isolated node have to be stopped by force; null if there is no need for it. */
+/** Returns when the resources of an isolated node have to be force-stopped; null if there is no need. */
 export function forcedStopMs(cluster: ClusterPart): number | null {
   return isIsolated(cluster) ? cluster.lease.deadlineMs - forcedStopLeadMs(cluster.lease.leaseMs) : null;
 }
 
-/** Returns what this node says about itself on the disk. */
+/** Returns what this node reports about itself on the disk. */
 export function withdrawal(node: LocalNode, { isolation, acting }: ClusterPart): DiskPulse['withdrawn'] {
   const { phase, others } = isolation;
   if (phase !== 'withdrawn' || others === null) return null;
@@ -184,7 +186,7 @@ export function withdrawal(node: LocalNode, { isolation, acting }: ClusterPart):
   };
 }
 
-/** Returns the boots that have withdrawn from the present view of this node. */
+/** Returns the boots that have withdrawn from this node's current view. */
 export function withdrawnFrom(cluster: ClusterPart): Map<number, Withdrawal> {
   const { isolation } = cluster;
   const { view } = cluster.replica;

@@ -1,9 +1,11 @@
 /**
- * A lease by the vote of a quorum device needs the echo of every participant (§3). An agent that is frozen or has no view echoes
- * nothing, and must not cost more than one that is off. So its echo is waived where it cannot be counting this node's silence.
+ * A lease that rests on a quorum device's vote needs the echo of every participant (§3). An agent that is frozen or has
+ * no view echoes nothing, and must not do more harm than one that is off. So its echo is waived where it cannot be
+ * counting this node's silence.
  *
- * Both sides judge by the order in which corosync delivers heartbeats, which is the same for them while the ring works. A
- * corosync that wakes may hand back a node's own old heartbeats alone, so nothing from before the present hold is evidence.
+ * Both sides rely on the order in which corosync delivers heartbeats, which is the same for them while the ring works.
+ * A corosync that resumes may deliver only the node's own old heartbeats, so nothing from before the current hold is
+ * evidence.
  */
 
 import { isHeld } from '../../fencing/lease.js';
@@ -20,11 +22,14 @@ import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 /** After `silentAfterMs` without a proof of quorum, an agent restarts its takeover timers. The margin covers clock drift. */
 const frozenMs = silentAfterMs + 500;
 
-/** Returns the agents that have to echo a heartbeat beside the vote of the device; null if that vote gives no lease now. */
+/**
+ * Returns the agents that have to echo a heartbeat in addition to the device's vote; null if that vote gives no lease
+ * now.
+ */
 export function echoersOf(turn: Turn): number[] | null {
   const { electorate, replica, lease } = turn.cluster;
   const { view, hold } = replica;
-  // During a gap, the others may have declared this node fenced. They need not be there to tell it.
+  // During a gap, the others may have declared this node fenced, and may no longer be there to say so.
   const isStale = view !== null && hold.brokenEpoch >= view.epoch && !isHeld(lease, turn.nowMs);
   return deviceCounts(electorate, turn) && !isStale ? [...turn.participants.keys()] : null;
 }
@@ -56,7 +61,7 @@ export function noteWaiver(
 ): void {
   const self = cluster.peers.get(cluster.selfId);
   if (self === undefined || !grantsByListening(self) || protocolOf(heartbeat) < firstRecordedVersion) return;
-  // The silence towards a node id has to count for the machine that had it before. The new one runs nothing.
+  // The silence towards a node id has to count for the host that had it before. The new one runs nothing.
   if (hasDevice(cluster.electorate) && !isHeldByOther(log.committed, fromId, heartbeat.bootId))
     cluster.grants.waivedMs.set(fromId, nowMs);
 }

@@ -1,6 +1,7 @@
 /**
- * Corosync counts the vote of a quorum device only on the nodes that reach the device, so one node of a quorate ring may have no
- * quorum (§3). Every commit needs that node, so it follows the others. It gets no lease by the vote, and no resources.
+ * Corosync counts the vote of a quorum device only on the nodes that reach the device, so one node of a quorate ring
+ * may have no quorum (§3). Every commit needs that node, so it follows the others. The vote gives it no lease, and it
+ * gets no resources.
  */
 
 import { isInquorate } from '../../log/membership.js';
@@ -12,12 +13,18 @@ export function lacksDeviceVote({ membership }: LocalNode, { electorate }: Clust
   return hasDevice(electorate) && isInquorate(membership);
 }
 
-/** True if this member says that it lacks the vote. Its silence does not count, because it holds no quorum (fencing/takeover.ts). */
+/**
+ * True if this member reports that it lacks the vote. Its silence does not count, because it holds no quorum
+ * (fencing/takeover.ts).
+ */
 export function reportsNoDeviceVote(cluster: ClusterPart, nodeId: number): boolean {
   return hasDevice(cluster.electorate) && reportOf(cluster, nodeId)?.leadsLast === true && !isWitness(cluster, nodeId);
 }
 
-/** True if the leader of this node's view is in its ring, and has the vote. Older agents do not say whether they have it. */
+/**
+ * True if the leader of this node's view is in its ring, and has the vote. Older agents do not report whether they have
+ * it.
+ */
 export function followsDeviceVote(node: LocalNode, { replica, peers, electorate, selfId }: ClusterPart): boolean {
   const leaderId = replica.view?.leaderId ?? selfId;
   const heartbeat = peers.get(leaderId)?.heartbeat;

@@ -1,16 +1,16 @@
 /**
- * The end of an agent that an operator has stopped. What runs here goes on, and no other node takes it over until an agent
- * is back.
+ * The exit of an agent that an operator has stopped. The resources here keep running, and do not fail over until an
+ * agent is back.
  *
- * Nobody would pet an armed watchdog any more, so it is released. But the others conclude from their own waiting that a
- * lost node was reset (§2.4), and would start its services a second time. So they have to give up that conclusion first:
+ * Nothing would pet an armed watchdog any more, so it is released. But the others conclude from waiting alone that a
+ * lost node was reset (§2.4), and would start its resources a second time. So they first have to stop relying on that:
  *
- * 1. The heartbeats say that no watchdog protects this node. The leader commits that.
- * 2. Once corosync has delivered such a heartbeat, this node requests an entry in the log that changes nothing. Whoever
- *    orders that entry knows the heartbeat. So what was decided by older heartbeats stands before the entry: it may be that
- *    the node is protected again, if it was unprotected a moment ago.
- * 3. When that entry is committed and the node still counts as unprotected, the watchdog is released. The log also has to say
- *    of everything that runs here that it does, or another node could start it.
+ * 1. The heartbeats report that no watchdog protects this node. The leader commits that.
+ * 2. Once corosync has delivered such a heartbeat, this node requests a no-op entry in the log. The leader that orders
+ *    that entry has seen the heartbeat. So every decision based on older heartbeats precedes the entry, such as marking
+ *    the node protected again if it was unprotected a moment ago.
+ * 3. When that entry is committed and the node still counts as unprotected, the watchdog is released. The log must also
+ *    record everything that runs here as running, or another node could start it.
  *
  * If this takes too long, the watchdog stays armed.
  */
@@ -25,7 +25,7 @@ import { stallOf } from '../progress.js';
 import { hasProbed, runsNothing } from './shutdown.js';
 
 /**
- * Committing takes milliseconds, and some seconds while the leader changes. This node keeps its lease meanwhile, so only
+ * A commit takes milliseconds, or a few seconds during a change of leader. This node keeps its lease meanwhile, so only
  * the operator has to wait.
  */
 const longestMs = 30_000;
@@ -62,19 +62,19 @@ export function prepareEnd(turn: Turn): void {
     end.isPrepared = true;
     leaveUnguarded(watchdog, effects);
     const text =
-      'the agent was stopped: what runs here goes on, and no other node takes it over until the agent is back';
+      'the agent was stopped: the resources on this node keep running, and will not fail over until the agent is back';
     notice(effects, 'watchdog', 'warn', text);
   } else if (nowMs - end.sinceMs >= longestMs) {
     end.isPrepared = true;
-    // The watchdog does reset this node, so the others may rely on it again.
+    // The watchdog will reset this node after all, so the others may rely on it again.
     watchdog.isGivenUp = false;
     if (!isCounting(watchdog)) return;
-    const text = `the watchdog cannot be released: the cluster has not stored within ${longestMs / 1_000} s that this node is unprotected, and what runs here`;
+    const text = `the watchdog cannot be released, because the cluster did not commit within ${longestMs / 1_000} s that this node is unprotected, and what it runs`;
     notice(effects, 'watchdog', 'error', text);
   }
 }
 
-/** Requests the entry that changes nothing, and looks whether it is committed. */
+/** Requests the no-op entry, and checks whether it is committed. */
 function confirm({ node, cluster, nowMs, effects }: Turn, end: AgentEnd): void {
   const { log, options } = node;
   const requestId = `${options.incarnation}-end`;

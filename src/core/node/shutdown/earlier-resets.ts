@@ -1,6 +1,6 @@
 /**
- * The resets of this node for services that it could not stop. The log does not have them, because a successful start clears
- * the failures of a service. So each node remembers its own across its boots, and tells the others in its heartbeats.
+ * This node's resets for resources that it could not stop. The log does not keep them, because a successful start
+ * clears a resource's failures. So each node remembers its own across boots, and reports them in its heartbeats.
  */
 
 import { limits } from '../../state/cluster-state.js';
@@ -13,7 +13,9 @@ export function recentResets({ options }: LocalNode, nowMs: number): readonly Se
   return options.selfResets.filter(({ atMs }) => nowMs - atMs < rememberedMs);
 }
 
-/** Returns what the next boot has to know. `due`: the reset that was to end the boot before; null if it did not end so. */
+/**
+ * Returns what the next boot has to know. `due`: the reset that ended the previous boot; null if it ended otherwise.
+ */
 export function resetsToRemember(earlier: readonly SelfReset[], due: SelfReset | null): readonly SelfReset[] {
   return [...earlier, ...(due === null ? [] : [due])].slice(-limits.selfResetsKept);
 }

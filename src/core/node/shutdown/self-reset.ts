@@ -1,6 +1,6 @@
 /**
- * This node resets itself if it cannot stop a service that another node could run (core/manager/unstoppable.ts). The
- * services that can leave have left before that, as far as possible.
+ * This node resets itself if it cannot stop a resource that another node could run (manager/unstoppable.ts). As far as
+ * possible, it is drained first.
  */
 
 import { hasCaughtUp } from '../../log/replica.js';
@@ -11,16 +11,16 @@ import type { Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
 
 /**
- * A service that has not left by then does not hold up the reset. The trouble that keeps one service from stopping often
- * keeps the others from moving, for example if the storage of this node hangs.
+ * A resource that has not left by then does not delay the reset. The fault that keeps one resource from stopping, such
+ * as hung storage, often keeps the others from moving.
  */
 const movingMs = 120_000;
 const checkGapMs = 1_000;
 
 export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): void {
   const { selfId, lrm, unstoppable } = cluster;
-  const isCheckDue = nowMs - unstoppable.lookedMs >= checkGapMs;
-  if (isCheckDue) unstoppable.lookedMs = nowMs;
+  const isCheckDue = nowMs - unstoppable.checkedMs >= checkGapMs;
+  if (isCheckDue) unstoppable.checkedMs = nowMs;
   else if (unstoppable.due === null) return;
   const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && lrm.mine.some(asksForReset);
   if (!isStuck) {
@@ -34,7 +34,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
     return;
   }
   if (unstoppable.due?.sid !== next.sid) {
-    // The reset waits for the next look at least, so that the disk has time to store why it happens.
+    // The reset waits at least for the next check, so that its reason has time to reach the disk.
     unstoppable.due = { sid: next.sid, atMs: nowMs };
     effects.push({ type: 'last-words' });
     return;

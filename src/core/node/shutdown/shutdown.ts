@@ -1,15 +1,15 @@
 /**
- * The end of this agent, or of the whole machine.
+ * The shutdown of this agent, or of the whole node.
  *
- * When only the agent ends, its services go on running under the armed watchdog, and the next agent takes them over.
+ * When only the agent exits, its resources keep running under the armed watchdog, and the next agent adopts them.
  *
- * When the machine is about to go down, the shutdown policy decides what becomes of its services (`lrmMode`):
- * 1. The services are moved away or stopped.
- * 2. Once nothing runs here, the node says that it is released. The leader commits that, and the others may start what
- *    ran here without waiting for the takeover time.
- * 3. The watchdog is released, and the agent is told that the machine can go down.
+ * When the node is about to go down, the shutdown policy decides what happens to its resources (`lrmMode`):
+ * 1. The resources are moved away or stopped.
+ * 2. Once nothing runs here, the node reports that it has released them. The leader commits that, and the others may
+ *    start them without waiting for the takeover time.
+ * 3. The watchdog is released, and the agent is notified that the node can go down.
  *
- * If a service cannot be stopped, the machine goes down with the watchdog armed.
+ * If a resource cannot be stopped, the node goes down with the watchdog armed.
  */
 
 import { isCounting, releaseWatchdog } from '../../fencing/watchdog-control.js';
@@ -23,16 +23,16 @@ import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../lo
 import { memberIds } from '../members.js';
 import { whyItStays } from '../risks.js';
 
-/** A node that has been in no view for this long cannot hand its services over. It stops them and goes down. */
+/** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
 const aloneMs = 5_000;
 /**
- * No node stays up for the others longer than this, because one service that hangs must not keep all machines on. It is
- * far longer than a service takes to stop, and long enough for people to bring back a node whose vote is missing.
+ * No node stays up for the others longer than this, because one hung resource must not keep all nodes running. It is
+ * far longer than a resource takes to stop, and long enough for an operator to bring back a node whose vote is missing.
  */
 const longestStayMs = 600_000;
 /**
- * Nothing runs here any more, but the log does not say so after this time. The other nodes cannot commit anything, perhaps
- * because too many of them are down, and waiting longer does not help them.
+ * The limit for the log to record that nothing runs here any more. Beyond it, the other nodes evidently cannot commit,
+ * perhaps because too many of them are down, and waiting longer does not help them.
  */
 const unheardMs = 30_000;
 /** Time for the other nodes to take what was stopped here, if something else cannot be stopped. */
@@ -59,11 +59,11 @@ export function onShutdown({ node, cluster, nowMs, effects }: Turn, kind: Shutdo
 }
 
 const sentences: Readonly<Record<LrmMode, string>> = {
-  active: 'its services go on running',
-  maintenance: 'its services are moved to other nodes',
-  shutdown: 'its services are stopped, and started on other nodes',
-  restart: 'its services are stopped, and started again when it is back',
-  disarm: 'its services are left alone, because the cluster is disarmed',
+  active: 'its resources keep running',
+  maintenance: 'its resources will be moved to other nodes',
+  shutdown: 'its resources will be stopped, and started on other nodes',
+  restart: 'its resources will be stopped, and restarted when it is back',
+  disarm: 'its resources are left alone, because the cluster is disarmed',
 };
 
 /** The watchdog is released only if nothing runs here. */
@@ -74,16 +74,16 @@ function endAgent(node: LocalNode, { lrm, watchdog }: ClusterPart, effects: Effe
     return;
   }
   const text =
-    'services go on running without an agent: the watchdog stays armed and resets this node unless an agent starts in time';
+    'resources keep running without an agent: the watchdog stays armed, and resets this node unless an agent starts in time';
   notice(effects, 'watchdog', 'warn', text);
 }
 
-/** True once the agent has nothing left to do but to end. From then on, the watchdog is neither armed nor extended. */
+/** True once the agent has nothing left to do but exit. From then on, the watchdog is neither armed nor extended. */
 export function isEnding({ shutdown }: LocalNode): boolean {
   return shutdown !== null && (shutdown.kind === 'restart' || shutdown.prepared);
 }
 
-/** Returns what this node does with its services. The manager learns it from the heartbeats. */
+/** Returns what this node does with its resources. The manager learns it from the heartbeats. */
 export function lrmMode(node: LocalNode, cluster: ClusterPart): LrmMode {
   const { committed } = node.log;
   if (committed.disarm?.phase === 'disarmed') return 'disarm';
@@ -93,7 +93,7 @@ export function lrmMode(node: LocalNode, cluster: ClusterPart): LrmMode {
   return maintained ? 'maintenance' : modeByPolicy(committed.options, shutdown.kind);
 }
 
-/** Returns what a node that is not in maintenance does with its services when its machine is about to go down. */
+/** Returns what a node that is not in maintenance does with its resources when it is about to go down. */
 export function modeByPolicy({ shutdownPolicy }: ClusterOptions, kind: 'reboot' | 'poweroff'): LrmMode {
   switch (shutdownPolicy) {
     case 'migrate':
@@ -107,7 +107,7 @@ export function modeByPolicy({ shutdownPolicy }: ClusterOptions, kind: 'reboot' 
   }
 }
 
-/** Is the machine about to go down? */
+/** Is the node about to go down? */
 export function isLeaving({ shutdown }: LocalNode): boolean {
   return shutdown !== null && shutdown.kind !== 'restart';
 }
@@ -134,7 +134,7 @@ function isAlone({ shutdown }: LocalNode, nowMs: number): boolean {
 
 /**
  * True once this boot runs nothing and will start nothing more. The leader learns it from the heartbeats and commits
- * it, and the services of this boot may then start on other nodes.
+ * it, and this boot's resources may then start on other nodes.
  */
 export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
   if (!isLeaving(node) || !runsNothing(node)) return false;
@@ -144,8 +144,8 @@ export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
 }
 
 /**
- * Does another node need this one to stay? That is so when others would have no quorum without it, or when all nodes are
- * going down and another one still has services to stop. Without the vote of this node it could lose its lease, and would be
+ * Does another node need this one to stay up? It does if the others would have no quorum without it, or if all nodes
+ * are going down and another one still has resources to stop. Without this node's vote, it could lose its lease and be
  * reset before they have stopped.
  */
 function isNeeded(node: LocalNode, cluster: ClusterPart): boolean {
@@ -163,8 +163,8 @@ function isUnstoppable(local: LocalService | undefined): boolean {
 }
 
 /**
- * True if something here can only be ended by the end of the machine, and waiting longer is of no use: everything else
- * was stopped, and the other nodes have taken it or have had the time to.
+ * True if something here will only die with the node, and waiting longer is pointless: everything else was stopped, and
+ * the other nodes have taken it or have had time to.
  */
 function isStuck(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowMs: number): boolean {
   const { lrm } = cluster;
@@ -176,7 +176,7 @@ function isStuck(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowM
   return isTaken || !handsOver || nowMs - shutdown.stuckSinceMs >= handOverMs;
 }
 
-/** Continues the shutdown of the machine. It is called after every event. */
+/** Continues the node's shutdown. It is called after every event. */
 export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const { shutdown } = node;
   if (shutdown === null || shutdown.kind === 'restart' || shutdown.prepared) return;
@@ -195,11 +195,11 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll;
   if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, nowMs)) return;
   shutdown.prepared = true;
-  const doubt = isUnsure ? 'this agent may not know all resources' : 'a service cannot be stopped';
+  const doubt = isUnsure ? 'this agent may not know of all resources' : 'a resource cannot be stopped';
   finish(cluster, gone ? null : doubt, effects);
 }
 
-/** @param doubt why something may still run here; null if nothing does */
+/** @param doubt why something may still be running here; null if nothing is */
 function finish({ watchdog }: ClusterPart, doubt: string | null, effects: Effect[]): void {
   const clean = doubt === null;
   if (!clean) {
@@ -221,7 +221,7 @@ export function runsNothing(node: LocalNode): boolean {
   return allStopped(cluster.lrm, cluster.isolation.areMovesOver);
 }
 
-/** Has this node looked for every resource that is committed? */
+/** Has this node probed every committed resource? */
 export function hasProbed(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm } = cluster;
   return lrm.index >= node.log.record.commitIndex && lrm.unknown.size === 0;

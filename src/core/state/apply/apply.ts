@@ -50,7 +50,7 @@ export function tryOut(
   state: ClusterState,
   command: Command,
 ): { readonly result: ApplyResult; readonly after: ClusterState } {
-  // A flat copy is enough, because commands replace records and never modify them.
+  // A shallow copy is enough, because commands replace records and never modify them.
   const after: ClusterState = {
     ...state,
     nodes: { ...state.nodes },
@@ -74,7 +74,7 @@ const configurationCommands: ReadonlySet<Command['type']> = new Set<Command['typ
   'options-set',
 ]);
 
-/** Commands after which a service may run, or no longer run, on some node. */
+/** Commands after which a resource may run, or no longer run, on some node. */
 const placementCommands: ReadonlySet<Command['type']> = new Set<Command['type']>([
   'node-fenced',
   'node-released',

@@ -1,4 +1,4 @@
-/** Commands about fence devices, and about the machines that they switch off and on (§2.7). */
+/** Commands about fence devices, and about the nodes that they power-cycle (§2.7). */
 
 import {
   type ApplyResult,
@@ -20,7 +20,7 @@ export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'ad
   const devices = state.fenceDevices ?? {};
   const old = devices[id];
   if (mode === 'add' && old !== undefined)
-    return refuse('HF_EXISTS', `there is already a fence device ${id}: choose 'set'`);
+    return refuse('HF_EXISTS', `fence device ${id} already exists: change it with 'holdfast fence set'`);
   if (mode === 'set' && old === undefined) return noSuchDevice(id);
   const busy = busyWith(state, nodeId) ?? (old === undefined ? null : busyWith(state, old.nodeId));
   if (busy !== null) return busy;
@@ -35,7 +35,7 @@ export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'ad
     state.fenceDevices = { ...devices, [id]: { ...old, ...device } };
     return done;
   }
-  // The machine may have another power supply now, so the whole level has to be validated again.
+  // The node may have another power supply now, so the whole level has to be validated again.
   const levels = [level, ...(old?.level === undefined ? [] : [old.level])];
   state.fenceDevices = { ...withoutProof(devices, nodeId, levels), [id]: { ...device, machine: null, problem: '' } };
   return done;
@@ -46,7 +46,7 @@ export function removeDevice(state: ClusterState, id: string): ApplyResult {
   if (device === undefined) return noSuchDevice(id);
   const busy = busyWith(state, device.nodeId);
   if (busy !== null) return busy;
-  // The others may leave the machine with one power supply.
+  // The remaining devices may not cut all of the node's power supplies.
   const left = withoutProof(others, device.nodeId, [device.level]);
   if (Object.keys(left).length > 0) state.fenceDevices = left;
   else delete state.fenceDevices;
@@ -65,31 +65,31 @@ function withoutProof(
   return Object.fromEntries(entries);
 }
 
-/** The devices that have switched a machine off also have to switch it on. */
+/** The devices that have powered a node off also have to power it on. */
 function busyWith(state: ClusterState, nodeId: number): ApplyResult | null {
   const node = state.nodes[nodeId];
-  // While a lost node is being switched on, a device that fails can be corrected.
+  // While a lost node is being powered on, a failing device can be corrected.
   const isFree = node?.power === undefined || (node.power.phase === 'on' && node.power.testedLevel === null);
   return isFree ? null : refuse('HF_BUSY', powerUnderWay(node.name));
 }
 
 export function powerUnderWay(name: string): string {
-  return `${name} is being switched off and on by its fence devices: wait until 'holdfast status' no longer says so`;
+  return `${name} is being power-cycled by its fence devices: wait until 'holdfast status' no longer shows that`;
 }
 
 function noSuchDevice(id: string): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no fence device ${id}: 'holdfast fence list' shows them`);
 }
 
-/** Notes what was found out about some devices. Those that were removed meanwhile are left out. */
+/** Records the result of a validation or check of some devices. Those that were removed meanwhile are skipped. */
 export function markDevices(state: ClusterState, command: Command & { type: 'fence-device-judged' }): ApplyResult {
   const { ids, machine, problem } = command;
-  const judged = { ...state.fenceDevices };
+  const marked = { ...state.fenceDevices };
   for (const id of ids) {
-    const device = judged[id];
-    if (device !== undefined) judged[id] = { ...device, machine, problem };
+    const device = marked[id];
+    if (device !== undefined) marked[id] = { ...device, machine, problem };
   }
-  if (Object.keys(judged).length > 0) state.fenceDevices = judged;
+  if (Object.keys(marked).length > 0) state.fenceDevices = marked;
   return done;
 }
 
@@ -98,7 +98,7 @@ export function stepPower(state: ClusterState, { nodeId, bootId, phase, testedLe
   if (node === undefined) return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}`);
   const { power, ...rest } = node;
   if (phase !== 'off') {
-    if (power?.bootId !== bootId) return refuse('HF_CONFLICT', `${node.name} is not being switched off and on`);
+    if (power?.bootId !== bootId) return refuse('HF_CONFLICT', `${node.name} is not being power-cycled`);
     state.nodes[nodeId] = phase === 'done' ? rest : { ...rest, power: { bootId, phase, testedLevel } };
     return done;
   }
@@ -125,19 +125,19 @@ export function whyNotTested(state: ClusterState, nodeId: number, level: number)
   if (!devicesOf(state, nodeId).some((device) => device.level === level)) {
     return `${name} has no fence devices of level ${level}: add one with 'holdfast fence add ${name}'`;
   }
-  if (state.disarm !== null) return `${name} cannot be switched off while the cluster is disarmed: run 'holdfast arm'`;
+  if (state.disarm !== null) return `${name} cannot be powered off while the cluster is disarmed: run 'holdfast arm'`;
   if (!node.maintenance) {
-    return `${name} would be switched off with its services: run 'holdfast maintenance enable ${name}' first`;
+    return `${name} would be powered off with its resources: run 'holdfast maintenance enable ${name}' first`;
   }
-  // A service that is not managed may run there, too.
+  // An unmanaged resource may be running there too.
   const service = Object.values(state.services).find(
     (each) =>
       ((mayRun(each.state) || each.bootId === node.bootId) && each.nodeId === nodeId) || each.targetId === nodeId,
   );
-  if (service !== undefined) return `${service.sid} still runs on ${name}: wait until it has left, or stop it`;
-  // Otherwise, nobody could tell whether the devices have switched off the right machine.
+  if (service !== undefined) return `${service.sid} is still running on ${name}: wait until it has moved, or stop it`;
+  // Otherwise, there is no way to verify that the devices have powered off the right node.
   const absent = Object.values(state.nodes).find((each) => each.state === 'unknown' || each.state === 'fence');
-  if (absent !== undefined) return `${absent.name} is out of reach: bring it back first`;
+  if (absent !== undefined) return `${absent.name} is unreachable: bring it back first`;
   const busy = Object.values(state.nodes).find((each) => each.power !== undefined);
   if (busy !== undefined) return powerUnderWay(busy.name);
   const others = Object.values(state.nodes).flatMap((each) =>

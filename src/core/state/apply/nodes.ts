@@ -28,11 +28,11 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     return refuse('HF_CONFLICT', `${name} was declared fenced in this boot (${bootId}): it has to reboot first`);
   }
   if (isHeldByOther(state, nodeId, bootId)) {
-    return refuse('HF_CONFLICT', `another machine had the node id of ${name}, and may still run services`);
+    return refuse('HF_CONFLICT', `another host had the node id of ${name}, and may still be running resources`);
   }
   const lost = Object.values(state.services).some((service) => mayRunInOtherBoot(state, service, nodeId, bootId));
   if (lost)
-    return refuse('HF_CONFLICT', `${name} held services in an earlier boot, which has to be declared fenced first`);
+    return refuse('HF_CONFLICT', `${name} held resources in an earlier boot, which has to be declared fenced first`);
   const sameBoot = old?.bootId === bootId;
   state.nodes[nodeId] = {
     nodeId,
@@ -41,7 +41,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     fenceBoundMs,
     state: 'online',
     fencedBootIds: old?.fencedBootIds ?? [],
-    // A node that was removed from the cluster has been emptied for that, and begins anew.
+    // A node that was removed from the cluster was put into maintenance for that, and now starts afresh.
     maintenance: old !== undefined && old.state !== 'gone' && old.maintenance,
     releasedBootId: null,
     // Nothing runs in a new boot yet, and nothing will be started in it without a watchdog.
@@ -53,7 +53,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
   return done;
 }
 
-/** A service that failed to start on the node may start there after the reboot. */
+/** A resource that failed to start on the node may start there after the reboot. */
 function forgetFailures(state: ClusterState, nodeId: number): void {
   for (const service of Object.values(state.services)) {
     if (service.failedStarts > 0 || !service.failedNodeIds.includes(nodeId)) continue;
@@ -62,7 +62,7 @@ function forgetFailures(state: ClusterState, nodeId: number): void {
   }
 }
 
-/** True if the service may still run in another boot of the node, which is not proved dead. */
+/** True if the resource may still be running in another boot of the node, which is not proved dead. */
 function mayRunInOtherBoot(state: ClusterState, service: ServiceRecord, nodeId: number, bootId: string): boolean {
   if (!needsFencing(service.state)) return false;
   const asHost = service.nodeId === nodeId && service.bootId !== bootId && !provedDead(state, nodeId, service.bootId);
@@ -94,10 +94,10 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     );
   }
   if (proof === 'operator' && node.state === 'online') {
-    return refuse('HF_CONFLICT', `${node.name} is online, so its machine is not off: check the name of the node`);
+    return refuse('HF_CONFLICT', `${node.name} is online, so it is not powered off: check the node name`);
   }
   if (proof === 'device' && node.state === 'online') {
-    return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices say that it is off`);
+    return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices report it as off`);
   }
   const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
   const isCrash = managesWorkloads(state) && !node.maintenance && !provedDead(state, nodeId, bootId);
@@ -109,10 +109,11 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
   };
   for (const service of Object.values(state.services)) {
     if (service.nodeId === nodeId && service.bootId === bootId && needsFencing(service.state)) {
-      // The new uid makes the target of a move check again, because the service may have arrived since its last answer.
+      // The new uid makes the target of a move check again, because the resource may have arrived since its last
+      // answer.
       state.services[service.sid] = { ...service, state: 'fence', uid: index, running: false };
     }
-    // A service that is not managed had no watchdog, so waiting does not prove that it stopped. The other proofs do.
+    // An unmanaged resource had no watchdog, so waiting does not prove that it stopped. The other proofs do.
     const isUnmanaged = service.nodeId === nodeId && service.bootId === bootId && !mayRun(service.state);
     if (isUnmanaged && proof !== 'takeover') state.services[service.sid] = { ...service, bootId: null };
   }
@@ -120,13 +121,14 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
 }
 
 /**
- * The node has said that it runs nothing, so its services can be recovered without fencing. Frozen services stay as
- * they are and wait for the node.
+ * The node has reported that it runs nothing, so its resources can be recovered without fencing. Frozen resources stay
+ * as they are and wait for the node.
  */
 export function releaseNode(state: ClusterState, nodeId: number, bootId: string, index: number): ApplyResult {
   const node = state.nodes[nodeId];
   if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
-  // A node that goes down usually says so while it is in the view. One that is cut off says so over the pulse disk.
+  // A node that shuts down usually reports this while it is in the view. An isolated one does so over the heartbeat
+  // disk.
   const why = node.state === 'unknown' ? 'runs nothing any more' : 'has shut down with nothing running';
   const reason = `${node.name} ${why}`;
   state.nodes[nodeId] = { ...node, state: 'unknown', releasedBootId: bootId };
@@ -171,10 +173,10 @@ export function exposeNode(state: ClusterState, command: Command & { type: 'node
 export function setMaintenance(state: ClusterState, nodeId: number, enabled: boolean): ApplyResult {
   const node = state.nodes[nodeId];
   if (node === undefined) return noSuchNode(nodeId);
-  // Services would move there just before it is switched off.
+  // Resources would move there just before it is powered off.
   if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
   state.nodes[nodeId] = { ...node, maintenance: enabled };
-  // Whoever ends a maintenance has repaired the node.
+  // An operator who ends maintenance is assumed to have repaired the node.
   return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;
 }
 
@@ -190,13 +192,13 @@ export function forgetNode(state: ClusterState, nodeId: number): ApplyResult {
   const node: NodeRecord | undefined = state.nodes[nodeId];
   if (node === undefined) return noSuchNode(nodeId);
   if (node.state !== 'gone' || isMentioned(state, nodeId))
-    return refuse('HF_CONFLICT', `${node.name} is still in corosync's node list, or has services`);
+    return refuse('HF_CONFLICT', `${node.name} is still in corosync's node list, or has resources`);
   delete state.nodes[nodeId];
   for (const { id } of devicesOf(state, nodeId)) removeDevice(state, id);
   return done;
 }
 
-/** True if a service was there last, is moving there, or will return there. */
+/** True if a resource was there last, is moving there, or will return there. */
 export function isMentioned(state: ClusterState, nodeId: number): boolean {
   return Object.values(state.services).some(
     (service) => service.nodeId === nodeId || service.targetId === nodeId || service.maintenanceNodeId === nodeId,

@@ -87,7 +87,7 @@ export function disarm(state: ClusterState, mode: 'freeze' | 'ignore', index: nu
 }
 
 /**
- * From now on nodes may release their watchdogs although services run. Until a node has armed its watchdog again,
+ * From now on nodes may release their watchdogs although resources run. Until a node has armed its watchdog again,
  * waiting does not prove that it was reset.
  */
 export function finishDisarm(state: ClusterState, expectIndex: number): ApplyResult {
@@ -105,7 +105,7 @@ export function arm(state: ClusterState, index: number): ApplyResult {
 }
 
 export function raiseVersion(state: ClusterState, version: number): ApplyResult {
-  // Its resources were placed without a memory limit, and their owner may rely on that.
+  // Its resources were placed without a memory limit, and the operator may rely on that.
   if (!managesWorkloads(state) && Object.keys(state.services).length > 0)
     state.options = { ...state.options, overcommit: true };
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);

@@ -60,7 +60,7 @@ export function addResource(
   if (state.services[sid] !== undefined) {
     return refuse('HF_EXISTS', `${sid} already exists: change it with 'holdfast set ${sid}'`);
   }
-  // Each resource takes an entry of the log, so a short log needs no count, which takes long.
+  // Each resource takes a log entry, so with a short log the slow count can be skipped.
   if (index > limits.services && Object.keys(state.services).length >= limits.services) {
     return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.services} resources: remove one first`);
   }
@@ -102,7 +102,7 @@ function refuseReferences(state: ClusterState, sid: string, settings: Partial<Re
   );
 }
 
-/** Returns what has to be done before another agent or other parameters can take the place of the present ones. */
+/** Returns what has to be done before the resource's agent or parameters can be changed. */
 function howToStop({ nodes }: ClusterState, { sid, state, requested, nodeId, stopFailed }: ServiceRecord): string {
   const host = nodes[nodeId ?? 0]?.name ?? 'its node';
   if (state === 'error' && stopFailed) return `${host} could not stop it, so reboot ${host} first`;
@@ -135,12 +135,12 @@ export function setResource(
     ...service,
     ...changes,
     parameters: Object.fromEntries(kept),
-    // An edit is no request of the operator, so it leaves a stop as it is.
+    // An edit is not an operator's request, so it leaves a stop as it is.
     ...(edit === undefined && { stopFailed: false, stopTimeoutS: null }),
-    // The operator asks for another state, so earlier failures no longer count.
+    // The operator requests another state, so earlier failures no longer count.
     failedStarts: changes.requested === undefined ? service.failedStarts : 0,
     failedNodeIds: changes.requested === undefined ? service.failedNodeIds : [],
-    // With another agent or other parameters it is a different thing, which may already run somewhere.
+    // With another agent or other parameters it is a different resource, which may already be running somewhere.
     addedIndex: changesIdentity ? index : service.addedIndex,
   };
   const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
@@ -219,7 +219,8 @@ export function dropOrder(state: ClusterState, command: Command & { type: 'servi
 export function forgetService(state: ClusterState, sid: string, expectUid: number): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
-  // If it could not be stopped, Holdfast gives it up: it may still run, but nobody will start it a second time.
+  // If it could not be stopped, Holdfast abandons it: it may still be running, but it will not be started a second
+  // time.
   const isGivenUp = service.state === 'error' && service.stopFailed;
   if (service.uid !== expectUid || !service.removing || (mayRun(service.state) && !isGivenUp)) {
     return refuse('HF_CONFLICT', `${sid} is not stopped yet`);

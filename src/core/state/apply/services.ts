@@ -1,6 +1,6 @@
 /**
- * Commands about the state of services: the manager's decisions. Every node checks them against the safety rule (§2)
- * here, so a wrong decision of the manager is refused instead of carried out.
+ * Commands about the state of resources: the manager's decisions. Every node checks them against the safety rule (§2)
+ * here, so a wrong decision by the manager is refused instead of carried out.
  */
 
 import {
@@ -90,36 +90,39 @@ function breachOf(state: ClusterState, service: ServiceRecord, command: Move): s
     return isRevived ? `node ${nodeId} was declared fenced: ${sid} can only be recovered` : null;
   }
   if (service.state === 'error' && command.state === 'stopped') {
-    return provedDead(state, nodeId, bootId) ? null : `${sid} may still run on node ${nodeId}`;
+    return provedDead(state, nodeId, bootId) ? null : `${sid} may still be running on node ${nodeId}`;
   }
-  // The manager sends these commands when the node has answered that it no longer runs the service.
+  // The manager sends these commands when the node has answered that it no longer runs the resource.
   if (!mayRun(command.state)) return null;
   const isMoving = service.state === 'migrate' || service.state === 'relocate' || service.state === 'fence';
-  if (!isMoving || command.nodeId !== targetId) return `${sid} may still run on node ${nodeId}`;
+  if (!isMoving || command.nodeId !== targetId) return `${sid} may still be running on node ${nodeId}`;
   if (service.state !== 'fence' || provedDead(state, nodeId, bootId)) return null;
-  // The node is back, so it has answered that the service has left it.
-  return state.nodes[nodeId ?? 0]?.state === 'online' ? null : `${sid} may still run on node ${nodeId}`;
+  // The node is back, so it has answered that the resource has left it.
+  return state.nodes[nodeId ?? 0]?.state === 'online' ? null : `${sid} may still be running on node ${nodeId}`;
 }
 
 /**
- * A service can be recovered when neither its node nor the target of its move can run it. In `migrate` the node has
- * already answered that the service has left. In `fence` a target that is online has answered that it never arrived.
+ * A resource can be recovered when neither its node nor the target of its move can be running it. In `migrate` the node
+ * has already answered that the resource has left. In `fence` a target that is online has answered that it never
+ * arrived.
  */
 function breachOfRecovery(state: ClusterState, service: ServiceRecord): string | null {
   const { sid, nodeId, bootId, targetId, targetBootId } = service;
   const targetDead = targetBootId === null || provedDead(state, targetId, targetBootId);
   const targetAnswers = targetId !== null && state.nodes[targetId]?.state === 'online';
   if (service.state !== 'migrate' && !provedDead(state, nodeId, bootId)) return `node ${nodeId} is not declared fenced`;
-  return targetDead || (targetAnswers && service.state === 'fence') ? null : `${sid} may run on node ${targetId}`;
+  return targetDead || (targetAnswers && service.state === 'fence')
+    ? null
+    : `${sid} may be running on node ${targetId}`;
 }
 
-/** Returns the new value of the service's `bootId`. */
+/** Returns the new value of the resource's `bootId`. */
 function bootFor(state: ClusterState, service: ServiceRecord, command: Move): string | null {
   const isGone = mayRun(service.state) ? provedDead : unmanagedIsGone;
   const known = isGone(state, service.nodeId, service.bootId) ? null : service.bootId;
   if (command.nodeId === null) return null;
   if (command.state === 'ignored') return known;
-  // A service that was ignored may still run on its node until the node has checked.
+  // A resource that was ignored may still be running on its node until the node has checked.
   if (!mayRun(command.state)) return mayRun(service.state) || command.nodeId !== service.nodeId ? null : known;
   if (command.state === 'fence') return service.bootId;
   if (mayRun(service.state) && service.nodeId === command.nodeId && service.state !== 'error' && known !== null)
@@ -147,7 +150,7 @@ function targetFor(state: ClusterState, service: ServiceRecord, command: Move): 
   return { targetId: command.targetId, targetBootId: bootId };
 }
 
-/** Notes that a service runs on a node to which it is not assigned. This prevents a start on another node. */
+/** Records that a resource runs on a node to which it is not assigned. This prevents a start on another node. */
 export function noteFound(state: ClusterState, command: Command & { type: 'service-found' }): ApplyResult {
   const { sid, expectUid, nodeId } = command;
   const service = state.services[sid];
@@ -161,7 +164,7 @@ export function noteFound(state: ClusterState, command: Command & { type: 'servi
   return done;
 }
 
-/** The service runs, so earlier failures to start no longer count. */
+/** The resource is running, so earlier start failures no longer count. */
 export function markRunning(state: ClusterState, sid: string, uid: number): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);

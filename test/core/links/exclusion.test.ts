@@ -45,7 +45,7 @@ function isCure(gone: readonly number[], reports: readonly LinkReport[], elector
   return isQuorum(electorate, idsOf(rest)) && badLinks(rest).length === 0;
 }
 
-/** What it costs if these leave: first the leases that end, then the nodes. */
+/** What it costs if these leave: first the leases that expire, then the nodes. */
 function costOf(gone: readonly number[], reports: readonly LinkReport[]): number {
   return reports.filter(({ nodeId, hasLease }) => hasLease && gone.includes(nodeId)).length * 100 + gone.length;
 }
@@ -69,7 +69,7 @@ t.test('the nodes that stay are a quorum without a bad link, and as few as possi
   t.ok(cures > 100, `nodes had to leave in ${cures} of 1000 clusters`);
 });
 
-t.test('all nodes choose the same, in whatever order they know the reports', async () => {
+t.test('all nodes select the same ones, whatever the order of the reports', async () => {
   const shuffled = clusters(8).chain((reports) =>
     fc.tuple(fc.constant(reports), fc.shuffledSubarray(reports, { minLength: reports.length })),
   );
@@ -82,7 +82,7 @@ t.test('all nodes choose the same, in whatever order they know the reports', asy
   );
 });
 
-t.test('who leaves if either end could', async (t) => {
+t.test('which node leaves if either end could', async (t) => {
   const choose = (changes: (nodeId: number) => Partial<LinkReport>): number[] =>
     nodesToExclude(reportsOf(4, [[1, 2]], changes), voters(4));
   t.strictSame(
@@ -93,7 +93,7 @@ t.test('who leaves if either end could', async (t) => {
   t.strictSame(
     choose((nodeId) => ({ services: nodeId })),
     [1],
-    'the one with fewer services',
+    'the one with fewer resources',
   );
   const lossy = [{ nodeId: 2, pulses: 32 }, ...[3, 4].map((nodeId) => ({ nodeId, pulses: 4 }))];
   t.strictSame(
@@ -135,7 +135,7 @@ t.test('who leaves if either end could', async (t) => {
   );
 });
 
-t.test('nobody leaves if the rest would have no quorum', async (t) => {
+t.test('no node leaves if the rest would have no quorum', async (t) => {
   t.strictSame(nodesToExclude(reportsOf(2, [[1, 2]]), voters(2)), []);
   const two = [
     [1, 2],
@@ -145,24 +145,24 @@ t.test('nobody leaves if the rest would have no quorum', async (t) => {
   t.strictSame(nodesToExclude(reportsOf(5, two), voters(5)), [2, 4]);
 });
 
-/** An electorate that counts how often somebody asks it for a quorum, which the search does once in each step. */
+/** An electorate that counts its quorum queries, of which the search makes one in each step. */
 function counting(count: number) {
-  let looks = 0;
+  let steps = 0;
   const electorate: Electorate = {
     ...voters(count),
     get former() {
-      looks++;
+      steps++;
       return null;
     },
   };
-  return { electorate, looks: () => looks };
+  return { electorate, steps: () => steps };
 }
 
 t.test('the search ends soon in a cluster of 32 nodes, and finds several lossy nodes', async (t) => {
   for (const hasLease of [true, false]) {
     for (const lossy of [[17], [5, 32], [2, 9, 30], [1, 2, 3, 4, 5, 6]]) {
       const bad = lossy.flatMap((a) => voters(32).nodes.map(({ nodeId }) => [a, nodeId] as const));
-      const { electorate, looks } = counting(32);
+      const { electorate, steps } = counting(32);
       const links = bad.filter(([a, b]) => a !== b);
       t.strictSame(
         nodesToExclude(
@@ -171,11 +171,11 @@ t.test('the search ends soon in a cluster of 32 nodes, and finds several lossy n
         ),
         lossy,
       );
-      t.ok(looks() < 1_000, `${looks()} steps`);
+      t.ok(steps() < 1_000, `${steps()} steps`);
     }
   }
   const pairs = Array.from({ length: 15 }, (_, i) => [2 * i + 1, 2 * i + 2] as const);
-  const { electorate, looks } = counting(32);
+  const { electorate, steps } = counting(32);
   t.strictSame(nodesToExclude(reportsOf(32, pairs), electorate), [], 'too many bad links');
-  t.ok(looks() < 20_000, `${looks()} steps`);
+  t.ok(steps() < 20_000, `${steps()} steps`);
 });
