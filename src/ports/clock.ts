@@ -1,6 +1,6 @@
 /** The only source of time for the agent and the core. */
 export interface Clock {
-  /** Returns CLOCK_BOOTTIME in whole milliseconds. Nobody can set this clock, so all decisions use it. */
+  /** Returns CLOCK_BOOTTIME in whole milliseconds. This clock cannot be set, so all decisions use it. */
   bootMs(): number;
   /** Returns the wall clock, milliseconds since 1970. It is only ever printed. */
   wallMs(): number;

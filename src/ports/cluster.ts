@@ -27,23 +27,23 @@ export interface ClusterConfiguration {
   readonly deviceTimeoutMs?: number;
   readonly deviceSyncTimeoutMs?: number;
   /**
-   * Corosync counts the votes of the quorum device for the ring of this node now. If that changes with a ring, this is told
-   * before the `quorum` event of the ring. Absent without a quorum device.
+   * Corosync currently counts the quorum device's votes for this node's ring. If that changes with a ring, it is
+   * reported before that ring's `quorum` event. Absent without a quorum device.
    */
   readonly deviceIsVoting?: boolean;
   /** The totem token timeout in effect, milliseconds. */
   readonly tokenMs: number;
   /** The totem consensus timeout in effect, milliseconds. */
   readonly consensusMs: number;
-  /** The options of votequorum that are switched on, such as `two_node` or `auto_tie_breaker`. */
+  /** The enabled votequorum options, such as `two_node` or `auto_tie_breaker`. */
   readonly quorumOptions: readonly string[];
   /** Absent in the simulator. */
   readonly network?: ClusterNetwork;
 }
 
-/** What an agent needs to know to send others messages without corosync. */
+/** What an agent needs to know to send messages to the others without corosync. */
 export interface ClusterNetwork {
-  /** The address of each node on each link of corosync: an IP address or a name. Empty where it has none. */
+  /** The address of each node on each corosync link: an IP address or a name. Empty where it has none. */
   readonly nodes: readonly { readonly nodeId: number; readonly addresses: readonly string[] }[];
   /** The file with the key that corosync encrypts with. Empty if corosync.conf has the key, or if it does not encrypt. */
   readonly keyFile: string;
@@ -60,7 +60,7 @@ export type ClusterEvent =
   /** The first event after every connect, and sent again when the configuration has changed. */
   | { readonly type: 'configuration'; readonly configuration: ClusterConfiguration }
   /**
-   * From the quorum service: the members of the ring, and whether corosync takes them for a quorum. With options such as
+   * From the quorum service: the members of the ring, and whether corosync considers them quorate. With options such as
    * `two_node` it does so for a single node, without any device.
    */
   | { readonly type: 'quorum'; readonly quorate: boolean; readonly ring: RingId; readonly members: readonly number[] }
@@ -73,14 +73,12 @@ export type ClusterEvent =
       readonly joined: readonly GroupMember[];
       readonly left: readonly GroupMember[];
     }
-  /** A multicast of any member, this node included. All members receive them in the same order. */
+  /** A multicast from any member, including this node. All members receive them in the same order. */
   | { readonly type: 'message'; readonly nodeId: number; readonly pid: number; readonly data: Uint8Array }
   /** Corosync is gone, and with it everything known about the membership. The port reconnects by itself. */
   | { readonly type: 'disconnected'; readonly reason: string };
 
-/**
- * `sent`: the multicast is in the queue. `full`: the queue has no room for it. `disconnected`: there is no corosync.
- */
+/** `sent`: the multicast is queued. `full`: the queue has no room for it. `disconnected`: corosync is not connected. */
 export type SendResult = 'sent' | 'full' | 'disconnected';
 
 export interface Cluster {

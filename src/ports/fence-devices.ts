@@ -1,4 +1,4 @@
-/** Fence devices: BMCs and outlets that switch the power of machines (§2.7). */
+/** Fence devices: BMCs and PDU outlets that control the power of nodes (§2.7). */
 
 import type { FenceDevice, PowerAction, PowerAnswer } from '../core/state/fence-devices.js';
 
@@ -13,8 +13,8 @@ export interface ExaminedDevice {
 }
 
 export interface FenceDevices {
-  /** Checks what a user has typed, without asking the device. Rejects with HF_ARGUMENT or HF_AGENT. */
+  /** Validates the user's input, without contacting the device. Rejects with HF_ARGUMENT or HF_AGENT. */
   examine(device: PoweredBy): Promise<ExaminedDevice>;
-  /** Never rejects. After `limitMs`, it gives up and lets the device do no more. */
+  /** Never rejects. After `limitMs`, it gives up and sends nothing more to the device. */
   run(device: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer>;
 }

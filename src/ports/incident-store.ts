@@ -1,4 +1,6 @@
-/** Keeps the incidents of the cluster (src/incidents) on the disk of this node, one to a line. All functions reject with HF_STORE. */
+/**
+ * Stores the cluster's incidents (src/incidents) on this node's disk, one per line. All functions reject with HF_STORE.
+ */
 export interface IncidentStore {
   /** Returns all lines, oldest first; none if nothing was ever stored. */
   load(): Promise<readonly string[]>;

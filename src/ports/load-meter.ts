@@ -1,4 +1,4 @@
-/** Measures the load of this node and its guests. Only placement uses the figures, so they may be some seconds old. */
+/** Measures the load of this node and its guests. Only placement uses the figures, so they may be a few seconds old. */
 
 import type { NodeLoad, ServiceLoad } from '../core/state/load.js';
 import type { ResourceDefinition } from './resource-driver.js';
@@ -9,8 +9,8 @@ export interface LoadMeter {
   /** Counts the guests on this node that Holdfast does not manage. */
   otherGuests(): number;
   /**
-   * Takes the resources that may run on this node, and returns the latest figures of those whose load is known. Each call
-   * also starts the next measurement, which goes on in the background.
+   * Takes the resources that may be running on this node, and returns the latest figures of those whose load is known.
+   * Each call also starts the next measurement, which runs in the background.
    */
   services(resources: readonly ResourceDefinition[]): readonly ({ readonly sid: string } & ServiceLoad)[];
 }

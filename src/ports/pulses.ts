@@ -5,7 +5,7 @@ import type { ClusterConfiguration } from './cluster.js';
 
 export interface Pulses {
   start(handler: (fromId: number, pulse: Pulse) => void): void;
-  /** Takes over corosync's configuration. Must be called whenever it changes; before that, nothing is sent. */
+  /** Adopts corosync's configuration. Must be called whenever it changes; before the first call, nothing is sent. */
   configure(configuration: ClusterConfiguration): void;
   /** Sends a pulse, or drops it. Never blocks, throws or reports an error: the next pulse follows in a second. */
   send(toId: number, pulse: Pulse): void;

@@ -19,26 +19,26 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   /** The node to which the cluster assigns it. During a start, that is this one. */
   readonly nodeId?: number | null;
   readonly diskLocations?: readonly RecordedLocation[];
-  /** By the record of the cluster, it has been running on this node since its last start. */
+  /** According to the cluster's record, it has been running on this node since its last start. */
   readonly isHere?: boolean;
-  /** By that record, this boot of the node may run it, whether it has started yet or not. */
+  /** According to that record, this boot of the node may run it, whether it has started yet or not. */
   readonly isAssigned?: boolean;
-  /** Absent: this node is the owner if it is to start the resource, or if `isHere`. */
+  /** Absent: this node is the owner if it is asked to start the resource, or if `isHere`. */
   readonly custody?: Custody;
-  /** By that record, another node runs it. */
+  /** According to that record, another node runs it. */
   readonly isElsewhere?: boolean;
   /** It is moving to another node, and the operator has cancelled that. */
   readonly isCalledBack?: boolean;
-  /** It has arrived here by a move, paused because of an error of its storage elsewhere. It has to go on. */
+  /** It has arrived here by a migration, paused on an I/O error from its old node. It has to be resumed. */
   readonly isToResume?: boolean;
   /**
-   * It is stopped only because its storage does not answer. If that works again, a stop has to leave it alone, and its outcome is
-   * `running`.
+   * It is being stopped only because its storage is hung. If the storage has recovered, the stop must leave it alone,
+   * with the outcome `running`.
    */
   readonly isStoppedForStorage?: boolean;
 }
 
-/** This node's part in keeping the definition of a resource, by the log. */
+/** This node's role in keeping the definition of a resource, according to the log. */
 export interface Custody {
   /**
    * - `owner`: the log names this node. Only it has the definition, and its edits go into the cluster.
@@ -51,14 +51,14 @@ export interface Custody {
   readonly index: number;
   /** The log index at which another node began the last run; 0 if that was here, or if there was none. */
   readonly ranElsewhereIndex: number;
-  /** What becomes of an edit that this node made as the owner, and could not store in time. */
+  /** What happens to an edit that this node made as the owner, and could not store in time. */
   readonly lateEdit: 'store' | 'wait' | 'discard';
 }
 
 /** A definition that replaces the one in the cluster. */
 export interface DefinitionChange {
   readonly definition: string;
-  /** What has changed, for people. It names no secret. */
+  /** What has changed, for display. It contains no secrets. */
   readonly summary: string;
 }
 
@@ -72,7 +72,10 @@ export interface DefinitionSync {
 
 /** Keeps each definition on its owner, and on no other node. */
 export interface DefinitionKeeper {
-  /** Brings this node in line with the cluster, or returns the edit that the cluster lacks. Rejects if nobody can tell now. */
+  /**
+   * Brings this node in line with the cluster, or returns the edit that the cluster lacks. Rejects if that cannot be
+   * determined now.
+   */
   sync(resource: ResourceDefinition): Promise<DefinitionSync>;
   /** Returns the cluster's definition in the form that the operator's tools read. */
   show(resource: ResourceDefinition): string;
@@ -89,7 +92,7 @@ export interface FoundResource {
   readonly memoryMiB: number;
 }
 
-/** The description that a resource agent gives of itself. */
+/** A resource agent's description of itself. */
 export interface AgentDescription {
   /** Such as `ocf:heartbeat:IPaddr2`. */
   readonly agent: string;
@@ -106,33 +109,33 @@ export interface AgentDescription {
   }[];
 }
 
-/** Something that speaks against running a resource on this node. */
+/** An obstacle to running a resource on this node. */
 export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
-  /** Mends it. Absent if a person has to do that. */
+  /** Fixes it. Absent if an operator has to. */
   readonly mend?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
   readonly isFinal?: true;
 }
 
-/** Something in the definition of a resource that may harm it one day. It can run all the same. */
+/** A setting in a resource's definition that may cause harm one day. The resource can still run. */
 export interface Flaw {
   /** Says what may happen. */
   readonly text: string;
-  /** Mends it on this node, from the next start on. Returns the new definition, for the cluster. */
+  /** Fixes it on this node, effective at the next start. Returns the new definition, for the cluster. */
   readonly mend: () => Promise<string>;
 }
 
 /** Finding for a resource that runs on this node although `isElsewhere`. */
 export const runsTwice: Finding = {
-  ...problem('it runs there too, and so twice', 'somebody has started it without Holdfast, so stop it there'),
+  ...problem('it is running there too, so it runs twice', 'stop that copy, which was started outside Holdfast'),
   prevents: false,
 };
 
-/** Follows a migration, and can cancel it. */
+/** Tracks a migration, and can cancel it. */
 export interface MoveWatch {
   /** Cancels the migration, even one that has not begun. The resource then stays, unless it has already left. */
   readonly cancelled: AbortSignal;
-  /** Called now and then with a few words for people that say how far the migration is. */
+  /** Called periodically with a short description of the migration's progress. */
   readonly onProgress: (detail: string) => void;
 }
 
@@ -141,24 +144,26 @@ export type ResourceOperation = 'start' | 'stop' | 'monitor';
 /** The result of an operation. `Outcome` says what each one proves. */
 export type OperationResult = DriverOutcome & { readonly durationMs: number };
 
-/** A result before its time is known. */
+/** A result without its duration. */
 export type DriverOutcome = Outcome & {
-  /** One sentence for people, in the words of the resource agent if it gave a reason. */
+  /** One sentence for the operator, in the words of the resource agent if it gave a reason. */
   readonly detail: string;
   /**
-   * Somebody or something has paused what runs, so it cannot be expected to answer. `storage`: an error of its storage has, and
-   * it goes on as soon as that works. If it was so when it left by a move, its new node has to resume it.
+   * The resource is paused, so it cannot be expected to answer. `storage`: it is paused on an I/O error, and resumes as
+   * soon as the storage works. If it was so when it migrated away, its new node has to resume it.
    */
   readonly paused?: 'storage' | 'other';
-  /** Present if somebody has changed the definition on this node. It replaces the one in the cluster. */
+  /** Present if the definition was edited on this node. It replaces the one in the cluster. */
   readonly definition?: string;
   /** With `definition`: what has changed. */
   readonly summary?: string;
 };
 
-/** The storage and the networks that a resource needs from its node while it runs, by its definition. */
+/** The storage and networks that a resource needs from its node while it runs, according to its definition. */
 export interface Supplies {
-  /** The files and block devices behind its disks, and the disks on a network under names that only `StorageWatch` reads. */
+  /**
+   * The files and block devices behind its disks, and its network disks under names that only `StorageWatch` parses.
+   */
   readonly disks: readonly string[];
   /** Bridges, their VLANs, and the NICs below macvtap devices. See `networkName`. */
   readonly bridges: readonly string[];
@@ -175,7 +180,7 @@ export interface ResourceUsage {
   readonly maxMemoryBytes: number;
 }
 
-/** Reads the usage from the kernel, within a millisecond. Returns null once the resource has ended. */
+/** Reads the usage from the kernel, within a millisecond. Returns null once the resource has stopped. */
 export type UsageReader = () => ResourceUsage | null;
 
 export interface ResourceDriver {
@@ -196,8 +201,8 @@ export interface ResourceDriver {
    */
   find?(sid: string): Promise<FoundResource>;
   /**
-   * Looks for what speaks against running a resource on this node, without changing anything. Rejects if nobody can tell
-   * at the moment.
+   * Checks for obstacles to running a resource on this node, without changing anything. Rejects if that cannot be
+   * determined now.
    */
   check?(definition: ResourceDefinition): Promise<readonly Finding[]>;
   /**
@@ -205,25 +210,28 @@ export interface ResourceDriver {
    * remedy. `holdfast add` shows them. Absent if the type has nothing to say.
    */
   remarks?(definition: ResourceDefinition): Promise<readonly string[]>;
-  /** Finds the storage behind the paths of its disks on this node. Rejects if that does not answer. Absent if the type has no disks. */
+  /**
+   * Finds the storage behind the paths of its disks on this node. Rejects if the storage does not respond. Absent if
+   * the type has no disks.
+   */
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
-  /** Looks for a flaw in the definition. Absent if the type keeps no definition in the cluster. */
+  /** Checks the definition for a flaw. Absent if the type keeps no definition in the cluster. */
   flawOf?(definition: ResourceDefinition): Flaw | null;
   /**
    * Carries out one operation. Never rejects: failures are in the result. The caller must run only one operation per
-   * resource at a time. `timeoutMs` replaces the default of the type or the resource agent, be it longer or shorter. The
-   * limits in the file of a systemd unit still apply. A timeout of 0 stops the resource at once, by force, if its type
+   * resource at a time. `timeoutMs` replaces the default of the type or the resource agent, whether longer or shorter.
+   * The limits in a systemd unit file still apply. A timeout of 0 force-stops the resource at once, if its type
    * supports that.
    */
   run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<OperationResult>;
   /**
-   * Moves a running resource to another node without stopping it. The outcome is `stopped` if it has left this node and
-   * runs on the other, and `running` if it has stayed. Absent if the type does not support this.
+   * Migrates a running resource live to another node. The outcome is `stopped` if it has left this node and runs on the
+   * other, and `running` if it has stayed. Absent if the type does not support this.
    */
   migrate?(definition: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult>;
   /**
-   * Calls the listener when a resource that was monitored here may have changed. That saves most of the monitoring, but
-   * not all: a change may be missed. Absent if the type tells of no changes.
+   * Calls the listener when a resource that was monitored here may have changed. That saves most of the polling, but
+   * not all: a change may be missed. Absent if the type reports no changes.
    */
   onChange?(listener: (sid: string) => void): void;
   /** Returns the names of the resource agents on this node, sorted. Absent if the type has none. */
@@ -239,6 +247,6 @@ export interface ResourceDriver {
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
   /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
   healthNeedsOf?(definition: ResourceDefinition): Promise<Supplies>;
-  /** Counts the virtual machines or containers of this type on this node, managed or not. Absent if it has neither. */
+  /** Counts the VMs or containers of this type on this node, managed or not. Absent if it has neither. */
   countGuests?(): Promise<number>;
 }

@@ -5,14 +5,14 @@ export interface StartRuling {
   /** See core/state/settings.ts. */
   readonly definition: string;
   /**
-   * `keep`: this node owns the resource, and nothing shows whether it has run here since it got it. An earlier `allow` of this
-   * boot still holds, also that of an earlier agent.
+   * `keep`: this node owns the resource, and nothing shows whether it has run here since it was assigned. An earlier
+   * `allow` in this boot still holds, even from an earlier agent.
    *
-   * `prepare`: like `keep`, but the agent is starting the resource. Its driver allows starts once this node has the cluster's
-   * definition. Before that, a start by hand could boot a stale copy.
+   * `prepare`: like `keep`, but the agent is starting the resource. Its driver allows starts once this node has the
+   * cluster's definition. Before that, a manual start could boot a stale copy.
    */
   readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
-  /** For whoever is refused: the cause, and after the last colon the remedy. */
+  /** For the refused caller: the cause, and after the last colon the remedy. */
   readonly refusal: string;
 }
 
@@ -20,6 +20,6 @@ export interface StartRuling {
 export interface StartGuard {
   /** Replaces all rulings. A resource without one is not guarded. */
   enforce(rulings: readonly StartRuling[]): void;
-  /** The agent is about to start the resource, even if it has last left this node by migration. */
+  /** The agent is about to start the resource, even if it last left this node by migration. */
   admitOwnStart(sid: string): void;
 }

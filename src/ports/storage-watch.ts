@@ -1,14 +1,15 @@
-/** Watches whether storage still answers. It may hang for ever, so no call here waits for it. */
+/** Monitors whether storage still responds. It may hang forever, so no call here waits for it. */
 
 export interface StorageWatch {
   /**
-   * Takes the disks that matter now, as in `Supplies`, the most important first. It may be called often, also with the same ones.
-   * @param isInUse tells whether a VM on this node uses the disk at this moment
+   * Sets the disks to monitor, as in `Supplies`, the most important first. It may be called often, even with the same
+   * ones.
+   * @param isInUse whether a VM on this node is using the disk right now
    */
   watch(disks: readonly string[], isInUse?: (disk: string) => boolean): void;
-  /** Returns the condition of the storage behind each disk that is watched. */
+  /** Returns the condition of the storage behind each monitored disk. */
   conditions(): ReadonlyMap<string, StorageCondition>;
-  /** The disks that are not watched, because they are on too many storages, or their names cannot be used. */
+  /** The disks that are not monitored, because they are on too many storages, or their names cannot be used. */
   readonly leftOut: readonly string[];
   close(): void;
 }
@@ -17,13 +18,13 @@ export interface StorageWatch {
 export interface StorageCondition {
   /** A name that is the same on all nodes: a mount point, a device, a volume group, a pool or an iSCSI target. */
   readonly place: string;
-  /** The time at which it was last seen to work; null: never yet. */
+  /** When it was last seen to work; null if never. */
   readonly answeredMs: number | null;
-  /** The time since which it has been asked again and again; null: nobody asks now, so its silence means nothing. */
+  /** Since when it has been polled continuously; null if it is not being polled, so that its silence means nothing. */
   readonly watchedMs: number | null;
   /**
-   * The last error, such as `EIO`, or `EROFS` for a read-only file system; null: there was none, or the storage has worked since.
-   * While nobody asks, it says why. `connect ERROR` means that holdfast-probe cannot be reached.
+   * The last error, such as `EIO`, or `EROFS` for a read-only file system; null if there was none, or the storage has
+   * worked since. While it is not polled, this says why. `connect ERROR` means that holdfast-probe is unreachable.
    */
   readonly error: string | null;
   /**
@@ -32,8 +33,8 @@ export interface StorageCondition {
    */
   readonly isAbsent?: true;
   /**
-   * Present if the probe has never got in, which may be the probe's own fault. Says why. It is a fault of the storage only if
-   * another node's probe does get in.
+   * Present, with the reason, if the monitor has never had access, which may be the monitor's own fault. It is a
+   * storage fault only if another node's monitor does have access.
    */
   readonly refusal?: string;
 }

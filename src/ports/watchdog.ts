@@ -8,7 +8,7 @@ export interface WatchdogInfo {
   readonly identity: string;
   /** It is counting down now, whoever armed it. */
   readonly active: boolean;
-  /** The present timeout, in whole seconds, as the driver reports it. */
+  /** The current timeout, in whole seconds, as the driver reports it. */
   readonly timeoutS: number;
   readonly minTimeoutS: number;
   /** 0 if the driver states no limit. */
@@ -18,19 +18,19 @@ export interface WatchdogInfo {
   readonly bootStatus: number;
   /** The measured reset time divided by the timeout: 1, or 2 for chips that have to expire twice. */
   readonly kappa: 1 | 2;
-  /** This device has been seen to reset this machine. */
+  /** This device has been seen to reset this host. */
   readonly validated: boolean;
 }
 
 /**
  * - `idle`: the device is closed.
  * - `open`: the device is open and may be counting, but is not petted.
- * - `armed`: the device is petted while the lease runs.
- * - `failed`: the last pet has failed. The watchdog is about to reset the machine, unless it does not work any more.
- * - `gone`: the machine has outlived its watchdog, so nothing resets it if it hangs. The keeper still resets it when the
- *   lease ends.
+ * - `armed`: the device is petted while the lease is valid.
+ * - `failed`: the last pet has failed. The watchdog is about to reset the node, unless it no longer works.
+ * - `gone`: the node has outlived its watchdog, so nothing resets it if it hangs. The keeper still resets it when the
+ *   lease expires.
  * - `parked`: the device cannot be stopped, and is petted without a lease because nothing runs here.
- * - `expired`: the lease has ended, and the machine is being reset.
+ * - `expired`: the lease has expired, and the node is being reset.
  */
 export type KeeperState = 'idle' | 'open' | 'armed' | 'failed' | 'gone' | 'parked' | 'expired';
 
@@ -43,7 +43,7 @@ export interface KeeperStats {
   readonly pets: number;
   readonly failedPets: number;
   readonly wakeups: number;
-  /** The longest time between the planned time of a pet and its end. */
+  /** The longest delay from the scheduled time of a pet to its completion. */
   readonly worstLatenessMs: number;
   readonly realtime: boolean;
   readonly memoryLocked: boolean;
@@ -63,23 +63,23 @@ export interface Watchdog {
   /** Reads the state without opening the device, because that would arm it. Rejects with a HoldfastError. */
   inspect(): Promise<WatchdogInfo>;
   /**
-   * Opens the device if necessary, sets its timeout, and starts to pet it. The lease must not have ended yet. Also arms a
-   * device again that was `gone`.
+   * Opens the device if necessary, sets its timeout, and starts petting it. The lease must not have expired yet. Also
+   * re-arms a device that was `gone`.
    */
   arm(options: ArmOptions): Promise<void>;
   /** Extends the lease. An earlier deadline is ignored. A deadline after `now + leaseMs` is an error. */
   extend(leaseDeadlineMs: number, leaseMs: number): void;
   /**
-   * Disarms the device with a magic close, also if an earlier agent armed it. If it cannot be stopped, it is parked. Call
-   * this only when nothing runs here.
+   * Disarms the device with a magic close, even if an earlier agent armed it. If it cannot be stopped, it is parked.
+   * Call this only when nothing runs here.
    */
   release(): Promise<void>;
   /**
-   * Gives the device a longer timeout, and stops to pet it, because this agent ends and another one takes its place. See
-   * `handOverS` in core/fencing/budget.ts.
+   * Gives the device a longer timeout and stops petting it, because this agent exits and another one takes its place.
+   * See `handOverS` in core/fencing/budget.ts.
    */
   handOver(timeoutS: number): Promise<void>;
-  /** Resets the machine at once, by the means that belong to the device, and never pets again. */
+  /** Resets the node at once, by the method that belongs to the device, and never pets again. */
   reset(reason: string): void;
   stats(): KeeperStats;
 }
@@ -88,13 +88,13 @@ export interface Watchdog {
 export type Protection =
   /** A validated device is armed, or can be armed. */
   | 'protected'
-  /** The same, but the device is a timer of the kernel (softdog). It does not reset the machine if the kernel hangs. */
+  /** The same, but the device is a kernel timer (softdog). It does not reset the node if the kernel hangs. */
   | 'protected (not by hardware)'
-  /** The node is a witness, and runs nothing that a watchdog would have to end. */
+  /** The node is a witness, and runs nothing that a watchdog would have to stop. */
   | 'not needed (witness)'
-  /** The watchdog is emulated. It resets a process of a lab, not a machine. */
+  /** The watchdog is emulated. It resets a lab process, not a host. */
   | 'UNPROTECTED (emulated)'
-  /** The device has never been seen to reset this machine, but the configuration allows that. */
+  /** The device has never been seen to reset this host, but the configuration allows that. */
   | 'UNPROTECTED (unvalidated)'
   /** There is no usable watchdog, so this node starts nothing. */
   | 'UNPROTECTED (no watchdog)';

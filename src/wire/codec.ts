@@ -3,9 +3,9 @@
  * message that is too large for one multicast is split into parts. Corosync delivers the parts of one sender in order.
  *
  * During an upgrade, agents of two versions work together. So a later version may add optional fields to messages, and
- * earlier ones ignore them. Commands of the log are different: all nodes have to carry out the same, so a command with an
- * unknown field is refused. So is a message with an unknown word, such as a new mode or error code: like a new command, it may be
- * sent only once the cluster version allows it (§7).
+ * earlier ones ignore them. Commands of the log are different: all nodes have to apply them identically, so a command
+ * with an unknown field is refused. So is a message with an unknown word, such as a new mode or error code: like a new
+ * command, it may be sent only once the cluster version allows it (§7).
  */
 
 import * as z from 'zod';
@@ -30,7 +30,7 @@ import {
 const wireVersion = 3;
 /** A snapshot with `limits.services` resources and ordinary parameters is smaller than this. */
 const maxMessageBytes = 64 * 1024 * 1024;
-/** Enough for `maxMessageBytes` in multicasts of 64 KiB. Without a limit, empty parts could pile up for ever. */
+/** Enough for `maxMessageBytes` in multicasts of 64 KiB. Without a limit, empty parts could pile up forever. */
 const maxParts = 1_024;
 /** Four 32-bit numbers: wire version, index of the part, number of parts, number of the message. */
 const headerBytes = 16;
@@ -95,13 +95,13 @@ const lrmReport = z.object({
 /** See `partCharacters` in src/incidents/book.ts: a single record may be longer. */
 const maxRecordCharacters = 262_144;
 const maxRecords = 1_024;
-/** More than any machine has, and little enough that the sum of many is still a number. */
+/** More than any host has, and small enough that the sum of many is still finite. */
 const amount = z
   .number()
   .nonnegative()
   .max(2 ** 60);
 
-/** Limits of `StorageReport`. Its sender must keep to them, or the others refuse the whole heartbeat. */
+/** Limits of `StorageReport`. Its sender must respect them, or the others refuse the whole heartbeat. */
 export const storageLimits = { shared: 64, pathCharacters: 512, textCharacters: 512, tookMs: 2 ** 40 } as const;
 const path = z.string().max(storageLimits.pathCharacters);
 const remark = z.string().max(storageLimits.textCharacters).nullable();
@@ -330,7 +330,7 @@ export class Decoder implements MessageDecoder {
       this.#partials.delete(sender);
       return refused('an earlier part of it is missing');
     }
-    // The caller may use its memory again. `slice` copies nothing if this is a Buffer.
+    // The caller may reuse its buffer. `slice` copies nothing if this is a Buffer.
     partial.received.push(new Uint8Array(body));
     partial.bytes += body.length;
     if (partial.bytes > maxMessageBytes) {

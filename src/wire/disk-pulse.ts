@@ -1,6 +1,7 @@
 /**
- * Encodes pulses as slots of the pulse disk. A slot is signed like a datagram with a pulse (pulse.ts). It may be torn, because
- * a disk writes only single sectors as a whole, and it may have anything in it. Everything is checked before it is used.
+ * Encodes pulses as slots of the heartbeat disk. A slot is signed like a pulse datagram (pulse.ts). It may be torn,
+ * because a disk writes only single sectors atomically, and it may contain anything. Everything is validated before it
+ * is used.
  */
 
 import { timingSafeEqual } from 'node:crypto';
@@ -28,7 +29,7 @@ const slotSchema = z.object({
   number: count,
   seq: count,
   electorate: shortText,
-  // Without the names of the fields, the echoes of 90 nodes fit.
+  // Without field names, the echoes of 90 nodes fit.
   echoes: z.array(z.tuple([count, shortText, count])).max(highestSlot),
   leads: z
     .object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids), holderIds: z.exactOptional(ids) })
@@ -39,7 +40,10 @@ const slotSchema = z.object({
   hearing: z.exactOptional(diskHearing),
 });
 
-/** If the pulse of a very large cluster does not fit, it loses what only the status needs, and then its last echoes. */
+/**
+ * If the pulse of a very large cluster does not fit, what only the status needs is dropped first, and then the last
+ * echoes.
+ */
 export function encodeDiskPulse(nodeId: number, pulse: DiskPulse, key: Uint8Array): Buffer {
   const echoes = pulse.echoes.map((echo) => [echo.nodeId, echo.incarnation, echo.seq]);
   const text = Buffer.from(JSON.stringify({ nodeId, ...pulse, echoes }));
@@ -58,7 +62,7 @@ export function encodeDiskPulse(nodeId: number, pulse: DiskPulse, key: Uint8Arra
   return slot;
 }
 
-/** Returns null for everything that is not a whole pulse of the node that the slot belongs to. */
+/** Returns null for anything but an intact pulse from the node that the slot belongs to. */
 export function decodeDiskPulse(slot: Buffer, number: number, key: Uint8Array): DiskPulse | null {
   if (slot.length < headBytes || !slot.subarray(0, magic.length).equals(magic)) return null;
   const signed = slot.subarray(lengthAt, headBytes + slot.readUInt16LE(lengthAt));

@@ -1,7 +1,7 @@
 /**
- * Writes resources and options so that agents of earlier protocol versions can read them, in messages and in the store. They
- * refuse a setting that they do not know, and with it the whole log. So newer ones are left out while they have their defaults,
- * and a reader that knows them puts the defaults back (`storedSettings` in schema.ts).
+ * Writes resources and options so that agents of earlier protocol versions can read them, in messages and in the store.
+ * They refuse a setting that they do not know, and with it the whole log. So newer settings are omitted while they have
+ * their defaults, and a reader that knows them restores the defaults (`storedSettings` in schema.ts).
  */
 
 import type { Entry, Message, Snapshot } from '../core/protocol/messages.js';

@@ -1,7 +1,7 @@
 /**
- * Encodes pulses as datagrams. A datagram is signed with the key of corosync, so that only members of the cluster can keep
- * a lease alive. But corosync has a key only if corosync.conf sets crypto_cipher or crypto_hash. Without one, anybody can
- * sign. Everything in a datagram is checked before it is used.
+ * Encodes pulses as datagrams. A datagram is signed with corosync's key, so that only members of the cluster can keep a
+ * lease alive. But corosync has a key only if corosync.conf sets crypto_cipher or crypto_hash. Without one, anyone can
+ * sign. Everything in a datagram is validated before it is used.
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
@@ -11,7 +11,7 @@ import { count, forcedIndex, shortText } from './schema.js';
 
 /** The first bytes of each datagram. The digit is the version of the format. */
 const magic = Buffer.from('HFP1');
-/** Those of a probe. Agents of earlier versions drop it. */
+/** The same for an MTU probe. Older agents drop it. */
 const probeMagic = Buffer.from('HFS1');
 export const signatureBytes = 16;
 const headBytes = magic.length + signatureBytes;
@@ -59,14 +59,14 @@ const probeSchema = z.object({ fromId: count, toId: count });
 
 export type PulseEnvelope = z.infer<typeof envelope>;
 
-/** Returns the key for signing pulses. `secret` is the key of corosync; empty if it has none. */
+/** Returns the key for signing pulses. `secret` is corosync's key; empty if it has none. */
 export function pulseKey(clusterName: string, secret: Uint8Array): Buffer {
   return createHmac('sha256', secret).update(`holdfast pulse ${clusterName}`).digest();
 }
 
 /**
- * If many links are bad, as when half of 100 nodes are lost, not all reports fit. Then the last ones are left out. Most
- * nodes hear those from the nodes that made them.
+ * If many links are bad, as when half of 100 nodes are lost, not all reports fit, and the last ones are dropped. Most
+ * nodes hear those directly from their authors.
  */
 export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
   const { pulse } = message;
@@ -79,18 +79,20 @@ export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
   return Buffer.concat([magic, sign(body, key), body]);
 }
 
-/** Returns null for everything that is not a pulse of this cluster for the node `selfId`. */
+/** Returns null for anything but a pulse of this cluster for the node `selfId`. */
 export function decodePulse(data: Buffer, key: Uint8Array, selfId: number): PulseEnvelope | null {
   return decode(data, magic, envelope, key, selfId);
 }
 
-/** Returns a datagram of `bytes` bytes that only shows whether packets of this size arrive. It is filled up with spaces. */
+/**
+ * Returns a datagram of `bytes` bytes that only shows whether packets of this size arrive. It is padded with spaces.
+ */
 export function encodeProbe(message: z.infer<typeof probeSchema>, key: Uint8Array, bytes: number): Buffer {
   const body = Buffer.from(JSON.stringify(message).padEnd(Math.min(bytes, maxBytes) - headBytes));
   return Buffer.concat([probeMagic, sign(body, key), body]);
 }
 
-/** Returns null for everything that is not a probe of this cluster for the node `selfId`. */
+/** Returns null for anything but an MTU probe of this cluster for the node `selfId`. */
 export function decodeProbe(data: Buffer, key: Uint8Array, selfId: number): z.infer<typeof probeSchema> | null {
   return decode(data, probeMagic, probeSchema, key, selfId);
 }

@@ -1,7 +1,7 @@
 /**
  * Schemas of the log and of the cluster state. Everything that is read from a store or received from another node is
- * checked against them. Every field is bounded, and unknown fields are refused. Some fields are optional or have a default, so
- * that what an earlier version wrote stays readable.
+ * validated against them. Every field is bounded, and unknown fields are refused. Some fields are optional or have a
+ * default, so that what an earlier version wrote stays readable.
  */
 
 import * as z from 'zod';

@@ -48,13 +48,13 @@ t.test('the pulse of 90 nodes fits, and a larger one lacks its last echoes', asy
   }
 });
 
-t.test('whom the sender hears is optional, and never displaces an echo', async (t) => {
+t.test('the list of nodes that the sender hears is optional, and never displaces an echo', async (t) => {
   const hearing = { heardIds: Array.from({ length: 89 }, (_, i) => i + 2), missedIds: [91] };
   t.strictSame(decodeDiskPulse(written({ ...pulseOf(3), hearing }), 1, key), { ...pulseOf(3), hearing });
   t.strictSame(decodeDiskPulse(written({ ...pulseOf(90), hearing }), 1, key), pulseOf(90));
 });
 
-t.test('a slot that was written only in part counts for nothing', async (t) => {
+t.test('a torn slot is ignored', async (t) => {
   const [before, after] = [written(pulseOf(90, 1)), written(pulseOf(90, 2))];
   const sectors = Array.from({ length: slotBytes / 512 }, (_, sector) => sector * 512);
   for (const at of sectors.slice(1)) {
@@ -70,7 +70,7 @@ t.test('a slot that was written only in part counts for nothing', async (t) => {
   }
 });
 
-t.test('other content counts for nothing, and never throws', async (t) => {
+t.test('other content is ignored, and never throws', async (t) => {
   const slot = written(pulseOf(3));
   const length = encodeDiskPulse(1, pulseOf(3), key).length;
   const accepted = Array.from({ length }, (_, i) => i).filter((i) => {

@@ -1,4 +1,4 @@
-/** Agents of commit 380e5c8 refuse a resource with a setting that they do not know. */
+/** Agents of protocol 1 refuse a resource with a setting that they do not know. */
 
 import t from 'tap';
 import { protocolOf } from '../../src/core/log/compatibility.js';
@@ -25,7 +25,7 @@ function viewWith(command: ReturnType<typeof add>): Message {
   return { ...view, snapshot: { index: 1, state }, entries: [entry] };
 }
 
-t.test('a newer setting is sent only if it has another value than its default', async (t) => {
+t.test('a newer setting is sent only if it differs from its default', async (t) => {
   t.notMatch(textOf(viewWith(add('vm:1'))), /onStopFailure|retryErrors/);
   t.equal(textOf(viewWith(add('vm:1', { onStopFailure: 'error' }))).match(/"onStopFailure":"error"/g)?.length, 2);
   t.notMatch(textOf({ type: 'request', requestId: 'a', command: add('vm:1') }), /onStopFailure/);
@@ -41,7 +41,7 @@ t.test('a receiver that knows the setting gets its default', async (t) => {
   });
 });
 
-t.test('each command and state needs the version of the newest thing in it', async (t) => {
+t.test('each command and state needs the version of the newest feature in it', async (t) => {
   t.equal(versionNeededBy(add('vm:1')), 1);
   const newer = { version: 2, feature: '--on-stop-failure' };
   t.same(needOf(add('vm:1', { onStopFailure: 'error' })), newer);
@@ -60,7 +60,7 @@ t.test('each command and state needs the version of the newest thing in it', asy
   t.equal(versionOfState(state), 4, 'the cluster version never falls');
 });
 
-t.test('the agents that announce no version are told apart', async (t) => {
+t.test('the agents that announce no version are distinguished', async (t) => {
   t.equal(protocolOf(heartbeat(1)), 1);
   t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 })), 2);
   t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 }, { protocol: 3 })), 3);

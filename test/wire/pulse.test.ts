@@ -39,15 +39,15 @@ t.test('a pulse that is signed but makes no sense is refused', async (t) => {
   t.equal(isRefused({ more: 1 }), false, 'a later version may add fields');
 });
 
-t.test('a report of lost sizes arrives, and an agent may leave it out', async (t) => {
+t.test('a report of lost sizes arrives, and an agent may omit it', async (t) => {
   const lost = [{ nodeId: 3, link: 0, bytes: 9_000, passes: 1_500 }];
   const large = { lost, isStuck: true, restarts: 1, mayRestart: false };
   const reports = [reportOf(2, { large }), reportOf(3)];
-  const told = { ...message, pulse: { ...message.pulse, largest: 9_000, reports } };
-  t.strictSame(decodePulse(encodePulse(told, key), key, 1), told);
+  const extended = { ...message, pulse: { ...message.pulse, largest: 9_000, reports } };
+  t.strictSame(decodePulse(encodePulse(extended, key), key, 1), extended);
 });
 
-t.test('a probe has exactly the size that was asked for, and is no pulse', async (t) => {
+t.test('a probe has exactly the requested size, and is not a pulse', async (t) => {
   const probe = { fromId: 2, toId: 1 };
   for (const bytes of [1_252, 8_972, 59_972]) {
     const data = encodeProbe(probe, key, bytes);

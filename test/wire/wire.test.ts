@@ -85,7 +85,7 @@ t.test('a message survives encoding and decoding, in one part or in many', async
   }
 });
 
-t.test('the memory of a part may be used again before the next one comes', async (t) => {
+t.test('the buffer of a part may be reused before the next one arrives', async (t) => {
   const decoder = new Decoder();
   const results = encode(newView(3), 5, 300).map((part) => {
     const memory = Buffer.from(part);
