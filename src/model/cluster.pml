@@ -2,7 +2,7 @@
 
 #include "state.pml"
 
-/* Derived: no message is under way. */
+/* Derived: no message is in flight. */
 bool isQuiet;
 
 #include "log.pml"

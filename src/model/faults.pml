@@ -29,7 +29,7 @@ inline partition(isolated) {
   fi
 }
 
-/* With FLAP, the only node that is ever cut off alone is the first owner. */
+/* With FLAP, the only node that is ever isolated on its own is the first owner. */
 #if defined(DEVICE)
 #define mayIsolate(i) false
 #elif defined(FLAP)

@@ -91,7 +91,7 @@ inline wipe(i) {
   printf("EVENT: node%d has lost its store\n", i + 1)
 }
 
-/* One outage is free of the budget, too. It leaves node i without a way to commit. */
+/* One outage is free of the budget too. It leaves node i unable to commit. */
 #define next(i) (((i) + 1) % NODES)
 #define previous(i) (((i) + NODES - 1) % NODES)
 inline outage(i) {

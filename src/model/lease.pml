@@ -1,11 +1,11 @@
 /*
- * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts, heartbeat-disk/grants.ts,
- * quorum-device/lease.ts and standing.ts.
+ * Leases, the watchdog and the start of the resource: core/fencing/lease.ts, core/node/pulses.ts,
+ * heartbeat-disk/grants.ts, quorum-device/lease.ts and standing.ts.
  *
- * Time is order only. Bit j of `n[i].grants` is set while node j grants node i a lease, and is cleared at some later
- * step. That one step stands for three instants: the lease that rests on the grant ends, the watchdog resets the node
- * unless another grant is left, and j has been silent for the takeover time. The budget keeps them in this order, and
- * merging them leaves the protocol no margin.
+ * Time is only an ordering. Bit j of `n[i].grants` is set while node j grants node i a lease, and is cleared at some
+ * later step. That one step stands for three instants: the lease that rests on the grant expires, the watchdog resets
+ * the node unless another grant is left, and j has been silent for the takeover time. The budget keeps them in this
+ * order, and merging them leaves the protocol no margin.
  *
  * With two or three voters, a node and any one grant are a quorum.
  */
@@ -16,7 +16,10 @@
 inline forgetMemory(i) {
   n[i].view = NONE;
   n[i].enteredFor = NOBODY;
-  /* Answers to the last agent do not count for the next one, even if it has lost its store and asks for the same epoch. */
+  /*
+   * Answers to the previous agent do not count for the next one, even if it has lost its store and asks for the same
+   * epoch.
+   */
   each(a) { n[a].enteredFor = (n[a].enteredFor == i -> NOBODY : n[a].enteredFor) }
   endLeadership(i);
   n[i].isolation = NONE;
@@ -59,7 +62,7 @@ inline endBoot(i) {
 
 /*
  * With a quorum device, the partner can form a view alone during a boot, so booting is a step. With three nodes, an
- * agent that has not taken a step yet is as good as one that still boots, and POWER covers longer absences.
+ * agent that has not taken a step yet is equivalent to one that is still booting, and POWER covers longer absences.
  */
 inline beginBoot(i) {
 #ifdef DEVICE
@@ -122,7 +125,7 @@ inline expire(i, from) {
 #define hasLapsed(i) (n[i].view != NONE && n[i].grants == 0)
 #define isStale(i) (hasLapsed(i) && !has(unbroken, i))
 
-/* echoedWithDevice, waiveEchoes: whether the partner's echo is needed beside the device's vote */
+/* echoedWithDevice, waiveEchoes: whether the partner's echo is needed in addition to the device's vote */
 #ifdef NEW_NODES
 #define partner(i) lowest(without(n[i].ring, bit(i)))
 #else
@@ -146,7 +149,7 @@ inline settleLease(i) {
   n[i].granting = 0;
   each(b) { n[i].granting = n[i].granting | (grantsNow(b, i) << b) }
 #if defined(NEW_NODES)
-  /* The partner's echo may be too little without the device's vote. */
+  /* The partner's echo may not be enough without the device's vote. */
   b = isDeviceQuorum(i, newest(i), n[i].ring) && !isStale(i) && (n[i].granting != 0 || !needsEcho(i));
   n[i].granting = (n[i].granting != 0 && isNodeQuorum(newest(i), n[i].ring) -> n[i].granting : b << BY_VOTE);
 #elif defined(DEVICE) && !defined(BUG_NO_LEASE_BY_VOTE)

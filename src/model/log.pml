@@ -1,7 +1,7 @@
 /*
  * Views and commits: core/log/view-change.ts, replication.ts, device-views.ts and quorum-hold.ts.
  *
- * A message is a step in which the receiver reads the sender's state. The step can be put off for any time, and a
+ * A message is a step in which the receiver reads the sender's state. The step can be delayed indefinitely, and a
  * partition before it loses the message.
  */
 
@@ -258,7 +258,7 @@ inline learn(i) {
   printf("node%d learns that entry %d is committed\n", i + 1, entryNumber(n[i].commit))
 }
 
-/* propose. The manager waits until its last command is committed, so a view has one open entry at most. */
+/* propose. The manager waits until its last command is committed, so a view has at most one uncommitted entry. */
 inline propose(i, next) {
   entry = next;
   check(fits, n[i].last + 1 < ENTRIES);
@@ -293,7 +293,7 @@ inline loseVote(i) {
   printf("node%d loses the device's vote\n", i + 1)
 }
 
-/* expireHold, which needs no word from corosync */
+/* expireHold, which needs no event from corosync */
 #define canNoticeGap(i) has(without(unbroken, holding), i)
 inline noticeGap(i) {
   unbroken = without(unbroken, bit(i));

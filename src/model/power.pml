@@ -1,9 +1,10 @@
 /*
- * Fence devices: core/manager/fence-devices.ts and core/node/fence-devices/. A device tells the truth, but a command may land at
- * any later time, even in the node's next boot. The one limit is `lateMs`: it lands before a power-on run ends.
+ * Fence devices: core/manager/fence-devices.ts and core/node/fence-devices/. A device reports truthfully, but a command
+ * may land at any later time, even in the node's next boot. The one limit is `lateMs`: it lands before a power-on run
+ * ends.
  *
- * Powering off and its proof may fall between any two steps. Giving up and powering on wait until no message is under
- * way, which keeps the search small.
+ * Powering off and its proof may fall between any two steps. Giving up and powering on wait until no message is in
+ * flight, which keeps the search small.
  */
 
 #define isOff(target) (!has(up | booting, target))
@@ -13,7 +14,7 @@
 #define isSilent(i) \
   (isHolderLost(i) && n[i].heard == n[i].members && !has(n[i].ring, holder(i)) && !sharesDisk(i, holder(i)))
 
-/* The end of the lease limits the number of cycles (shotLimitMs). Without clocks, a budget does. */
+/* The end of the lease limits the number of cycles (powerFencingLimitMs). Without clocks, a budget does. */
 #define canBeginCycle(i) (cycles > 0 && isSilent(i) && cycleOf(committed(i), holder(i)) == NONE)
 inline beginCycle(i) {
   cycles--;
@@ -81,7 +82,7 @@ inline giveUp(i, target) {
   printf("node%d proposes entry %d: give up powering node%d off\n", i + 1, entryNumber(n[i].last), target + 1)
 }
 
-/* progressMs, knownCycles. The 30 s after which a node counts as stalled outlast every exchange of messages. */
+/* noteProgress, knownCycles. The 30 s after which a node counts as stalled outlast every exchange of messages. */
 #define seesProgress(i) \
   (n[i].candidate != NOBODY && leaderOf(i).leadership == ACTIVE && has(leaderOf(i).heard, i) && n[i].commit == n[i].last)
 #ifdef BUG_ONLY_LEADER_POWERS_ON

@@ -9,7 +9,10 @@ inline checkStep() {
   each(a) { check(ownerStarts, !has(mayStart, a) || !isCurrent(a) || names(chosen[chosenLast], a, OWNED)) }
 #endif
 #ifdef CHECK_leaseKept
-  /* If no message is under way, only a timer can still help, and the lease may end first. A fenced boot has no claim. */
+  /*
+   * If no message is in flight, only a timer can still help, and the lease may expire first. A fenced boot has no
+   * claim.
+   */
   set = without(vote & storing & valid, fencedIn(newest(0)) | fencedIn(newest(1)));
 #ifdef NEW_NODES
   /* Only node1 votes on both sides. It needs a lease only while its watchdog is armed. */

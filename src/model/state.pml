@@ -155,16 +155,16 @@ byte running;
 byte armed;
 byte favoured;      /* gets the quorum device's vote in a split; NOBODY while the device is down */
 byte vote;          /* corosync there counts the device's vote */
-byte lateOff;       /* an `off` command that no leader waits for is still on its way */
+byte lateOff;       /* an `off` command that no leader waits for is still in flight */
 byte events = EVENTS;
 
 /* One flag for each node. */
 byte valid = ALL;   /* the store has everything that the node has acknowledged */
 byte sole;          /* it is the only member of the last view that it has stored */
 byte unbroken;      /* it has held quorum ever since its last view began */
-byte leased;        /* the present agent holds a lease */
-byte hasRun;        /* the present agent has seen the resource run here */
-byte hasKnownAll;   /* the present agent has caught up once */
+byte leased;        /* the current agent holds a lease */
+byte hasRun;        /* the current agent has seen the resource run here */
+byte hasKnownAll;   /* the current agent has caught up once */
 byte quorate;       /* derived */
 
 #if defined(FORCE) || defined(NEW_NODES)

@@ -21,7 +21,7 @@ t.test('without the fix it does, and the counterexample shows how', async (t) =>
   t.equal(schedule.at(-1), 'node1 STARTS THE RESOURCE');
 });
 
-t.test('each proof leads to a failover, and a run without end is found', async (t) => {
+t.test('each proof leads to a failover, and an endless run is found', async (t) => {
   for (const configuration of select(['reach', 'bug-endless-views']))
     t.ok(isExpected(configuration, await check(configuration)), configuration.name);
 });
