@@ -39,7 +39,7 @@ interface FailoverCost {
 function failoverCost(services: number): FailoverCost {
   const program = fileURLToPath(import.meta.url);
   const run = spawnSync(process.execPath, [program, `${failoverOption}${services}`], { encoding: 'utf8' });
-  if (run.status !== 0) throw new Error(`the failover of ${services} services cannot be measured: ${run.stderr}`);
+  if (run.status !== 0) throw new Error(`the failover of ${services} resources cannot be measured: ${run.stderr}`);
   return JSON.parse(run.stdout);
 }
 
@@ -96,7 +96,7 @@ for (let i = 0; i < 5; i++) managerRounds(8, 500);
 const manager = managerRounds(32, 10_000);
 foresights(8, 500);
 const losses = foresights(32, 10_000);
-progress('failover of 16 nodes with 200 and 1 000 services');
+progress('failover of 16 nodes with 200 and 1 000 resources');
 const [few, many] = [failoverCost(200), failoverCost(1_000)];
 progress('simulated time');
 await simulatedHoursPerMinute(1);
@@ -121,16 +121,16 @@ if (json) {
     [`  median of ${manager.rounds} rounds, ${manager.recovered} services recovered`, milliseconds(manager.medianMs)],
     ['largest step of the capacity check, 32 nodes, 10 000 resources', milliseconds(losses.at(-1) ?? 0), '<= 30 ms'],
     [`  median of ${losses.length} steps`, milliseconds(losses[losses.length >> 1] ?? 0)],
-    ['failover of 16 nodes, 1 000 services: CPU of the process', `${many.cpuS.toFixed(1)} s`, '<= 12 s'],
+    ['failover of 16 nodes, 1 000 resources: CPU of the process', `${many.cpuS.toFixed(1)} s`, '<= 12 s'],
     ['  compared with 200 services', `${(many.cpuS / few.cpuS).toFixed(1)} times`, '<= 5 times'],
     ['  memory of the process', `${many.memoryMb.toFixed(0)} MB`, '<= 120 MB'],
     ['idle agent, 3 running units: of a core', percent(calm?.cpu), '<= 0.5 %'],
     ['idle agent, 1 000 running units: of a core', percent(full?.cpu), '<= 2 %'],
     ['  memory of its own', full === undefined ? 'needs root' : `${full.memoryMb.toFixed(0)} MB`, '<= 60 MB'],
     ['node dead -> declared fenced (simulated, bound 60 s)', seconds(follower.declaredMs)],
-    ['node dead -> its services run elsewhere', seconds(follower.recoveredMs), '<= 65 s'],
+    ['node dead -> its resources run elsewhere', seconds(follower.recoveredMs), '<= 65 s'],
     ['leader dead -> declared fenced', seconds(leader.declaredMs)],
-    ['leader dead -> its services run elsewhere', seconds(leader.recoveredMs), '<= 65 s'],
+    ['leader dead -> its resources run elsewhere', seconds(leader.recoveredMs), '<= 65 s'],
     [
       `all ${suite?.scenarios ?? '?'} scenarios below ${directory}`,
       suite === null ? 'not there' : seconds(suite.wallMs),

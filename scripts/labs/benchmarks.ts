@@ -68,7 +68,7 @@ async function untilAllRun(world: World, services: number): Promise<void> {
     return running === services;
   };
   if (!(await world.runUntil(allRun, world.nowMs + 200_000)))
-    throw new Error('the services of the benchmark do not run');
+    throw new Error('the resources of the benchmark do not run');
 }
 
 /** Starts services on 16 nodes, one of which then loses its power. Resolves when all of them run again. */
@@ -86,7 +86,7 @@ export async function simulatedHoursPerMinute(hours: number): Promise<number> {
   return hours / ((cpuS() - before) / 60);
 }
 
-/** Simulated time from a power loss until the node is declared fenced, and until all of its services run elsewhere. */
+/** Simulated time from a power loss until the node is declared fenced, and until all of its resources run elsewhere. */
 export interface Recovery {
   readonly declaredMs: number;
   readonly recoveredMs: number;
@@ -104,7 +104,7 @@ export async function recovery(leader: boolean): Promise<Recovery> {
   const runs = (): boolean => services.every((sid) => world.where(sid).length === 1);
   if (!(await world.runUntil(isDeclared, lostMs + 200_000))) throw new Error('the node is not declared fenced');
   const declaredMs = world.nowMs - lostMs;
-  if (!(await world.runUntil(runs, lostMs + 200_000))) throw new Error('the services are not recovered');
+  if (!(await world.runUntil(runs, lostMs + 200_000))) throw new Error('the resources are not recovered');
   return { declaredMs, recoveredMs: world.nowMs - lostMs };
 }
 

@@ -106,7 +106,7 @@ export function enduredLine({
   failures,
 }: Endured): string {
   const facts = `${nodes.map((node) => `node${node}`).join(' ')} of ${size}, ${resets} resets, `;
-  const elsewhere = Number.isNaN(elsewhereMs) ? '' : `all services run again after ${seconds(elsewhereMs)} s, `;
+  const elsewhere = Number.isNaN(elsewhereMs) ? '' : `all resources run again after ${seconds(elsewhereMs)} s, `;
   const times = `lowest lease ${seconds(leaseMs)} s, ${elsewhere}all online after ${seconds(backMs)} s`;
   const verdict = failures.length === 0 ? 'ok    ' : 'FAILED';
   return [`${verdict} ${name} ${number}: ${facts}${times}`, ...failures.map((text) => `       ${text}`)].join('\n');

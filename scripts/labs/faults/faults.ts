@@ -115,7 +115,7 @@ export const faults: readonly Fault[] = [
   },
   {
     name: 'late-storage',
-    note: 'all nodes lose power, and the storage of a service is back ten minutes after them',
+    note: 'all nodes lose power, and the storage of a resource is back ten minutes after them',
     timesFactor: 0.01,
     course: lateStorage,
   },

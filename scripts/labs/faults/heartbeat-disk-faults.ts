@@ -51,7 +51,7 @@ export const diskFaults = [
   {
     ...common,
     name: 'cut-off',
-    note: 'a node reaches no other; it stops its services, and is not reset',
+    note: 'a node reaches no other; it stops its resources, and is not reset',
     begin: (nodes) => [cutOff(nodes)],
     handsOver: true,
     isTakenOver: true,

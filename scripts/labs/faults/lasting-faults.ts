@@ -26,7 +26,7 @@ export interface LastingFault {
   readonly repeats?: { readonly onMs: number; readonly offMs: number };
   /** The services of the lost node run elsewhere before the fault ends. */
   readonly isTakenOver?: true;
-  /** The first node stops its services, which run elsewhere then. It is not reset. */
+  /** The first node stops its resources, which run elsewhere then. It is not reset. */
   readonly handsOver?: true;
   /** The nodes share a heartbeat disk. */
   readonly hasPulseDisk?: true;
@@ -68,13 +68,13 @@ function mtuFault(
 const mtuFaults = [
   mtuFault(
     'switch-shrinks',
-    'all cards have an MTU of 9000, and the switch forwards only 1500 bytes from now on',
+    'all NICs have an MTU of 9000, and the switch forwards only 1500 bytes from now on',
     (nodes) => [forward(nodes, 9_000), ...cards(nodes, 9_000)],
     (nodes) => [forward(nodes, 1_500)],
   ),
   mtuFault(
     'switch-grows',
-    'all cards have an MTU of 9000, and the switch forwards that, too, from now on',
+    'all NICs have an MTU of 9000, and the switch forwards that, too, from now on',
     (nodes) => cards(nodes, 9_000),
     (nodes) => [forward(nodes, 9_000)],
   ),

@@ -379,7 +379,7 @@ async function injectAll(): Promise<void> {
     const notes = losses.map(({ name, note }) => `${name}: ${note}`);
     const head = ['with a BMC', 'runs', 'failed', 'median', 'longest'];
     process.stdout.write(
-      `\nThe times are those from the fault until the service runs elsewhere.\n\n${columns([head, ...rows])}\n\n${notes.join('\n')}\n`,
+      `\nThe times are those from the fault until the resource runs elsewhere.\n\n${columns([head, ...rows])}\n\n${notes.join('\n')}\n`,
     );
     if (rows.some(([, , failed]) => failed !== '0')) process.exitCode = 1;
   }

@@ -84,7 +84,7 @@ export const powerFaults: readonly PowerFault[] = [
   },
   {
     name: 'bmc-leader-dies',
-    note: 'the leader loses its power as soon as the node is off; the last one switches the node on',
+    note: 'the leader loses its power as soon as the node is off; the last one powers the node on',
     settings: fast,
     bmc: ['works'],
     withinS: waitedS,

@@ -117,7 +117,7 @@ async function whileItRuns(trial: Trial, step: Step): Promise<void> {
     await trial.sh(2, 'systemctl stop holdfast; virsh define /shared/guarded.xml; virsh autostart guarded');
     await lab.shutDown(2, 'reboot');
     await lab.boot(2);
-    const hasTried = async () => (await trial.sh(2, 'journalctl -b -u libvirtd')).includes('does not know yet');
+    const hasTried = async () => (await trial.sh(2, 'journalctl -b -u libvirtd')).includes('does not yet know');
     await until('libvirt to log the refusal', hasTried, patienceMs);
     await trial.refused(2, start, 'systemctl start holdfast');
     await trial.runsOnlyOn(1);

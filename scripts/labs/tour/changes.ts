@@ -104,7 +104,7 @@ async function areReleased(tour: Tour): Promise<boolean> {
 async function disarm(tour: Tour, mode: 'freeze' | 'ignore'): Promise<void> {
   await tour.holdfast(2, 'disarm', mode);
   const isDisarmed = async () => (await tour.lab.status(2))?.disarm?.phase === 'disarmed' && (await areReleased(tour));
-  await tour.expect('every watchdog is released while the services run', isDisarmed, releaseMs);
+  await tour.expect('every watchdog is released while the resources run', isDisarmed, releaseMs);
 }
 
 async function arm(tour: Tour): Promise<void> {

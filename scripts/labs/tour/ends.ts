@@ -62,7 +62,7 @@ async function staysFrozen(tour: Tour, policy: string, kind: Kind): Promise<void
     const services = await Promise.all(names.map((name) => tour.service(observerOf(node), name)));
     return services.every((service) => service?.state === 'freeze');
   };
-  const expectFrozen = () => tour.expect('its services wait for it (freeze)', areFrozen);
+  const expectFrozen = () => tour.expect('its resources wait for it (freeze)', areFrozen);
   if (kind === 'reboot') {
     await Promise.all([tour.run('reboot', node), expectFrozen()]);
   } else {
@@ -91,7 +91,7 @@ async function isRecovered(tour: Tour, policy: string, kind: Kind): Promise<void
   await goDown(tour, node, kind);
   const areElsewhere = () =>
     successors(tour, names, sinceMs).every((instance) => instance !== undefined && instance.node !== nodeName(node));
-  await tour.expect('its services run elsewhere', areElsewhere);
+  await tour.expect('its resources run elsewhere', areElsewhere);
   const startsMs = successors(tour, names, sinceMs).map((instance) => instance?.fromMs ?? Number.POSITIVE_INFINITY);
   const tookMs = Math.max(...startsMs) - sinceMs;
   // Recovery from a lost node would take longer than the bound. This node released its services itself.
@@ -114,7 +114,7 @@ async function movesFirst(tour: Tour, policy: string, kind: Kind): Promise<void>
   );
   await comeBack(tour, node, kind);
   const areBack = async () => (await tour.settled()) && names.every((name) => tour.nodeOf(name) === node);
-  await tour.expect('the services that left the node have returned', areBack);
+  await tour.expect('the resources that left the node have returned', areBack);
 }
 
 /** A service that cannot be stopped keeps the watchdog armed, and no other node may start it before the reset. */
@@ -152,7 +152,7 @@ export async function freezeLimit(tour: Tour): Promise<void> {
   const sinceMs = tour.nowMs();
   await tour.run('shutdown', node);
   await tour.holdfast(observerOf(node), 'status');
-  await tour.expectSettled('its services run elsewhere', { nodes: others(node) });
+  await tour.expectSettled('its resources run elsewhere', { nodes: others(node) });
   const early = successors(tour, names, sinceMs).filter((each) => each === undefined || each.fromMs - sinceMs < 5_000);
   tour.checkEqual(early, [], 'none of them was started before the limit of 5 s');
   await tour.holdfast(observerOf(node), 'options', 'freeze-limit=600');

@@ -22,7 +22,7 @@ export async function night(tour: Tour): Promise<void> {
   const hasLeft = async (): Promise<boolean> =>
     (await tour.lab.status(1))?.services.every(({ node }) => node !== 'node3') === true;
   const runElsewhere = async (): Promise<boolean> => (await hasLeft()) && tour.settled({ nodes: [1, 2] });
-  await tour.expect('its services run elsewhere', runElsewhere, 2 * tour.boundMs);
+  await tour.expect('its resources run elsewhere', runElsewhere, 2 * tour.boundMs);
   await tour.run('heal');
   await tour.expectSettled('node3 is back', {}, 2 * soonMs);
 
@@ -62,12 +62,12 @@ export async function night(tour: Tour): Promise<void> {
   const inShort = (await told(3)).map(({ title, outcome, by }) => `${by?.node ?? ''} ${title} ${outcome ?? ''}`);
   const expected = [
     new RegExp(
-      `node3 was reset: it had no quorum.* ${lost === 1 ? 'ocf:\\w+ runs' : `${lost} services run`} again on node`,
+      `node3 was reset: it had no quorum.* ${lost === 1 ? 'ocf:\\w+ was' : `${lost} resources were`} running again on node`,
     ),
     /node3 ocf:web was changed/,
     /node2 cannot write to its disk/,
     /node1 ocf:report was changed/,
-    /ocf:report failed: .*ocf:report does not run yet/,
+    /ocf:report failed: .*ocf:report is not running yet/,
     /node2 rule copies was removed/,
   ];
   const places = expected.map((pattern) => inShort.findIndex((line) => pattern.test(line)));
