@@ -1,4 +1,4 @@
-/** The agent's configuration file: its keys and defaults, reading it, and the errors for a file that cannot be used. */
+/** The agent's configuration file: its keys and defaults, parsing, and the errors for an invalid file. */
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
@@ -23,15 +23,15 @@ export interface Config {
   readonly logLevel: LogLevel;
   /** Directory that contains `resource.d/<provider>/<agent>`. */
   readonly ocfRoot: string;
-  /** The UDP port on which the agents send each other pulses; 1 to 65 535. The same on all nodes. */
+  /** UDP port for direct heartbeats (pulses); 1 to 65 535. The same on all nodes. */
   readonly pulsePort: number;
-  /** The disk over which the agents exchange pulses when the network fails: a device, a file, or a directory; null: none. */
+  /** The heartbeat disk, which carries pulses when the network fails: a device, a file or a directory; null: none. */
   readonly heartbeatDisk: string | null;
   /** The socket of holdfast-disk. */
   readonly heartbeatDiskSocket: string;
-  /** The URI of libvirt on another node, for live migration. `{node}` stands for the node's name. */
+  /** The libvirt URI of a migration target. `{node}` stands for the node's name. */
   readonly migrateUri: string;
-  /** The file that gets the metrics, for the textfile collector of node_exporter; null: none. */
+  /** The metrics file for node_exporter's textfile collector; null: none. */
   readonly metricsFile: string | null;
   /** False: this node sends no beacons on the networks of its VMs, and monitors only the carrier of their uplinks. */
   readonly beacons: boolean;
@@ -40,18 +40,18 @@ export interface Config {
   readonly watchdog: WatchdogConfig;
 }
 
-/** The receivers of notifications. Null: there is none of that kind. */
+/** Notification targets. Null: none of that kind. */
 export interface NotifyConfig {
   /** A program with its arguments. */
   readonly command: readonly string[] | null;
-  /** An address that takes JSON. It may be a secret as a whole. */
+  /** A URL that accepts JSON. The whole URL may be a secret. */
   readonly webhook: string | null;
 }
 
 /** The commands that stop and start corosync, each a program with its arguments. */
 export interface CorosyncCommands {
   readonly stop: readonly string[];
-  /** Null: systemctl, for corosync and what it needs. */
+  /** Null: use systemctl, for corosync and its dependencies. */
   readonly start: readonly string[] | null;
 }
 
@@ -60,7 +60,7 @@ export type LogLevel = (typeof logLevels)[number];
 export type WatchdogConfig = {
   /** Actual reset time of the device divided by its timeout; null: use the value that a validation measured. */
   readonly kappa: 1 | 2 | null;
-  /** Run resources even if the device was never seen to reset this machine. */
+  /** Run resources even if the device has never been seen to reset this node. */
   readonly allowUnvalidated: boolean;
 } & (
   | {
@@ -132,7 +132,7 @@ const notifyTable = z
       .refine((url) => /^https?:\/\/[\x21-\x7e]+$/.test(url) && URL.canParse(url))
       .nullable()
       .default(null)
-      .describe('an address that begins with https:// or http://'),
+      .describe('a URL that begins with https:// or http://'),
   })
   .describe('a table: [notify]');
 
@@ -149,7 +149,7 @@ const configTable = z.strictObject({
     .string()
     .regex(/^[A-Za-z_][A-Za-z0-9_.@\\ -]{0,63}$/)
     .optional()
-    .describe('the name of a group, at most 64 characters'),
+    .describe('a group name of at most 64 characters'),
   logLevel: z
     .enum(logLevels)
     .default('info')
@@ -163,7 +163,7 @@ const configTable = z.strictObject({
     .regex(/^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/)
     .max(maxPathBytes)
     .default('qemu+ssh://{node}/system')
-    .describe('a URI of libvirt with {node} in it, such as "qemu+ssh://{node}/system"'),
+    .describe('a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"'),
   metricsFile: filePath.endsWith('.prom').nullable().default(null).describe(`${filePathRule} that ends in ".prom"`),
   beacons: z.boolean().default(true).describe('true or false'),
   corosync: corosyncTable.optional().describe('a table: [corosync]'),
@@ -195,14 +195,14 @@ export function loadConfig(named: string | undefined): Config {
   return parseConfig(bytes === undefined ? '' : decode(bytes, path), path);
 }
 
-/** A configuration to go by, whatever is in the file. */
+/** A usable configuration, even if the file is invalid. */
 export interface UsableConfig {
   readonly config: Config;
-  /** Why this is not what the file says; null if it is. */
+  /** Why the file was not used; null if it was. */
   readonly problem: Problem | null;
 }
 
-/** Returns the defaults if the file cannot be used, for commands that have to work all the same. */
+/** Returns the defaults if the file cannot be used, for commands that must work anyway. */
 export function loadConfigOrDefaults(named: string | undefined): UsableConfig {
   try {
     return { config: loadConfig(named), problem: null };
@@ -220,7 +220,7 @@ function readBounded(path: string): Uint8Array | undefined {
     fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const stat = fstatSync(fd);
     if (stat.isDirectory()) throw refuse(path, problem('is a directory', 'give the path of a file'));
-    if (!stat.isFile()) throw refuse(path, problem('is not a regular file', 'give the path of one'));
+    if (!stat.isFile()) throw refuse(path, problem('is not a regular file', 'give the path of a regular file'));
     return readUpTo(fd, maxFileBytes, path);
   } catch (error) {
     if (error instanceof HoldfastError) throw error;
@@ -330,7 +330,7 @@ function describeIssue(issues: readonly z.core.$ZodIssue[], raw: unknown, file: 
   const value = path.reduce<unknown>((table, name) => (table as Record<string, unknown>)[name], raw);
   const rule = tables[path.slice(0, -1).join('.')]?.[path.at(-1) ?? '']?.description ?? 'something else';
   const hint = key.endsWith('Ms') ? unitHint(key, value) : '';
-  // The address of a webhook is a secret, because everybody who knows it can write to it. A command may contain one.
+  // A webhook URL is a secret, because anyone who knows it can post to it. A command may contain one.
   const found = path[0] === 'notify' ? '' : `is ${show(value)}, but `;
   return `${file}: ${key} ${found}must be ${rule}${hint}`;
 }
@@ -382,7 +382,7 @@ export function groupIdOf(name: string, file = '/etc/group'): number {
   if (/^\d{1,10}$/.test(digits)) return Number(digits);
   throw new HoldfastError(
     'HF_CONFIG',
-    `adminGroup is '${name}', but there is no such group: create it (groupadd ${name}) or name another`,
+    `adminGroup is '${name}', but there is no such group: create it (groupadd ${name}) or choose another`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** Measures the load of this machine, and of the resources that run on it. */
+/** Measures the load of this node, and of the resources that run on it. */
 
 import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -6,14 +6,14 @@ import type { NodeLoad, ServiceLoad } from '../core/state/load.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { ResourceDefinition, ResourceDriver, ResourceUsage, UsageReader } from '../ports/resource-driver.js';
 
-/** Figures that could not be renewed for this time are forgotten. */
+/** Figures that could not be refreshed for this long are dropped. */
 const staleMs = 120_000;
 /**
- * Reading what a resource uses takes about 0.1 ms. With hundreds of resources, each is read less often, so that this
+ * Reading a resource's usage takes about 0.1 ms. With hundreds of resources, each is read less often, so that this
  * takes less than a quarter of a percent of a core.
  */
 const readGapMs = 60;
-/** Other agents refuse heartbeats with larger figures. */
+/** Other agents reject heartbeats with larger figures. */
 const mostEver = 2 ** 60;
 
 /** One resource, from its start to its end. */
@@ -31,9 +31,9 @@ export class HostLoadMeter implements LoadMeter {
   #earlier = cpuTimes();
   /** By sid. */
   readonly #runs = new Map<string, Run>();
-  /** The number of guests that are not managed, by type. */
+  /** The number of unmanaged guests, by type. */
   readonly #others = new Map<string, number>();
-  /** The types that are being measured. A type whose driver waits for systemd does not hold up the others. */
+  /** The types that are being measured. A type whose driver is waiting for systemd does not block the others. */
   readonly #busy = new Set<string>();
 
   constructor(drivers: ReadonlyMap<string, ResourceDriver>, nowMs: () => number = () => performance.now()) {
@@ -69,7 +69,7 @@ export class HostLoadMeter implements LoadMeter {
       const ofType = resources.filter(({ sid }) => sid.startsWith(`${driver.type}:`));
       if (this.#busy.has(driver.type)) continue;
       this.#busy.add(driver.type);
-      // A type that cannot be measured has no figures, and nothing else comes of it.
+      // A type that cannot be measured has no figures; there is no other effect.
       const end = () => this.#busy.delete(driver.type);
       this.#measure(driver, ofType).then(end, end);
     }
@@ -80,7 +80,7 @@ export class HostLoadMeter implements LoadMeter {
     });
   }
 
-  /** Measures one resource after the other, and lets the agent work in between. */
+  /** Measures the resources one by one, and yields to the agent in between. */
   async #measure(driver: ResourceDriver, resources: readonly ResourceDefinition[]): Promise<void> {
     const freshMs = Math.min(staleMs / 2, resources.length * readGapMs);
     for (const resource of resources) {
@@ -102,7 +102,7 @@ export class HostLoadMeter implements LoadMeter {
       return false;
     }
     const nowMs = this.#nowMs();
-    // The CPU time of a unit begins anew when the unit is restarted.
+    // The CPU time of a unit starts from zero when the unit is restarted.
     const usedMs = usage.cpuMs < run.usage.cpuMs ? usage.cpuMs : usage.cpuMs - run.usage.cpuMs;
     Object.assign(run, { usage, readAtMs: nowMs, load: loadOf(usage, usedMs / (nowMs - run.readAtMs)) });
     return true;
@@ -117,14 +117,17 @@ export class HostLoadMeter implements LoadMeter {
   }
 }
 
-/** Returns null if a figure is missing or makes no sense. Without its memory, a service would seem easier to move than it is. */
+/**
+ * Returns null if a figure is missing or implausible. Without its memory, a resource would seem easier to move than it
+ * is.
+ */
 function loadOf({ maxCpus, maxMemoryBytes, memoryBytes }: ResourceUsage, cpus: number): ServiceLoad | null {
   if (memoryBytes === null) return null;
   const load = { maxCpus, maxMemoryBytes, cpus, memoryBytes };
   return Object.values(load).every((figure) => figure >= 0 && figure <= mostEver) ? load : null;
 }
 
-/** Returns the time of all CPUs together since the boot, and how much of it they were idle; milliseconds. */
+/** Returns the total time of all CPUs since boot, and how much of it they were idle; milliseconds. */
 function cpuTimes(): { readonly total: number; readonly idle: number } {
   let total = 0;
   let idle = 0;

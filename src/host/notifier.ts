@@ -1,6 +1,6 @@
 /**
- * Sends notifications to the command and the webhook of the configuration. Each has a queue of its own, so one that does
- * not work does not hold up the other.
+ * Sends notifications to the configured command and webhook. Each has its own queue, so a broken one does not block the
+ * other.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,10 +14,10 @@ export const notifierLimits = {
   /** A mail program may wait for its server. */
   commandMs: 30_000,
   webhookMs: 10_000,
-  /** The pause after a failure. It doubles with each further one. */
+  /** The delay after a failure. It doubles with each further one. */
   firstPauseMs: 2_000,
   longestPauseMs: 60_000,
-  /** After this time, a message is given up. The network may be what has failed. */
+  /** A notification is dropped after this time. The network may be what has failed. */
   giveUpMs: 3_600_000,
   queued: 100,
 } as const;
@@ -46,7 +46,7 @@ export class HostNotifier implements Notifier {
       channels.push(new Channel(`command ${command[0]}`, send, log, limits));
     }
     if (webhook !== null) {
-      // The rest of the address is a secret.
+      // The rest of the URL is a secret.
       channels.push(new Channel(`webhook ${new URL(webhook).origin}`, toWebhook(webhook, limits), log, limits));
     }
     this.#channels = channels;
@@ -69,7 +69,7 @@ export class HostNotifier implements Notifier {
     );
   }
 
-  /** Returns which channels do not work, as sentences for the status. */
+  /** Returns the channels that are failing, as sentences for the status. */
   problems(): readonly Problem[] {
     return this.#channels.flatMap(({ name, problem }) =>
       problem === null ? [] : [{ text: `notifications cannot be sent (${name}): ${problem}` }],
@@ -77,7 +77,7 @@ export class HostNotifier implements Notifier {
   }
 }
 
-/** Sends a message. Resolves with the reason of a failure; null if it has arrived. */
+/** Sends a notification. Resolves with the reason for a failure; null if it was delivered. */
 type Send = (notification: Notification) => Promise<string | null>;
 
 function toCommand(
@@ -101,7 +101,7 @@ function toWebhook(url: string, { webhookMs }: Limits): Send {
 
 class Channel {
   readonly name: string;
-  /** The reason why the last attempt has failed; null if it has not. */
+  /** Why the last attempt failed; null if it succeeded. */
   problem: string | null = null;
   readonly #send: Send;
   readonly #log: ChannelLog;
@@ -118,14 +118,14 @@ class Channel {
 
   send(notification: Notification): void {
     if (this.#queue.length >= this.#limits.queued) {
-      this.#giveUp(notification, `${this.#queue.length} others are waiting`);
+      this.#giveUp(notification, `${this.#queue.length} others are queued`);
       return;
     }
     this.#queue.push({ notification, sinceMs: performance.now() });
     if (this.#queue.length === 1) void this.#work();
   }
 
-  /** Makes one attempt, after those under way. Resolves with the reason of a failure; null if it has worked. */
+  /** Makes one attempt, after those in progress. Resolves with the reason for a failure; null on success. */
   try(notification: Notification): Promise<string | null> {
     const attempt = this.#last.then(async () => {
       this.problem = await this.#send(notification).catch((error: Error) => error.message);
@@ -142,7 +142,7 @@ class Channel {
       const problem = await this.try(next.notification);
       if (problem !== null && performance.now() - next.sinceMs < giveUpMs) {
         if (pauseMs === firstPauseMs) {
-          this.#log.warn({}, `a notification could not be sent (${this.name}), and is tried again: ${problem}`);
+          this.#log.warn({}, `a notification could not be sent (${this.name}), and will be retried: ${problem}`);
         }
         await sleep(pauseMs, undefined, { ref: false });
         pauseMs = Math.min(2 * pauseMs, longestPauseMs);
@@ -155,6 +155,6 @@ class Channel {
   }
 
   #giveUp({ title }: Notification, problem: string): void {
-    this.#log.error({}, `the notification '${title}' was given up (${this.name}): ${problem}`);
+    this.#log.error({}, `the notification '${title}' was dropped (${this.name}): ${problem}`);
   }
 }

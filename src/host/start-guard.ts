@@ -1,8 +1,8 @@
 /**
  * Writes the files that the script src/package/start-guard reads; their layout is described there.
  *
- * A start is allowed by deleting a file on tmpfs, which needs no space and no disk. So neither a full, a read-only nor a hung
- * disk keeps the agent from starting a resource, and the synchronous calls cannot hold it up.
+ * A start is allowed by deleting a file on tmpfs, which needs no space and no disk. So a full, read-only or hung disk
+ * cannot keep the agent from starting a resource, and the synchronous calls cannot block it.
  */
 
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -49,7 +49,7 @@ export class HostStartGuard implements StartGuard {
     this.#onProblem = onProblem;
   }
 
-  /** Resolves when the list for the next boot is stored, or that has failed. */
+  /** Resolves when the list for the next boot has been stored, or has failed to be. */
   get stored(): Promise<void> {
     return this.#storing ?? Promise.resolve();
   }
@@ -75,19 +75,21 @@ export class HostStartGuard implements StartGuard {
     if (key !== undefined) this.#attempt(this.#migrated, () => rmSync(join(this.#migrated, key), { force: true }));
   }
 
-  /** The driver is about to launch the resource from the cluster's definition. Does nothing if its start has been given up. */
+  /**
+   * The driver is about to launch the resource from the cluster's definition. Does nothing if its start was abandoned.
+   */
   allowPrepared(sid: string): void {
     const key = this.#preparing.get(sid);
     if (key !== undefined) this.#attempt(this.#refused, () => rmSync(join(this.#refused, key), { force: true }));
   }
 
-  /** True if the last QEMU of the VM on this node has stopped during a migration. */
+  /** True if the VM's last QEMU on this node stopped during a migration. */
   hasMigrated(uuid: string): boolean {
     return existsSync(join(this.#migrated, uuid));
   }
 
   #writeRefusals(rulings: ReadonlyMap<string, StartRuling>): void {
-    // Once the directory exists, the script allows what is not in it. So it has to appear complete.
+    // Once the directory exists, the script allows whatever is not in it. So it must appear atomically and complete.
     const isFirst = !existsSync(this.#refused);
     const directory = isFirst ? `${this.#refused}.new` : this.#refused;
     if (isFirst) mkdirSync(directory, { recursive: true });

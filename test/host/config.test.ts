@@ -134,7 +134,7 @@ t.test('each mistake has its own error message', async (t) => {
       'socket = ["/a"]',
       "F: socket is an array, but must be an absolute path of at most 107 bytes (the kernel's limit for a socket)",
     ],
-    ['adminGroup = ""', 'F: adminGroup is "", but must be the name of a group, at most 64 characters'],
+    ['adminGroup = ""', 'F: adminGroup is "", but must be a group name of at most 64 characters'],
     [
       'logLevel = "loud"',
       'F: logLevel is "loud", but must be one of "trace", "debug", "info", "warn", "error", "fatal"',
@@ -144,7 +144,7 @@ t.test('each mistake has its own error message', async (t) => {
     ['[watchdog]\ndevice = "dog"', `F: watchdog.device is "dog", but must be "auto" or ${path}`],
     [
       '[notify]\nwebhook = "chat.example.org/k3y"',
-      'F: notify.webhook must be an address that begins with https:// or http://',
+      'F: notify.webhook must be a URL that begins with https:// or http://',
     ],
     [
       '[notify]\ncommand = "notify --key k3y"',
@@ -298,7 +298,7 @@ t.test('an unreadable group file is reported', async (t) => {
   t.throws(() => groupIdOf('ops', file), { code: 'HF_CONFIG', message: /cannot be read \(ENOENT\)/ });
 });
 
-t.test('the former keys of the heartbeat disk keep working, but not beside the current ones', async (t) => {
+t.test('the former keys of the heartbeat disk keep working, but not together with the current ones', async (t) => {
   const former = 'pulseDisk = "/mnt/a"\npulseDiskSocket = "/run/a.sock"\n';
   t.match(parseConfig(former, 'F'), { heartbeatDisk: '/mnt/a', heartbeatDiskSocket: '/run/a.sock' });
   t.throws(() => parseConfig(`${former}heartbeatDisk = "/mnt/b"`, 'F'), {

@@ -37,7 +37,7 @@ async function start(t: Test) {
   return { systemd, root, ...meterOf(drivers) };
 }
 
-/** Returns a meter whose clock stands still, except that each measurement comes ten seconds after the last. */
+/** Returns a meter whose clock is frozen, except that each measurement comes ten seconds after the last. */
 function meterOf(drivers: readonly ResourceDriver[]) {
   let nowMs = 0;
   /** Counting the guests is the last thing that the meter does with a type. */
@@ -82,7 +82,7 @@ const memory = {
   'memory.stat': `anon 1\nfile ${50 * mebibyte}\ninactive_anon 3\nactive_file 4\ninactive_file ${30 * mebibyte}\n`,
 };
 
-t.test('units and containers use what their control groups say', async (t) => {
+t.test('the usage of units and containers comes from their cgroups', async (t) => {
   const { systemd, root, meter, measure } = await start(t);
   const groups = { web: join(root, 'system.slice/web.service'), ct: 'machine.slice/systemd-nspawn@box.service' };
   const runs = { active: 'active', sub: 'running' };
@@ -106,7 +106,7 @@ t.test('units and containers use what their control groups say', async (t) => {
 
   write(groups.web, cpuStat(2));
   await measure(here);
-  t.match(await measure(here), [{ cpus: 0.2 }, box], 'a restart begins to count anew');
+  t.match(await measure(here), [{ cpus: 0.2 }, box], 'a restart counts from zero again');
   rmSync(groups.web, { recursive: true });
   systemd.add('web.service');
   await measure(here);
@@ -117,7 +117,7 @@ t.test('units and containers use what their control groups say', async (t) => {
   t.equal(systemd.count('Get ControlGroup'), 2);
 });
 
-t.test('a virtual machine uses what its process uses, and libvirt is not asked', async (t) => {
+t.test('the usage of a VM comes from its process, and libvirt is not queried', async (t) => {
   const { root, meter, measure } = await start(t);
   const definition =
     '<domain><name>my db</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit="GiB">2</memory><vcpu>4</vcpu></domain>';
@@ -140,7 +140,7 @@ t.test('a virtual machine uses what its process uses, and libvirt is not asked',
   t.same(await measure(here), []);
 });
 
-t.test('a systemd that hangs holds up nothing, and its figures disappear', async (t) => {
+t.test('a hung systemd blocks nothing, and its figures disappear', async (t) => {
   const usage = { cpuMs: 0, memoryBytes: 1, maxCpus: 0, maxMemoryBytes: 0 };
   const driver = (type: string, findUsage: ResourceDriver['findUsage']) =>
     ({ type, findUsage }) as unknown as ResourceDriver;
@@ -163,7 +163,7 @@ t.test('a systemd that hangs holds up nothing, and its figures disappear', async
   t.same(sids(await measure(more, ['vm', 'ct'])), ['vm:1']);
 });
 
-t.test('a figure that other agents would refuse is not reported', async (t) => {
+t.test('a figure that other agents would reject is not reported', async (t) => {
   const read = () => ({ cpuMs: 0, memoryBytes: 1, maxCpus: 0, maxMemoryBytes: 2 ** 61 });
   const { measure } = meterOf([{ type: 'vm', findUsage: async () => read } as unknown as ResourceDriver]);
   for (let round = 0; round < 3; round++) t.same(await measure([resource('vm:1')]), []);

@@ -89,10 +89,10 @@ t.test('a webhook gets the message until it accepts it, and the messages keep th
   );
   const [{ request } = {}] = received;
   t.match(request, { method: 'POST', url: '/hooks/k3y', headers: { 'content-type': 'application/json' } });
-  t.equal(lines.length, 1, 'one line tells that it does not work');
+  t.equal(lines.length, 1, 'one line reports that it does not work');
 });
 
-t.test('a failure is told without secrets, in the log, the answer to a test and the status', async (t) => {
+t.test('a failure is reported without secrets, in the log, the answer to a test and the status', async (t) => {
   const { url, origin } = await webhook(t, 404, 0, 0);
   const { log, lines } = logged();
   const notifier = new HostNotifier(
@@ -104,14 +104,12 @@ t.test('a failure is told without secrets, in the log, the answer to a test and 
   t.match(await notifier.test(message('a')), [{ problem: 'no answer within 0.2 s' }]);
   notifier.send(message('b'));
   await until(() => lines.length > 0);
-  t.strictSame(lines, [
-    `the notification 'node2 is lost (b)' was given up (webhook ${origin}): no answer within 0.2 s`,
-  ]);
+  t.strictSame(lines, [`the notification 'node2 is lost (b)' was dropped (webhook ${origin}): no answer within 0.2 s`]);
   t.match(await notifier.test(message('a')), [{ problem: null }]);
   t.strictSame(notifier.problems(), [], 'it works again');
 });
 
-t.test('one program runs at a time, and one that hangs holds up neither the webhook nor the sender', async (t) => {
+t.test('one program runs at a time, and a hung one blocks neither the webhook nor the sender', async (t) => {
   const directory = directoryFor(t);
   const { received, url } = await webhook(t);
   const gate = join(directory, 'gate');
@@ -128,14 +126,14 @@ t.test('one program runs at a time, and one that hangs holds up neither the webh
   await until(() => received.length === 4);
   t.strictSame(lines, []);
   notifier.send(message('d'));
-  t.match(lines, [/^the notification 'node2 is lost \(d\)' was given up \(command \/bin\/sh\): 3 others are waiting$/]);
+  t.match(lines, [/^the notification 'node2 is lost \(d\)' was dropped \(command \/bin\/sh\): 3 others are queued$/]);
   writeFileSync(gate, '');
   t.match(await tested, [{ problem: null }, { problem: null }]);
   await until(() => readFileSync(join(directory, 'done'), 'utf8').length === 4);
   t.throws(() => readFileSync(join(directory, 'overlap')), { code: 'ENOENT' });
 });
 
-t.test('a program that fails is named with its last words', async (t) => {
+t.test('a failed program is reported with the end of its output', async (t) => {
   const failing = (command: string[]) => new HostNotifier({ command, webhook: null }, { ...logged(), limits });
   const script = 'echo "mail: cannot reach the server" >&2; exit 3';
   const [report] = await failing(['/bin/sh', '-c', script]).test(message('a'));
@@ -169,7 +167,7 @@ t.test('the command in holdfast.conf(5) mails the whole message, whatever is in 
   t.equal(readFileSync(join(directory, 'sent'), 'utf8'), `${odd.text}\n${odd.title}\n`);
 });
 
-t.test('a program that repeats its arguments gives no secret away', async (t) => {
+t.test('a program that echoes its arguments leaks no secret', async (t) => {
   const tell = async (...command: string[]) => {
     const [report] = await new HostNotifier({ command, webhook: null }, { ...logged(), limits }).test(message('a'));
     return report?.problem;

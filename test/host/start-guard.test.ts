@@ -199,7 +199,7 @@ t.test('a refused start does not make a migrated VM look as if it had crashed', 
   t.equal(await reason(), offBy.migration);
 });
 
-t.test("the agent's start needs no disk, and no file that somebody has deleted", async (t) => {
+t.test("the agent's start needs no disk, and no file that may have been deleted", async (t) => {
   const host = new Host(t);
   await host.enforce(web('refuse'));
   host.reboot();

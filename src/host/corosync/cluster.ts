@@ -17,7 +17,7 @@ import {
 const maxMessageBytes = 512 * 1024;
 /** Time for the thread to leave the group. It never answers while corosync is stopped. */
 const closeMs = 2_000;
-/** The outbound queue has room for the largest possible log, which is sent in parts to a node that has none. */
+/** The outbound queue has room for the largest possible log, which is sent in chunks to a node that has none. */
 const limits = {
   outboundMessages: 1_024,
   outboundBytes: 32 * 1024 * 1024,
@@ -31,8 +31,8 @@ export interface CorosyncClusterOptions {
   /** Name of the CPG group, 1 to 128 bytes; default `holdfast`. */
   readonly group?: string;
   /**
-   * Longest time for which this process may leave events unread; milliseconds, 100 to 600 000, default 10 000. After
-   * that its event loop is taken for stuck, and the thread leaves the group so that the other nodes need not wait.
+   * How long this process may leave events unread; milliseconds, 100 to 600 000, default 10 000. After that its event
+   * loop is considered stuck, and the thread leaves the group so that the other nodes need not wait.
    */
   readonly stallMs?: number;
 }
@@ -90,7 +90,7 @@ class LinkedCluster implements CorosyncCluster {
       const why = cause instanceof Error ? cause.message : String(cause);
       throw new HoldfastError(
         'HF_COROSYNC',
-        `cannot start the thread for corosync (${why}): raise the limits on threads and file descriptors`,
+        `cannot start the corosync thread (${why}): raise the limits on threads and file descriptors`,
         { cause },
       );
     }

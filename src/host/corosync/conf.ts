@@ -1,6 +1,6 @@
 /**
- * Reads corosync.conf, and changes its list of nodes. A change touches only the sections and settings that it has to, so
- * that comments and all other settings remain.
+ * Reads corosync.conf and edits its node list. An edit touches only the sections and settings that it must, so comments
+ * and all other settings are preserved.
  */
 
 import { isIPv4 } from 'node:net';
@@ -19,12 +19,14 @@ import {
 } from './syntax.js';
 
 export interface ConfNode {
-  /** 0 if the file does not tell it, see `withIds`. */
+  /** 0 if the file does not specify it, see `withIds`. */
   readonly nodeId: number;
   readonly name: string;
   /** One address for each link. */
   readonly addresses: readonly string[];
-  /** Its section has `holdfast_role: witness`, which corosync passes on without reading it. Absent if not. */
+  /**
+   * Its section has `holdfast_role: witness`, which corosync passes through without interpreting it. Otherwise absent.
+   */
   readonly isWitness?: true;
 }
 
@@ -40,7 +42,7 @@ export interface CorosyncConf {
   readonly hasQuorumDevice: boolean;
   /** The algorithm of the quorum device; absent if the file names none. */
   readonly deviceAlgorithm?: string;
-  /** Corosync accepts messages only from those who have its key. */
+  /** Corosync accepts messages only from senders that have its key. */
   readonly isAuthenticated: boolean;
   /** Null for the default, a file `authkey` beside corosync.conf. */
   readonly keyFile: string | null;
@@ -52,7 +54,7 @@ const maxLinks = 8;
 
 /** @throws HF_COROSYNC */
 export function parseConf(text: string): CorosyncConf {
-  if (text.startsWith('\ufeff')) throw unreadable('it begins with a byte order mark, which an editor has added');
+  if (text.startsWith('\ufeff')) throw unreadable('it begins with a byte order mark, probably added by an editor');
   const file = parseSections(text);
   if (!file.parts.some((part) => 'parts' in part)) throw unreadable('it has no sections');
   // The older option is a default for the newer one.
@@ -76,7 +78,7 @@ function lastIn(section: Section, path: string): Setting | undefined {
   return settingsIn(section, path).at(-1);
 }
 
-/** Corosync takes nothing but digits, and a sign. */
+/** Corosync accepts only digits and a sign. */
 function numberOf(setting: Setting | undefined): number | undefined {
   if (setting === undefined) return undefined;
   if (/^\+?\d+$/.test(setting.value)) return Number(setting.value);
@@ -91,8 +93,8 @@ function portOf(file: Section): number {
 }
 
 /**
- * Returns the sections of each node. There are several only if there is more than one nodelist: corosync then counts the
- * nodes of each list from the start, and takes those with the same number for one node.
+ * Returns the sections of each node. There are several only if there is more than one nodelist: corosync then numbers
+ * the nodes of each list from the start, and merges those with the same number.
  */
 function nodeSections(file: Section): Section[][] {
   const lists = sectionsIn(file, 'nodelist').map((list) => sectionsIn(list, 'nodelist.node'));
@@ -114,7 +116,7 @@ function linksOf(sections: readonly Section[]): number[] {
   return Array.from({ length: maxLinks }, (_, link) => link).filter(has);
 }
 
-/** Returns the id that corosync makes from an IPv4 address for a node without one; 0 if it makes none. */
+/** Returns the id that corosync derives from the IPv4 address of a node without one; 0 if it derives none. */
 function derivedId(file: Section, address: string): number {
   if (transportOf(file) === 'knet' || !isIPv4(address)) return 0;
   const id = address.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0);
@@ -126,16 +128,16 @@ function transportOf(file: Section): string {
 }
 
 /**
- * Returns the configuration with the ids that corosync makes for nodes whose address is a host name.
+ * Returns the configuration with the ids that corosync derives for nodes whose address is a host name.
  * @param lookUp returns the IPv4 address of a host; anything else if it has none
- * @throws HF_COROSYNC if a node has no id for corosync either
+ * @throws HF_COROSYNC if corosync cannot derive an id for a node either
  */
 export async function withIds(conf: CorosyncConf, lookUp: (host: string) => Promise<string>): Promise<CorosyncConf> {
   if (conf.nodes.every(({ nodeId }) => nodeId !== 0)) return conf;
   const file = parseSections(conf.text);
   const found = async (node: ConfNode): Promise<ConfNode> => {
     const nodeId = node.nodeId || derivedId(file, await lookUp(node.addresses[0] ?? ''));
-    if (nodeId === 0) throw unreadable(`the node ${node.name} has no nodeid`);
+    if (nodeId === 0) throw unreadable(`node ${node.name} has no nodeid`);
     return { ...node, nodeId };
   };
   return { ...conf, nodes: await Promise.all(conf.nodes.map(found)) };
@@ -175,7 +177,7 @@ nodelist {
   return withVersion(nodes.reduce(withNode, parseConf(empty)), 1);
 }
 
-/** Settings that are wrong on the new node, or with one more node. */
+/** Settings that would be wrong on the new node, or with one more node. */
 const obstacles = [
   ['quorum.expected_votes', 'let corosync count the nodes'],
   ['totem.keyfile', 'move the key to /etc/corosync/authkey'],
@@ -186,7 +188,7 @@ export function withNode(conf: CorosyncConf, { name, addresses, isWitness }: New
   const { text, nodes, version } = conf;
   const twin = nodes.find((node) => node.name === name || node.addresses.some((each) => addresses.includes(each)));
   if (twin !== undefined) {
-    const message = `${twin.name} (${twin.addresses.join(', ')}) is in the cluster already: use another name and other addresses`;
+    const message = `${twin.name} (${twin.addresses.join(', ')}) is already in the cluster: use a different name and different addresses`;
     throw new HoldfastError('HF_EXISTS', message);
   }
   const count = nodes[0]?.addresses.length ?? addresses.length;
@@ -195,7 +197,7 @@ export function withNode(conf: CorosyncConf, { name, addresses, isWitness }: New
     throw new HoldfastError('HF_ARGUMENT', message);
   }
   const file = parseSections(text);
-  // The longest list: a new node in another one could get the number of a node that exists.
+  // Use the longest list: in any other, the new node could get the number of an existing node.
   const nodesIn = (list: Section) => sectionsIn(list, 'nodelist.node');
   const [nodelist] = sectionsIn(file, 'nodelist').sort((a, b) => nodesIn(b).length - nodesIn(a).length);
   if (nodelist === undefined || transportOf(file) !== 'knet') {
@@ -250,11 +252,11 @@ export function withVersion({ text, nodes }: CorosyncConf, version: number): Cor
   const change: [Line, string] = setting
     ? [setting, indentOf(setting) + line + breakOf(setting)]
     : [opening, `${opening.text}${indentOf(opening)}  ${line}${breakOf(opening)}`];
-  // The ids of the nodes may have been looked up.
+  // The node ids may have come from a DNS lookup.
   return { ...parseConf(write(file, new Map([change]))), nodes };
 }
 
-/** Returns whether this is the file that Debian installs: its only node has a loopback address, so it connects nobody. */
+/** Returns whether this is Debian's stock file, whose only node has a loopback address and so has no peers. */
 export function isDebianDefault({ nodes }: CorosyncConf): boolean {
   const addresses = nodes.flatMap((node) => node.addresses);
   return addresses.length > 0 && addresses.every((address) => address.startsWith('127.') || address === '::1');

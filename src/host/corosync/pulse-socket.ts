@@ -1,4 +1,4 @@
-/** The port for pulses: UDP datagrams over the addresses that corosync uses. */
+/** The port for direct heartbeats (pulses): UDP datagrams between the addresses that corosync uses. */
 
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -12,35 +12,35 @@ import type { Pulses } from '../../ports/pulses.js';
 import { decodeProbe, decodePulse, encodeProbe, encodePulse, pulseKey } from '../../wire/pulse.js';
 import { secretOf } from './secret.js';
 
-/** After this time, the key is read again, and links that could not be used are tried again. */
+/** The interval at which the key is reread and unusable links are retried. */
 const defaultPollMs = 10_000;
 
 export interface PulseSocketOptions {
   readonly port: number;
   /** Called with the reason when a link cannot be used for pulses, and with null when all can. */
   readonly onProblem: (problem: string | null) => void;
-  readonly lookMs?: number;
+  readonly pollMs?: number;
 }
 
-/** A datagram has room for this much. The card of a loopback interface takes more. */
+/** The largest size that fits in a datagram. A loopback interface has a larger MTU. */
 const largestBytes = 60_000;
-/** More probes than this do not arrive between two pulses, unless these are lost. */
+/** No more MTU probes than this arrive between two pulses, unless pulses are lost. */
 const maxProbes = 8;
 const maxStrangers = 64;
 
-/** One link of corosync. */
+/** One corosync link. */
 interface Link {
   readonly number: number;
   readonly socket: Socket;
-  /** The length of the headers of IP and UDP. */
+  /** The length of the IP and UDP headers. */
   readonly headBytes: number;
-  /** The MTU of the card; null if it is not known. */
+  /** The MTU of the NIC; null if unknown. */
   readonly largest: number | null;
-  /** The sizes of the probes that have arrived from each node since its last pulse. */
+  /** The sizes of the MTU probes received from each node since its last pulse. */
   readonly probes: Map<number, number[]>;
   /** The address of each other node. */
   readonly addresses: ReadonlyMap<number, string>;
-  /** The addresses from which nodes have sent that corosync.conf does not list, such as removed ones. */
+  /** The source addresses of nodes that corosync.conf does not list, such as removed ones. */
   readonly strangers: Map<number, string>;
 }
 
@@ -50,11 +50,11 @@ export class PulseSocket implements Pulses {
   #configuration: ClusterConfiguration | null = null;
   #configured = '';
   #key: Buffer | null = null;
-  /** By the address that this node has on the link. */
+  /** Keyed by this node's address on the link. */
   #links: ReadonlyMap<string, Link> = new Map();
-  /** The addresses of names, as corosync has resolved them when it read its configuration. */
+  /** The addresses that host names resolved to when corosync read its configuration. */
   readonly #resolved = new Map<string, string>();
-  #looking: Promise<void> = Promise.resolve();
+  #refreshing: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
   #problem: string | null = null;
@@ -74,7 +74,7 @@ export class PulseSocket implements Pulses {
     this.#configured = text;
     this.#configuration = configuration;
     this.#resolved.clear();
-    this.#look();
+    this.#refresh();
   }
 
   send(toId: number, pulse: Pulse): void {
@@ -86,7 +86,7 @@ export class PulseSocket implements Pulses {
       // An unreachable network is reported here. The receiver notices that the pulse is missing.
       const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
       const bytes = largest === null ? null : probeBytes(pulse.number, largest);
-      // The kernel does not cut a datagram that fits the card, and forbids routers to do so.
+      // The kernel does not fragment a datagram that fits the MTU, and forbids routers to do so.
       if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
       sendData(encodePulse({ fromId, toId, pulse: largest === null ? pulse : { ...pulse, largest } }, this.#key));
     }
@@ -96,30 +96,30 @@ export class PulseSocket implements Pulses {
     this.#closed = true;
     this.#key = null;
     clearTimeout(this.#timer);
-    this.#looking.then(() => this.#use(new Map()));
+    this.#refreshing.then(() => this.#use(new Map()));
   }
 
-  /** Brings the key and the sockets in line with the configuration, now and from time to time. */
-  #look(): void {
-    this.#looking = this.#looking.then(async () => {
+  /** Syncs the key and the sockets with the configuration, now and periodically. */
+  #refresh(): void {
+    this.#refreshing = this.#refreshing.then(async () => {
       clearTimeout(this.#timer);
       if (this.#closed || this.#configuration === null) return;
       const problems = await this.#update(this.#configuration);
       if (this.#closed) return;
-      this.#tell(problems.length === 0 ? null : problems.join('; '));
-      this.#timer = setTimeout(() => this.#look(), this.#options.lookMs ?? defaultPollMs).unref();
+      this.#report(problems.length === 0 ? null : problems.join('; '));
+      this.#timer = setTimeout(() => this.#refresh(), this.#options.pollMs ?? defaultPollMs).unref();
     });
   }
 
-  #tell(problem: string | null): void {
+  #report(problem: string | null): void {
     if (problem === this.#problem) return;
     this.#problem = problem;
     this.#options.onProblem(problem);
   }
 
-  /** Returns what cannot be used. Everything else is in use then. */
+  /** Returns what cannot be used. Everything else is in use afterwards. */
   async #update({ localNodeId, clusterName, network }: ClusterConfiguration): Promise<string[]> {
-    if (network === undefined) return ['corosync has told no addresses: update corosync to version 3'];
+    if (network === undefined) return ['corosync reports no addresses: upgrade corosync to version 3'];
     const problems: string[] = [];
     const attempt = <Value>(result: Promise<Value>): Promise<Value | null> =>
       result.catch((error: Error) => {
@@ -173,12 +173,12 @@ export class PulseSocket implements Pulses {
         const remedy =
           code === 'EADDRINUSE'
             ? 'free it, or set pulsePort to another port on all nodes'
-            : 'give this machine the address that corosync.conf has';
+            : 'give this node the address that it has in corosync.conf';
         failed(new Error(`${address} port ${port} cannot be used (${code}): ${remedy}`));
       });
       socket.bind(port, address, () => {
         socket.removeAllListeners('error');
-        // Later errors concern single datagrams.
+        // Later errors affect only single datagrams.
         socket.on('error', () => undefined);
         done(socket);
       });
@@ -186,8 +186,8 @@ export class PulseSocket implements Pulses {
   }
 
   /**
-   * All nodes have the same key. So a pulse counts only if it comes from the address of the node that it names: with a
-   * pulse in its name, another member could end the lease of a healthy node.
+   * All nodes share one key, so a pulse is accepted only from the address of the node that it names. Otherwise another
+   * member could end a healthy node's lease with a spoofed pulse.
    */
   #receive(data: Buffer, selfId: number, link: Link | undefined, sender: string): void {
     if (this.#key === null || link === undefined) return;
@@ -212,18 +212,18 @@ export class PulseSocket implements Pulses {
   }
 }
 
-/** Returns the MTU of the card that has this address; null if it is not known. */
+/** Returns the MTU of the NIC that has this address; null if unknown. */
 async function mtuOf(address: string): Promise<number | null> {
-  const cards = Object.entries(cardsOrNone());
-  const [name = ''] = cards.find(([, own]) => own?.some((each) => isSame(each.address, address))) ?? [];
-  // Further addresses of a card may have names such as eth0:1.
+  const nics = Object.entries(nicsOrNone());
+  const [name = ''] = nics.find(([, own]) => own?.some((each) => isSame(each.address, address))) ?? [];
+  // Secondary addresses of a NIC may have names such as eth0:1.
   const text = await readFile(`/sys/class/net/${name.replace(/:.*/, '')}/mtu`, 'utf8').catch(() => '');
   const mtu = Number.parseInt(text, 10);
   return Number.isNaN(mtu) ? null : Math.min(mtu, largestBytes);
 }
 
-/** A sandbox without AF_NETLINK hides the cards. Then only the search for packets that are too large is missing. */
-function cardsOrNone(): ReturnType<typeof networkInterfaces> {
+/** A sandbox without AF_NETLINK hides the NICs. That only disables the MTU probes. */
+function nicsOrNone(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();
   } catch {
@@ -233,7 +233,7 @@ function cardsOrNone(): ReturnType<typeof networkInterfaces> {
 
 function whyUnknown(name: string): (error: NodeJS.ErrnoException) => never {
   return ({ code }) => {
-    throw new Error(`the address of ${name} cannot be found (${code}): add it to /etc/hosts`);
+    throw new Error(`cannot resolve ${name} (${code}): add it to /etc/hosts`);
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Stops and starts corosync with the commands of the configuration, which by default are those of systemd. While corosync
- * is stopped, a file says so, because the machine may be reset meanwhile.
+ * Stops and starts corosync with the configured commands, by default through systemd. A file records that corosync is
+ * stopped, because the node may be reset in the meantime.
  */
 
 import { readFile, rm } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { runProcess } from '../os/process.js';
 import { nullUnlessNewer, parseStored } from '../store/stored-format.js';
 
 const timeoutMs = 15_000;
-/** Enough for all that `corosync-cmapctl` prints on the largest cluster. */
+/** Enough for the output of `corosync-cmapctl` on the largest cluster. */
 const maxOutputBytes = 1_048_576;
 const maxNodes = 384;
 
@@ -48,7 +48,7 @@ export class HostCorosyncService implements CorosyncService {
     return join(this.#stateDir, 'aside.json');
   }
 
-  /** Returns what the last agent has stored; null if corosync was not stopped, or has run since. @throws NewerFormat */
+  /** Returns what the previous agent stored; null if corosync was not stopped, or has run since. @throws NewerFormat */
   async recall(): Promise<AsideMemory | null> {
     try {
       const parsed = memorySchema.safeParse(parseStored(this.#file, await readFile(this.#file, 'utf8')));
@@ -66,7 +66,7 @@ export class HostCorosyncService implements CorosyncService {
   }
 
   async start(): Promise<void> {
-    // The daemon of the quorum device requires corosync. So systemd has stopped it, too, and does not start it again.
+    // The quorum device daemon requires corosync, so systemd has stopped it too, and will not restart it.
     const hasDevice = ((await this.recall())?.configuration.deviceVotes ?? 0) > 0;
     const units = hasDevice ? ['corosync', 'corosync-qdevice'] : ['corosync'];
     await run('start', this.#commands.start ?? ['systemctl', 'start', ...units]);
@@ -80,7 +80,7 @@ export class HostCorosyncService implements CorosyncService {
 }
 
 async function run(verb: 'stop' | 'start', command: readonly string[]): Promise<void> {
-  await runTool(command, `${verb} corosync by hand`);
+  await runTool(command, `${verb} corosync manually`);
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Makes this machine a member of a corosync cluster, or changes the configuration of a member. Either corosync works with
- * the new files at the end, or the old ones are back.
+ * Joins this node to a corosync cluster, or changes the configuration of a member. In the end either corosync works
+ * with the new files, or the old ones are restored.
  */
 
 import { createSocket } from 'node:dgram';
@@ -25,9 +25,9 @@ import { decodeConf, encodeConf } from './syntax.js';
 // ---- the files ----
 
 export interface ClusterFiles {
-  /** Null if there is none, or only the one that Debian installs. */
+  /** Null if there is none, or only Debian's stock file. */
   readonly conf: CorosyncConf | null;
-  /** The key with which corosync encrypts; null if there is none. */
+  /** Corosync's encryption key; null if there is none. */
   readonly key: Uint8Array | null;
 }
 
@@ -40,7 +40,7 @@ export async function readClusterFiles(directory = defaultDirectory): Promise<Cl
   return { conf: conf && !isDebianDefault(conf) ? conf : null, key: await readIfThere(join(directory, 'authkey')) };
 }
 
-/** Corosync makes the id of a node that has none from its IPv4 address. */
+/** Corosync derives a missing node id from the node's IPv4 address. */
 export function findIds(conf: CorosyncConf): Promise<CorosyncConf> {
   return withIds(conf, (host) =>
     lookup(host, { family: 4 }).then(
@@ -71,12 +71,12 @@ async function replace(path: string, content: Uint8Array | null, mode: number): 
 /** Proxmox VE replaces corosync.conf with its own copy, so a change here would be lost. @throws HF_CONFLICT */
 export function refuseProxmox(command: string, root = '/'): void {
   if (!existsSync(join(root, 'usr/bin/pvecm'))) return;
-  throw new HoldfastError('HF_CONFLICT', `Proxmox VE manages corosync.conf on this machine: use '${command}' instead`);
+  throw new HoldfastError('HF_CONFLICT', `Proxmox VE manages corosync.conf on this node: use '${command}' instead`);
 }
 
 // ---- the running corosync ----
 
-/** The ring as corosync on this machine sees it. */
+/** The ring as the local corosync sees it. */
 export interface Ring {
   readonly quorate: boolean;
   readonly votes: number;
@@ -89,16 +89,16 @@ export interface Ring {
   readonly links: ReadonlyMap<number, readonly boolean[]>;
 }
 
-const byHand = "look at 'systemctl status corosync'";
+const byHand = "see 'systemctl status corosync'";
 
-/** Returns null if corosync does not run. @throws HF_COROSYNC if it does not answer */
+/** Returns null if corosync is not running. @throws HF_COROSYNC if it does not answer */
 export async function readRing(): Promise<Ring | null> {
   const keys = new Map<string, string>();
   for (const map of ['icmap', 'stats']) {
     const printed = await runTool(['corosync-cmapctl', '-m', map], byHand, [0, 1]);
     for (const [, key = '', value = ''] of printed.matchAll(/^(\S+) \(\w+\) = (.*)$/gm)) keys.set(key, value);
   }
-  // It exits with 2 if there is no quorum, and with 1 if corosync does not run.
+  // It exits with 2 if there is no quorum, and with 1 if corosync is not running.
   const quorum = await runTool(['corosync-quorumtool', '-s'], byHand, [0, 1, 2]);
   const numberOf = (name: string) => Number(new RegExp(`^${name}: +(\\d+)`, 'm').exec(quorum)?.[1] ?? 0);
   if (keys.size === 0 || quorum === '') return null;
@@ -128,17 +128,17 @@ export async function readRing(): Promise<Ring | null> {
 
 export interface Installation extends ClusterFiles {
   readonly conf: CorosyncConf;
-  /** The nodes in the ring when the configuration was made. A new node has to reach all of them. */
+  /** The nodes that were in the ring when the configuration was generated. A new node must reach all of them. */
   readonly with: readonly number[];
 }
 
 const formationMs = 60_000;
-const lookMs = 250;
+const pollMs = 250;
 
 /**
- * Writes the files and has corosync use them.
- * @param isMember corosync goes on running, and only reads its configuration again
- * @param ended ends the wait; the old files are then put back
+ * Writes the files and makes corosync use them.
+ * @param isMember corosync keeps running, and only reloads its configuration
+ * @param ended aborts the wait; the old files are then restored
  */
 export async function install(
   next: Installation,
@@ -159,14 +159,14 @@ export async function install(
   };
   try {
     await write(encodeConf(next.conf.text), next.key);
-    await runTool(['corosync', '-t', '-c', path.conf], 'correct corosync.conf on the node that has made this change');
+    await runTool(['corosync', '-t', '-c', path.conf], 'correct corosync.conf on the node that made this change');
     await load();
     const ring = await formed(isMember ? { ...next, with: [] } : next, ended);
     if (!isMember) await runTool(['systemctl', 'enable', 'corosync'], byHand);
     return ring;
   } catch (error) {
     await write(before.conf, before.key);
-    // The first error says more than a second one.
+    // The first error is more informative than a second one.
     await (wasRunning ? load() : runTool(['systemctl', 'stop', 'corosync'], byHand)).catch(() => undefined);
     throw error;
   }
@@ -182,27 +182,27 @@ async function formed(next: Installation, ended: AbortSignal): Promise<Ring> {
       const missing = next.conf.nodes.filter(({ nodeId }) => next.with.includes(nodeId) && !ring?.versions.has(nodeId));
       const what =
         missing.length === 0
-          ? 'does not use its new configuration'
-          : `does not reach ${list(missing.map(({ name }) => name))}`;
-      const message = `corosync ${what} after ${formationMs / 1_000} s, so the old files are back: ${byHand}`;
+          ? 'is not using its new configuration'
+          : `cannot reach ${list(missing.map(({ name }) => name))}`;
+      const message = `corosync ${what} after ${formationMs / 1_000} s, so the old files were restored: ${byHand}`;
       throw new HoldfastError('HF_COROSYNC', message);
     }
-    await sleep(lookMs);
+    await sleep(pollMs);
   }
 }
 
-/** Returns whether corosync on this machine uses the configuration, and is in the ring with the nodes that it needs. */
+/** Returns whether the local corosync uses the configuration, and is in a ring with the required nodes. */
 export function isFormed({ versions, selfId }: Ring, { conf, with: others }: Installation): boolean {
   return versions.get(selfId) === conf.version && others.every((id) => versions.has(id));
 }
 
 function interrupted(): HoldfastError {
-  return new HoldfastError('HF_CONFLICT', 'interrupted: everything is as it was; repeat the command');
+  return new HoldfastError('HF_CONFLICT', 'interrupted, and nothing was changed: run the command again');
 }
 
-// ---- the addresses of this machine ----
+// ---- this node's addresses ----
 
-/** Returns the node whose first address belongs to this machine, or undefined. */
+/** Returns the node whose first address is local, or undefined. */
 export async function findSelf<Node extends Pick<ConfNode, 'addresses'>>(
   nodes: readonly Node[],
 ): Promise<Node | undefined> {
@@ -217,7 +217,7 @@ export async function findSelf<Node extends Pick<ConfNode, 'addresses'>>(
 async function resolve({ addresses: [first = ''] }: Pick<ConfNode, 'addresses'>): Promise<string> {
   if (isIP(first) !== 0) return first;
   const found = await lookup(first).catch(() => {
-    throw new HoldfastError('HF_COROSYNC', `the address of ${first} in corosync.conf is unknown: add it to /etc/hosts`);
+    throw new HoldfastError('HF_COROSYNC', `cannot resolve ${first}, which corosync.conf lists: add it to /etc/hosts`);
   });
   return found.address;
 }
@@ -225,9 +225,9 @@ async function resolve({ addresses: [first = ''] }: Pick<ConfNode, 'addresses'>)
 const hearMs = 30_000;
 
 /**
- * Waits until the given nodes send to the port of corosync on this machine, which must not run corosync yet. They do so
- * as soon as they have it in their list. If some knew it and others did not, the ring could not form, and corosync would
- * deliver nothing in the whole cluster.
+ * Waits for packets from the given nodes on the local corosync port, so corosync must not be running here yet. They
+ * start sending as soon as this node is in their node list. If only some of them knew it, the ring could not form, and
+ * corosync would stop delivering messages in the whole cluster.
  * @throws HF_COROSYNC
  */
 export async function hear(self: ConfNode, conf: CorosyncConf, ids: readonly number[], ended: AbortSignal) {
@@ -239,7 +239,7 @@ export async function hear(self: ConfNode, conf: CorosyncConf, ids: readonly num
   const socket = createSocket({ type: isIP(address) === 6 ? 'udp6' : 'udp4' });
   const heard = new Promise<void>((done, failed) => {
     socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-      const message = `UDP port ${conf.port} of ${address} cannot be used (${code}): stop corosync, or what else has the port`;
+      const message = `UDP port ${conf.port} of ${address} cannot be used (${code}): stop corosync, or whatever else is using the port`;
       failed(new HoldfastError('HF_COROSYNC', message));
     });
     socket.on('message', (_data, sender) => {
@@ -254,8 +254,8 @@ export async function hear(self: ConfNode, conf: CorosyncConf, ids: readonly num
     socket.close();
   }
   if (silent.size === 0) return;
-  const remedy = `open UDP port ${conf.port}, and run 'holdfast cluster join' with this token there first; if a node is off, repeat 'holdfast cluster add' for a new token`;
-  const message = `nothing comes from ${list([...silent.values()])}, so this machine has not joined: ${remedy}`;
+  const remedy = `open UDP port ${conf.port}, and run 'holdfast cluster join' with this token there first; if a node is down, run 'holdfast cluster add' again for a new token`;
+  const message = `no packets arrive from ${list([...silent.values()])}, so this node has not joined: ${remedy}`;
   throw new HoldfastError('HF_COROSYNC', message);
 }
 
@@ -269,7 +269,7 @@ const tokenSchema = z.strictObject({
   with: z.array(z.int().positive()),
 });
 
-/** Returns all that another machine needs, the key among it, as one word. */
+/** Encodes everything that another node needs, including the key, as one word. */
 export function encodeToken({ conf, key, with: others }: Installation): string {
   // Format 1 is written without its number, because version 0.1.0 rejects an unknown field in a token.
   const content = { conf: conf.text, key: key && Buffer.from(key).toString('base64'), with: others };
@@ -278,7 +278,7 @@ export function encodeToken({ conf, key, with: others }: Installation): string {
 
 /** @throws HF_ARGUMENT, HF_COROSYNC */
 export function decodeToken(typed: string): Installation {
-  // A terminal may have broken the line.
+  // A terminal may have wrapped the line.
   const token = typed.replace(/\s/g, '');
   try {
     if (!token.startsWith(prefix) || token.length > maxTokenBytes) throw new Error('no token');
@@ -292,7 +292,7 @@ export function decodeToken(typed: string): Installation {
     };
   } catch (error) {
     if (error instanceof NewerFormat) throw new HoldfastError('HF_ARGUMENT', error.message);
-    const message = "this is not a whole token: copy all of what 'holdfast cluster' has printed";
+    const message = "the token is incomplete: copy everything that 'holdfast cluster' printed";
     throw new HoldfastError('HF_ARGUMENT', message);
   }
 }

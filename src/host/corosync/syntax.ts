@@ -1,7 +1,6 @@
 /**
- * The syntax of corosync.conf: sections and settings, each with its own lines. A change replaces the text of some of them,
- * and all others keep every byte. What is valid is decided by corosync's parser (exec/coroparse.c), so this one is as
- * strict and as lenient.
+ * The syntax of corosync.conf: sections and settings, each with its own lines. An edit replaces the text of some of
+ * them, and preserves every byte of the others. This parser accepts exactly what corosync's does (exec/coroparse.c).
  */
 
 import { HoldfastError } from '../../core/errors.js';
@@ -13,7 +12,7 @@ export interface Line {
 }
 
 export interface Setting extends Line {
-  /** With the names of the sections around it, such as `totem.cluster_name`. */
+  /** Includes the names of the enclosing sections, such as `totem.cluster_name`. */
   readonly path: string;
   readonly value: string;
 }
@@ -26,14 +25,14 @@ export interface Section {
   closing: Line;
 }
 
-/** New texts for some parts of a file. */
+/** Replacement text for some parts of a file. */
 export type Changes = ReadonlyMap<Section | Line, string>;
 
 // ---- bytes ----
 
 /**
- * Corosync takes any bytes in comments and values. So a file that is not UTF-8 is not decoded: each byte that is not ASCII
- * becomes a lone surrogate, which no valid text has, and `encodeConf` turns it back into that byte.
+ * Corosync accepts any bytes in comments and values, so a file that is not UTF-8 is not decoded. Each non-ASCII byte
+ * becomes a lone surrogate, which cannot occur in valid text, and `encodeConf` turns it back into that byte.
  */
 export function decodeConf(bytes: Buffer): string {
   const text = bytes.toString('utf8');
@@ -42,7 +41,7 @@ export function decodeConf(bytes: Buffer): string {
 }
 
 export function encodeConf(text: string): Buffer {
-  // The encoding latin1 takes the lower eight bits of each character.
+  // latin1 encodes the low eight bits of each character.
   const parts = text.split(/([\udc80-\udcff]+)/u);
   return Buffer.concat(parts.map((part, i) => Buffer.from(part, i % 2 === 0 ? 'utf8' : 'latin1')));
 }
@@ -51,7 +50,7 @@ export function encodeConf(text: string): Buffer {
 
 /** The longest line that corosync reads, in bytes without the line break. */
 const maxLineBytes = 510;
-/** Blanks, tabs, and the no-break space of Latin-1 around a text. Corosync knows no other white space. */
+/** Leading and trailing spaces, tabs and Latin-1 no-break spaces. Corosync treats nothing else as white space. */
 const inBlanks = /^[ \t\udca0]*(.*?)[ \t\udca0]*$/su;
 const keyPattern = /^[\w.:/-]+$/;
 
@@ -63,7 +62,7 @@ export function parseSections(text: string): Section {
     const inner = open.at(-1) ?? file;
     const part = parseLine(line, inner, index + 1);
     if (part === 'end') {
-      if (inner === file) throw unreadable(`line ${index + 1} ends a section, and none has begun`);
+      if (inner === file) throw unreadable(`line ${index + 1} closes a section that was never opened`);
       inner.closing = { text: line };
       open.pop();
       continue;
@@ -72,7 +71,7 @@ export function parseSections(text: string): Section {
     if ('parts' in part) open.push(part);
   }
   const unended = open[1];
-  if (unended !== undefined) throw unreadable(`the section ${unended.path} does not end`);
+  if (unended !== undefined) throw unreadable(`the section ${unended.path} is not closed`);
   return file;
 }
 
@@ -82,7 +81,7 @@ function parseLine(text: string, { path }: Section, number: number): Section | S
   }
   const content = trim(text.replace(/\r?\n$|\r$/, ''));
   if (content === '' || content.startsWith('#')) return { text };
-  // A brace counts before a colon, wherever it stands.
+  // A brace takes precedence over a colon, wherever it is on the line.
   const brace = content.indexOf('{');
   const colon = content.indexOf(':');
   const name = trim(content.slice(0, brace < 0 ? Math.max(0, colon) : brace)).replace(/[ \t:]+$/, '');
@@ -114,7 +113,7 @@ export function sectionsIn(section: Section, path: string): Section[] {
   return inner.flatMap((each) => [...(each.path === path ? [each] : []), ...sectionsIn(each, path)]);
 }
 
-/** Returns all settings with this path, wherever they stand. For corosync, the last one counts. */
+/** Returns all settings with this path, wherever they are. Corosync uses the last one. */
 export function settingsIn({ parts }: Section, path: string): Setting[] {
   return parts.flatMap((part) => {
     if ('parts' in part) return settingsIn(part, path);

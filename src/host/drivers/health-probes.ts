@@ -1,10 +1,10 @@
 /**
- * Probes check whether a running resource does its work. `withProbes` adds them to the driver of any type.
+ * Health probes check whether a running resource actually works. `withProbes` adds them to the driver of any type.
  *
- * A monitor operation never waits for a probe. It judges by the probes that have ended, and begins the next one in the
- * background if that is due. So only what is monitored is probed, and a resource has at most one probe under way.
+ * A monitor operation never waits for a probe. It uses the results of finished probes, and starts the next one in the
+ * background if it is due. So only monitored resources are probed, and each has at most one probe in flight.
  *
- * A start begins the first probe. Until one succeeds, results have `awaitsProbe`, which holds back dependants.
+ * A start launches the first probe. Until one succeeds, results have `awaitsProbe`, which holds back dependants.
  */
 
 import { constants } from 'node:fs';
@@ -23,17 +23,17 @@ import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
 import type { CommandRunner } from '../os/process.js';
 
 /**
- * Adds probes to a driver.
+ * Adds health probes to a driver.
  * @param now returns milliseconds from any origin
- * @param tell receives a sentence when probes of a resource cannot begin on this node, which has no other effect
+ * @param warn receives a message when a resource's probes cannot be launched on this node, which has no other effect
  */
 export function withProbes(
   driver: ResourceDriver,
   run?: CommandRunner,
   now = () => performance.now(),
-  tell: (text: string) => void = () => undefined,
+  warn: (text: string) => void = () => undefined,
 ): ResourceDriver {
-  const probes = new Probes(new Attempts(run), now, tell);
+  const probes = new Probes(new Attempts(run), now, warn);
   const { migrate } = driver;
   const changed: Partial<ResourceDriver> = {
     check: async (definition) => {
@@ -51,7 +51,7 @@ export function withProbes(
       if (operation !== 'monitor') probes.forget(definition.sid);
       const result = await driver.run(operation, definition, timeoutMs);
       if (operation === 'stop' || result.outcome !== 'running') return result;
-      return probes.judge(definition, result, operation === 'start');
+      return probes.check(definition, result, operation === 'start');
     },
     onChange: (listener) => {
       probes.onFirstSuccess = listener;
@@ -65,7 +65,7 @@ export function withProbes(
     }),
     monitorIntervalMs: async (definition) => monitorIntervalOf(definition, await driver.monitorIntervalMs(definition)),
   };
-  // Everything else is as the driver has it.
+  // Everything else is passed through to the driver.
   return new Proxy(driver, {
     get: (_, name) => {
       const value: unknown = Reflect.get(changed, name) ?? Reflect.get(driver, name);
@@ -74,7 +74,10 @@ export function withProbes(
   });
 }
 
-/** The settings of the probe. Copying all settings of a resource would take 20 KB and some time, at each look. */
+/**
+ * Only the probe's settings. Copying all settings of a resource would cost 20 KB and some time on each monitor
+ * operation.
+ */
 function withDefaults(definition: ResourceDefinition) {
   const { probe, probeIntervalS, probeFailures, probeTimeoutS, probeStartS } = settingDefaults;
   return {
@@ -90,25 +93,28 @@ type RunningResult = OperationResult & { readonly outcome: 'running' };
 
 /** The health of a resource since it was started or found running here. */
 interface Health {
-  /** The setting. If it changes, the record begins anew. */
+  /** The probe setting. If it changes, the record is reset. */
   readonly probe: string;
   readonly sinceMs: number;
   hasSucceeded: boolean;
-  /** Failed probes in a row. Those during the start do not count. */
+  /** Consecutive failed probes. Those during the start do not count. */
   failures: number;
-  /** The reason of the last failure. */
+  /** The reason for the last failure. */
   reason: string;
-  /** Times of the last probe. One that could not begin leaves them as they were, so the next look repeats it. */
+  /**
+   * Times of the last probe. One that could not be launched leaves them unchanged, so the next monitor operation
+   * retries it.
+   */
   begunMs: number;
   endedMs: number;
-  /** The last probe could not begin. */
+  /** The last probe could not be launched. */
   isHeldUp: boolean;
 }
 
-/** Monitor operations may begin this much too early or too late for the interval of the probe. */
+/** Tolerance for monitor operations that run slightly early or late for the probe interval. */
 const earlyMs = 500;
 const lateMs = 10_000;
-/** The record of a resource that is no longer monitored is kept for this long, which is more than any interval. */
+/** The record of a resource that is no longer monitored is kept for this long, which exceeds any interval. */
 const keptMs = 2 * 3_600_000;
 
 class Probes {
@@ -116,23 +122,23 @@ class Probes {
   onFirstSuccess: (sid: string) => void = () => undefined;
   readonly #now: () => number;
   readonly #healths = new Map<string, Health>();
-  /** Resources with a probe under way. */
-  readonly #underWay = new Set<string>();
+  /** Resources with a probe in flight. */
+  readonly #inFlight = new Set<string>();
   readonly #attempts: Attempts;
-  readonly #tell: (text: string) => void;
+  readonly #warn: (text: string) => void;
 
-  constructor(attempts: Attempts, now: () => number, tell: (text: string) => void) {
+  constructor(attempts: Attempts, now: () => number, warn: (text: string) => void) {
     this.#attempts = attempts;
     this.#now = now;
-    this.#tell = tell;
+    this.#warn = warn;
   }
 
   forget(sid: string): void {
     this.#healths.delete(sid);
   }
 
-  /** Returns the result of a start or a monitor that has found the resource running, or a failure in its place. */
-  judge(definition: ResourceDefinition, result: RunningResult, isStart: boolean): OperationResult {
+  /** Takes the result of a start or a monitor that found the resource running, and returns it or a probe failure. */
+  check(definition: ResourceDefinition, result: RunningResult, isStart: boolean): OperationResult {
     const { probe: text, probeIntervalS, probeFailures, probeStartS } = withDefaults(definition);
     const { sid } = definition;
     const probe = parseProbe(text);
@@ -143,7 +149,8 @@ class Probes {
     const nowMs = this.#now();
     const health = this.#healthOf(sid, text, nowMs);
     const intervalMs = probeIntervalS * 1_000;
-    // Nobody monitors a resource while the cluster is disarmed or has no quorum. An old failure says nothing of today.
+    // Resources are not monitored while the cluster is disarmed or has no quorum. An old failure says nothing about the
+    // present.
     const isRecent = nowMs - health.endedMs <= intervalMs + lateMs;
     if (health.failures >= probeFailures && isRecent) {
       const times = health.failures === 1 ? 'once' : `${health.failures} times`;
@@ -153,7 +160,7 @@ class Probes {
         detail: `${probeNamed(publicProbe(text))}failed ${times}: ${health.reason}`,
       };
     }
-    if (!this.#underWay.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
+    if (!this.#inFlight.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
       void this.#probe(probe, definition, health, isStart);
     }
     const isAwaited = !health.hasSucceeded && nowMs - health.sinceMs < probeStartS * 1_000;
@@ -182,17 +189,17 @@ class Probes {
     const { sid } = definition;
     const timeoutMs = probeTimeoutS * 1_000;
     const { begunMs } = health;
-    this.#underWay.add(sid);
+    this.#inFlight.add(sid);
     health.begunMs = this.#now();
     const work =
       probe.type === 'command'
         ? this.#attempts.run(`probe:${sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true })
         : reach(probe, timeoutMs);
     const failure = await work.catch((error: Error) => (error instanceof NotBegun ? error : error.message));
-    this.#underWay.delete(sid);
+    this.#inFlight.delete(sid);
     if (failure instanceof NotBegun) {
-      const text = `the probe of ${sid} cannot begin on this node, and is tried again: ${failure.message}`;
-      if (!health.isHeldUp) this.#tell(text);
+      const text = `the probe of ${sid} cannot be launched on this node, and will be retried: ${failure.message}`;
+      if (!health.isHeldUp) this.#warn(text);
       health.isHeldUp = true;
       health.begunMs = begunMs;
       return;
@@ -212,7 +219,7 @@ class Probes {
   }
 }
 
-/** Connects to an address, or requests a page. Resolves with the reason of a failure; null if there is none. */
+/** Connects to an address, or requests a page. Resolves with the reason for a failure; null on success. */
 async function reach(probe: Exclude<Probe, { type: 'command' }>, timeoutMs: number): Promise<string | null> {
   if (probe.type === 'http') {
     // A certificate names a host, and this is an address. The probe sends no secrets, and trusts no content.

@@ -1,13 +1,13 @@
 /**
- * The results of operations that systemd or libvirt carries out. Both may leave a question unanswered while what they run
- * goes on running.
+ * The results of operations that systemd or libvirt carries out. Either may stop answering while the resources that it
+ * runs keep running.
  */
 
 import type { DriverOutcome, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
 
-export const running: DriverOutcome = { outcome: 'running', detail: 'it runs' };
+export const running: DriverOutcome = { outcome: 'running', detail: 'it is running' };
 
-/** The caller has seen that nothing of the resource runs here. `detail` says by what. */
+/** The caller has verified that no part of the resource runs here. `detail` says how. */
 export function stopped(detail: string): DriverOutcome {
   return { outcome: 'stopped', detail };
 }
@@ -20,7 +20,7 @@ export function unable(detail: string): DriverOutcome {
   return { outcome: 'unable', detail };
 }
 
-/** Carries out an operation and measures its time. `failure` judges an error. */
+/** Carries out and times an operation. `failure` classifies an error. */
 export async function carryOut(
   operation: ResourceOperation | 'migrate',
   sid: string,
@@ -37,13 +37,13 @@ export async function carryOut(
 }
 
 /**
- * A look that has failed changes nothing, and a stop can be repeated. But a start or a move that was interrupted may have
- * begun, so the resource may run in part.
+ * A failed monitor changes nothing, and a stop can be retried. But an interrupted start or migration may have begun, so
+ * the resource may be partly running.
  */
-function afterError(operation: ResourceOperation | 'migrate', judged: DriverOutcome): DriverOutcome {
-  if (operation === 'monitor' && judged.outcome === 'error') return unclear(judged.detail);
-  const mayHaveBegun = (operation === 'start' || operation === 'migrate') && judged.outcome === 'unclear';
-  return mayHaveBegun ? { outcome: 'error', detail: judged.detail } : judged;
+function afterError(operation: ResourceOperation | 'migrate', classified: DriverOutcome): DriverOutcome {
+  if (operation === 'monitor' && classified.outcome === 'error') return unclear(classified.detail);
+  const mayHaveBegun = (operation === 'start' || operation === 'migrate') && classified.outcome === 'unclear';
+  return mayHaveBegun ? { outcome: 'error', detail: classified.detail } : classified;
 }
 
 /** Returns the part of a sid after the colon. */

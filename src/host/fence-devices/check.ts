@@ -1,4 +1,4 @@
-/** Checks the parameters of a fence device against what its agent knows, before anything is switched. */
+/** Checks the parameters of a fence device against its agent's metadata, before any power action. */
 
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../core/errors.js';
@@ -9,7 +9,7 @@ import type { FenceAgent } from './installed-agents.js';
 import type { AgentParameter } from './metadata.js';
 
 /**
- * Returns sentences about what works, but not well.
+ * Returns warnings about settings that work, but poorly.
  * @throws HF_ARGUMENT for what no fence device may have, HF_AGENT for what this agent does not accept
  */
 export function checkParameters(agent: FenceAgent, given: Parameters): readonly string[] {
@@ -17,7 +17,7 @@ export function checkParameters(agent: FenceAgent, given: Parameters): readonly 
   for (const [name, value] of Object.entries(given)) checkParameter(agent, name, value);
   for (const [oldName, name] of agent.metaData.newNames) {
     if (Object.hasOwn(given, oldName) && Object.hasOwn(given, name)) {
-      throw malformed(`${oldName} is the old name of ${name}, so only one of them can be set: leave out ${oldName}`);
+      throw malformed(`${oldName} is the old name of ${name}, so only one of them can be set: omit ${oldName}`);
     }
   }
   const parameters = knownOf(given, agent.metaData);
@@ -27,7 +27,7 @@ export function checkParameters(agent: FenceAgent, given: Parameters): readonly 
   }
   if (agent.kind.protocol === 'ipmi') checkIpmiPassword(agent, parameters);
   const { ip = '', power_timeout: timeout } = parameters;
-  const nameWarning = `${ip} is a name, which nobody finds while DNS does not answer: use the IP address`;
+  const nameWarning = `${ip} is a host name, which cannot be resolved while DNS is down: use the IP address`;
   return [
     isAddress(ip) ? null : nameWarning,
     agent.kind.warningAbout(parameters),
@@ -35,26 +35,24 @@ export function checkParameters(agent: FenceAgent, given: Parameters): readonly 
   ].filter((each) => each !== null);
 }
 
-const timeoutWarning = 'power_timeout can only shorten the time that Holdfast waits for the device: leave it out';
+const timeoutWarning = 'power_timeout can only shorten the time that Holdfast waits for the device: omit it';
 
 function checkIpmiPassword({ metaData }: FenceAgent, { password = '', lanplus }: Parameters): void {
   const isVersion2 = isOn(lanplus ?? metaData.parameters.get('lanplus')?.default ?? '');
   const [maxBytes, protocol] = isVersion2 ? [20, 'IPMI'] : [16, 'IPMI 1.5 (lanplus=0)'];
   if (Buffer.byteLength(password) <= maxBytes) return;
   throw malformed(
-    `password has more than ${maxBytes} bytes, which ${protocol} does not allow: give the BMC a shorter one`,
+    `password is longer than ${maxBytes} bytes, which ${protocol} does not allow: give the BMC a shorter one`,
   );
 }
 
-/**
- * Checks what could make an agent do something else than it is asked, or prove something false. @throws HF_ARGUMENT
- */
+/** Rejects values that could make an agent take the wrong action, or report a false state. @throws HF_ARGUMENT */
 export function checkValues({ kind, metaData }: FenceAgent, given: Parameters): void {
   for (const [name, value] of Object.entries(given)) {
     if (!parameterNamePattern.test(name)) {
-      throw malformed("a parameter has a name that no agent knows: use letters, digits, '_' and '-'");
+      throw malformed("a parameter name is invalid: use letters, digits, '_' and '-'");
     }
-    // A line break would begin another parameter, even another action.
+    // A line break would inject another parameter, or even another action.
     if (/\p{Cc}/u.test(value)) throw malformed(`${name} contains a control character, such as a line break: remove it`);
     const newName = metaData.newNames.get(name) ?? name;
     const broken = kind.rules.find(([ruled, pattern]) => ruled === newName && !pattern.test(value));
@@ -66,15 +64,15 @@ function checkParameter(agent: FenceAgent, given: string, value: string): void {
   const { metaData, kind } = agent;
   const name = metaData.newNames.get(given) ?? given;
   const why = reserved.get(name);
-  if (why !== undefined) throw malformed(`${given} cannot be set, because ${why}: leave it out`);
+  if (why !== undefined) throw malformed(`${given} cannot be set, because ${why}: omit it`);
   const unfit = kind.unfit.get(name);
   if (unfit !== undefined) throw malformed(`${given} cannot be set, because ${unfit}`);
-  if (given.startsWith('pcmk_')) throw malformed(`${given} is a setting of Pacemaker: leave it out`);
+  if (given.startsWith('pcmk_')) throw malformed(`${given} is a Pacemaker setting: omit it`);
   const parameter = metaData.parameters.get(name);
   if (parameter === undefined) throw refused(agent, describeUnknown(agent, given));
   checkType(agent, given, value, parameter);
   if (name === 'ip' && !isAddress(value) && !/^[a-z\d][a-z\d.-]*$/i.test(value)) {
-    throw malformed(`${given} must be the address of the device and nothing else: write it like 192.0.2.33`);
+    throw malformed(`${given} must be only the address of the device, such as 192.0.2.33`);
   }
 }
 
@@ -96,10 +94,10 @@ const types: ReadonlyMap<string, readonly [RegExp, string]> = new Map([
 
 function checkType(agent: FenceAgent, name: string, value: string, { type, choices }: AgentParameter): void {
   const [pattern, rule] = types.get(type) ?? [];
-  if (pattern?.test(value) === false) throw refused(agent, `does not understand the value of ${name}: give ${rule}`);
+  if (pattern?.test(value) === false) throw refused(agent, `does not accept the value of ${name}: give ${rule}`);
   const isChoice = choices.some((choice) => choice.toLowerCase() === value.toLowerCase());
   if (type === 'select' && !isChoice) {
-    throw refused(agent, `does not understand the value of ${name}: give ${choices.join(' or ')}`);
+    throw refused(agent, `does not accept the value of ${name}: give ${choices.join(' or ')}`);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Switches machines by means of the fence agents that are installed on this node. They are child processes of holdfastd, in its
- * sandbox: all that they need is the network.
+ * Powers nodes off and on through the fence agents that are installed on this node. They are child processes of
+ * holdfastd, in its sandbox, because they need only the network.
  *
  * No secret appears in the arguments of any process, see wrappers.ts.
  */
@@ -16,7 +16,7 @@ import { callAgent, InstalledAgents } from './installed-agents.js';
 import { indefiniteState, isExplained, noAnswer, problemOf } from './problems.js';
 import { invocationOf } from './wrappers.js';
 
-/** An agent is killed this long before the limit of the caller, so that there is time to read how far it got. */
+/** An agent is killed this long before the caller's deadline, so that there is time to read how far it got. */
 function endingMs(limitMs: number): number {
   return Math.min(500, Math.max(100, limitMs / 10));
 }
@@ -34,7 +34,7 @@ export class HostFenceDevices implements FenceDevices {
   }
 
   /**
-   * Checks the settings of a fence device without asking it. Returns warnings as sentences.
+   * Checks the settings of a fence device without contacting it. Returns warnings as sentences.
    * @throws HF_ARGUMENT for what no device may have, HF_AGENT for what the agent does not accept or lacks on this node
    */
   async checkDevice(agent: string, parameters: Parameters): Promise<readonly string[]> {
@@ -52,8 +52,8 @@ export class HostFenceDevices implements FenceDevices {
     try {
       return await Promise.race([this.#ask(device, action, limitMs), late]);
     } catch (error) {
-      const why = error instanceof HoldfastError ? error.message : `this node lacks something (${errorCode(error)})`;
-      return { problem: `cannot be asked, because ${why}` };
+      const why = error instanceof HoldfastError ? error.message : `of a local error (${errorCode(error)})`;
+      return { problem: `cannot be queried, because ${why}` };
     } finally {
       answered.abort();
     }
@@ -66,7 +66,7 @@ export class HostFenceDevices implements FenceDevices {
     const known = knownOf(parameters, agent.metaData);
     const invocation = await invocationOf(agent, known, deadlineMs - performance.now());
     try {
-      // Explanations also go to the journal. So a state that is read again and again is explained only if that fails.
+      // Verbose output also goes to the journal, so the periodic status query is run verbosely only after a failure.
       for (let explains = action !== 'status'; ; explains = true) {
         const leftMs = deadlineMs - performance.now();
         if (leftMs <= 0) return { problem: noAnswer(limitMs) };
@@ -85,8 +85,8 @@ export class HostFenceDevices implements FenceDevices {
 }
 
 /**
- * The exit status and the words with which agents say that they have read a state back. The status alone proves nothing: it is
- * also 0 if an agent has only shown its help, and 2 if Python cannot read the agent.
+ * The exit status and the output with which agents confirm that they have read a state back. The status alone proves
+ * nothing: it is also 0 if an agent has only shown its help, and 2 if Python cannot read the agent.
  */
 const proofs = [
   { action: 'status', exit: 0, words: /^Status: ON$/m, power: 'on' },

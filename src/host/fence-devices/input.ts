@@ -7,19 +7,19 @@ import type { FenceAgent } from './installed-agents.js';
 import type { AgentMetaData, AgentParameter } from './metadata.js';
 import type { Invocation } from './wrappers.js';
 
-const isTheirs = 'Holdfast decides what is written into the journal';
+const isTheirs = 'Holdfast decides what is logged to the journal';
 /**
- * Parameters that only Holdfast sets, or nobody, with the reason as a clause. With some of them, an agent would say that it has
- * switched a machine off when it has not.
+ * Parameters that only Holdfast may set, if at all, with the reason as a clause. Some of them would make an agent
+ * report a power-off that did not happen.
  */
 export const reserved: ReadonlyMap<string, string> = new Map([
   ['action', 'Holdfast chooses the action'],
-  ['method', 'with any other than the default, the agent does not look whether the power is off'],
-  ['missing_as_off', 'an outlet that does not exist would count as off'],
+  ['method', 'with any value but the default, the agent does not verify that the power is off'],
+  ['missing_as_off', 'a nonexistent outlet would count as off'],
   ['help', 'the agent would do nothing, and report success'],
   ['version', 'the agent would do nothing, and report success'],
-  ['plug_separator', 'each outlet is a fence device of its own'],
-  ['delay', 'only a cluster with a quorum switches machines off, so nobody has to be slower'],
+  ['plug_separator', 'each outlet is a separate fence device'],
+  ['delay', 'only a quorate partition powers nodes off, so there is no fence race to avoid'],
   ['power_wait', 'Holdfast waits until the power is off, and no longer'],
   ['stonith_status_sleep', 'Holdfast waits until the power is off, and no longer'],
   ['disable_timeout', 'Holdfast limits the time of each action'],
@@ -27,8 +27,8 @@ export const reserved: ReadonlyMap<string, string> = new Map([
   ['verbose_level', isTheirs],
   ['quiet', isTheirs],
   ['debug_file', isTheirs],
-  ['use_sudo', 'Holdfast needs no sudo'],
-  ['sudo_path', 'Holdfast needs no sudo'],
+  ['use_sudo', 'Holdfast does not need sudo'],
+  ['sudo_path', 'Holdfast does not need sudo'],
   ['hexadecimal_kg', 'ipmitool accepts this key only as an argument, which every user of the node can read'],
 ]);
 
@@ -40,18 +40,18 @@ export function knownOf(parameters: Parameters, { parameters: known, newNames }:
 
 export interface AgentCall {
   readonly action: PowerAction;
-  /** Lets the agent write why it fails, also into the journal. */
+  /** Makes the agent log why it fails, also to the journal. */
   readonly explains: boolean;
   readonly limitMs: number;
 }
 
-/** Returns the lines for an agent. Without `action`, it would switch the machine off and on again. */
+/** Returns the input lines for an agent. Without `action`, it would power-cycle the node. */
 export function inputFor(
   { kind, metaData }: Pick<FenceAgent, 'kind' | 'metaData'>,
   { parameters, hooks }: Invocation,
   { action, explains, limitMs }: AgentCall,
 ): string {
-  // By default, an agent gives up after 20 readings of the state, one per second, however much time the call has.
+  // By default, an agent gives up after polling the state 20 times, once a second, however much time the call has.
   const defaults = Object.entries(knownOf({ power_timeout: String(Math.ceil(limitMs / 1_000)) }, metaData));
   const given = Object.entries(parameters).filter(
     ([name, value]) => !reserved.has(name) && !isLeftOut(value, metaData.parameters.get(name)),
@@ -63,12 +63,12 @@ export function inputFor(
   return lines.map(([name, value]) => `${name}="${name === 'ip' ? addressFor(kind, value) : value}"\n`).join('');
 }
 
-/** Many agents only ask whether an option is there, so its 0 would mean yes. */
+/** Many agents only check whether an option is present, so 0 would mean true. */
 function isLeftOut(value: string, parameter: AgentParameter | undefined): boolean {
   return parameter?.type === 'boolean' && !isOn(value) && !isOn(parameter.default ?? '');
 }
 
-/** People may write an IPv6 address with brackets or without. */
+/** Operators may write an IPv6 address with or without brackets. */
 function addressFor({ needsBrackets }: AgentKind, given: string): string {
   const address = given.replace(/^\[(.*)\]$/, '$1');
   return needsBrackets && isIPv6(address) ? `[${address}]` : address;

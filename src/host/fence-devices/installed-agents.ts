@@ -1,4 +1,4 @@
-/** Finds the fence agents of this node, with what they say about their parameters. */
+/** Finds the fence agents that are installed on this node, and their metadata. */
 
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
@@ -15,7 +15,7 @@ export interface FenceAgent {
   readonly metaData: AgentMetaData;
 }
 
-/** Nothing is inherited: in the environment of Pacemaker, for instance, agents have no time limits. */
+/** Nothing is inherited: in Pacemaker's environment, for instance, agents have no timeouts. */
 export const agentEnvironment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
 
 const metaDataLimitMs = 10_000;
@@ -34,7 +34,7 @@ export class InstalledAgents {
     const kind = kindOf(name);
     const file = await findInstalled(join(this.#directory, name), name, kind);
     const metaData = await this.#metaData.get(file, () => readMetaData(name, file));
-    // Some agents write passwords into the journal if such a program is missing.
+    // Some agents log passwords to the journal if such a program is missing.
     for (const program of kind.programs) {
       const path = parameters[program] ?? metaData.parameters.get(program)?.default;
       if (path !== undefined) await findInstalled(path, `${path}, which ${name} needs,`, kind);
@@ -59,7 +59,7 @@ async function readMetaData(agent: string, { path }: ProgramFile): Promise<Agent
   const refuse = (why: string) =>
     new HoldfastError(
       'HF_AGENT',
-      `${agent} does not say which parameters it has (${why}): run 'apt install --reinstall fence-agents'`,
+      `${agent} does not list its parameters (${why}): run 'apt install --reinstall fence-agents'`,
     );
   if (end.kind !== 'exit' || end.status !== 0)
     throw refuse(end.kind === 'exit' ? `exit status ${end.status}` : end.kind);
@@ -71,7 +71,7 @@ async function readMetaData(agent: string, { path }: ProgramFile): Promise<Agent
   }
 }
 
-/** Runs a fence agent with these lines as its input. After the time limit, the agent and all that it has started are killed. */
+/** Runs a fence agent with these lines as its input. At the timeout, the agent and all its children are killed. */
 export function callAgent(
   path: string,
   input: string,

@@ -1,6 +1,4 @@
-/**
- * Asks the BMC of this machine for its address. This does not work in holdfastd, whose sandbox has no `/dev/ipmi0`.
- */
+/** Queries this node's BMC for its address. This does not work in holdfastd, whose sandbox has no `/dev/ipmi0`. */
 
 import { access } from 'node:fs/promises';
 import { runProcess } from '../os/process.js';
@@ -18,7 +16,7 @@ export interface OwnBmcOptions {
   readonly device?: string;
   /** Default `/usr/bin/ipmitool`. */
   readonly ipmitool?: string;
-  /** A BMC that restarts may never answer. For all channels together; default 15 000. */
+  /** A BMC that is restarting may never answer. For all channels together; default 15 000. */
   readonly timeoutMs?: number;
 }
 
@@ -36,10 +34,10 @@ export async function ownBmc({
     () => false,
   );
   if (!exists) {
-    return { problem: `${device} does not exist: if this machine has a BMC, run 'modprobe -a ipmi_si ipmi_devintf'` };
+    return { problem: `${device} does not exist: if this node has a BMC, run 'modprobe -a ipmi_si ipmi_devintf'` };
   }
   const request = { environment: agentEnvironment, killGraceMs: 0, keepBytes: 16 * 1024, endsGroup: true };
-  const restart = "run 'ipmitool mc reset cold', which restarts the BMC and not the machine";
+  const restart = "run 'ipmitool mc reset cold', which restarts only the BMC, not the node";
   const deadlineMs = performance.now() + timeoutMs;
   const unconfigured: number[] = [];
   let complaint = '';
@@ -55,8 +53,7 @@ export async function ownBmc({
       const why = end.code === 'ENOENT' ? 'is not installed' : `cannot be run (${end.code})`;
       return { problem: `${ipmitool} ${why}: run 'apt install ipmitool'` };
     }
-    if (end.kind === 'timeout')
-      return { problem: `the BMC has not answered within ${timeoutMs / 1_000} s: ${restart}` };
+    if (end.kind === 'timeout') return { problem: `the BMC did not answer within ${timeoutMs / 1_000} s: ${restart}` };
     const address = settingIn(end.stdout, 'IP Address');
     if (address === undefined) complaint ||= agentMessage(end.stderr, end.stdout);
     else if (address === '0.0.0.0') unconfigured.push(channel);
@@ -66,7 +63,7 @@ export async function ownBmc({
     }
   }
   if (unconfigured.length === 0) {
-    return { problem: `the BMC does not say its address (${complaint || 'ipmitool says nothing'}): ${restart}` };
+    return { problem: `the BMC does not report its address (${complaint || 'no output from ipmitool'}): ${restart}` };
   }
   const command = `'ipmitool lan set CHANNEL ipaddr' (LAN channels: ${unconfigured.join(', ')})`;
   return { problem: `the BMC has no address: give it one in the firmware setup, or with ${command}` };

@@ -1,4 +1,4 @@
-/** Says what is wrong with a fence device, from what its agent has written. */
+/** Diagnoses a fence device from the output of its agent. */
 
 import type { ProcessEnd, ProcessOutput } from '../os/process.js';
 import { agentMessage } from '../os/program-message.js';
@@ -6,29 +6,29 @@ import type { Parameters } from './agents.js';
 import { unknownOutletState } from './wrappers.js';
 
 export const indefiniteState = 'reports a power state that is neither on nor off: check its own status page and log';
-const checkWay = 'check its address and the way to it';
+const checkPath = 'check its address and the network path to it';
 type Reason = readonly [RegExp, string];
 
 /**
- * Clauses about the device, by words of the agents and of the programs that they call. The first that fits counts, so those
- * that explain more come first.
+ * Clauses about the device, by the output of the agents and of the programs that they call. The first match wins, so
+ * the more specific ones come first.
  */
 const refusals: readonly Reason[] = [
   [new RegExp(unknownOutletState), indefiniteState],
-  [/RAKP 2 HMAC is invalid/, 'refuses the password: correct it'],
-  [/: unauthorized name|" 401 /, 'refuses the user name or the password: correct them'],
+  [/RAKP 2 HMAC is invalid/, 'rejects the password: correct it'],
+  [/: unauthorized name|" 401 /, 'rejects the user name or the password: correct them'],
   [/unauthorized role/, 'does not accept its user as an administrator: set privlvl=operator'],
   [
     /Power Control to \S+ failed: Insufficient privilege|" 403 /,
-    'does not let its user do that: give the user more rights',
+    'does not permit its user to do that: give the user more privileges',
   ],
   [
     /(?:invalid|no matching) \w+ (?:algorithm|suite)/,
-    'does not know the cipher suite: set cipher=3, or 17 for a new BMC',
+    'does not support the cipher suite: set cipher=3, or 17 for a new BMC',
   ],
-  [/insufficient resources/, 'has too many users at once: end what else is connected to it, or restart it'],
+  [/insufficient resources/, 'has too many sessions: close other connections to it, or restart it'],
   [/CERTIFICATE_VERIFY_FAILED/, 'has a certificate that this node does not trust: set ssl_insecure=1'],
-  [/" 404 /, 'does not know this machine: correct systems_uri'],
+  [/" 404 /, 'does not know this system: correct systems_uri'],
   [/noSuchName|Can't find port/, 'does not know this outlet: correct plug'],
 ];
 
@@ -36,16 +36,16 @@ const refusals: readonly Reason[] = [
 const connectionFailures: readonly Reason[] = [
   [
     /ookup for \S+ failed|Name or service|name resolution|Unknown host/,
-    'has a name that nobody knows: set its IP address',
+    'has a host name that cannot be resolved: use its IP address',
   ],
-  [/open socket|Connection refused|is unreachable|No route to host/, `cannot be reached: ${checkWay}`],
-  [/Get Auth Capabilities error/, `does not answer: ${checkWay}`],
+  [/open socket|Connection refused|is unreachable|No route to host/, `is unreachable: ${checkPath}`],
+  [/Get Auth Capabilities error/, `does not answer: ${checkPath}`],
   [/Unable to establish/, 'does not accept the connection: check username, password and cipher'],
   [/No Response from/, 'does not answer, or not to this community: check ip and community'],
-  [/Connection timed out/, `does not answer: ${checkWay}`],
+  [/Connection timed out/, `does not answer: ${checkPath}`],
 ];
 
-/** The line that an agent writes after it has read the state, if it explains itself. */
+/** The line that a verbose agent logs after it has read the state. */
 const hasAnswered = /Chassis Power is o|PowerState is: |DEBUG: \.[\d.]+ [12]\s/;
 
 function reasonIn(output: string, reasons: readonly Reason[]): string | undefined {
@@ -57,7 +57,7 @@ export function isExplained({ stderr }: ProcessOutput): boolean {
   return reasonIn(stderr, [...refusals, ...connectionFailures]) !== undefined;
 }
 
-/** A BMC that shares the NIC of its host is unreachable for a while after the power has changed. Its address is right. */
+/** A BMC that shares its host's NIC is unreachable for a while after a power change, although its address is right. */
 function problemAfterAnswer(
   end: ProcessEnd & ProcessOutput,
   parameters: Parameters,
@@ -74,7 +74,7 @@ function problemAfterAnswer(
   return `${tooSlow(parameters.power_timeout ?? limitMs / 1_000)}: unset power_timeout`;
 }
 
-/** Returns what is wrong as a clause about the device, with the remedy. No password is in it. */
+/** Returns the problem as a clause about the device, with the remedy. It contains no password. */
 export function problemOf(
   agent: string,
   end: ProcessEnd & ProcessOutput,
@@ -82,7 +82,7 @@ export function problemOf(
   limitMs: number,
 ): string {
   if (end.kind === 'unstartable')
-    return `cannot be asked, because ${agent} cannot be run (${end.code}): try again later`;
+    return `cannot be queried, because ${agent} cannot be run (${end.code}): try again later`;
   const known =
     reasonIn(end.stderr, refusals) ??
     (hasAnswered.test(end.stderr)
@@ -92,11 +92,11 @@ export function problemOf(
   if (end.kind === 'timeout') return noAnswer(limitMs);
   const how = end.kind === 'exit' ? `exit status ${end.status}` : `killed by ${end.signal}`;
   const message = canBeShown(parameters) ? agentMessage(end.stderr.replace(usageHint, ''), end.stdout, parameters) : '';
-  return `cannot be used, because its agent has failed (${message || how}): 'journalctl -t ${agent}' may say more`;
+  return `cannot be used, because its agent failed (${message || how}): see 'journalctl -t ${agent}'`;
 }
 
 export function noAnswer(limitMs: number): string {
-  return `has not answered within ${limitMs / 1_000} s: ${checkWay}`;
+  return `did not answer within ${limitMs / 1_000} s: ${checkPath}`;
 }
 
 /** The last line of many agents, whatever has happened. */
@@ -105,8 +105,8 @@ const usageHint = /^.*Please use '-h' for usage$/gm;
 const secrets = ['password', 'passwd', 'community', 'snmp_priv_passwd'];
 
 /**
- * Whether all passwords would be found in what a program has written. Short ones are also parts of other words, and others
- * may have been written with quotes or escapes.
+ * Whether every password could be reliably found in a program's output. Short ones also occur inside other words, and
+ * others may be printed with quotes or escapes.
  */
 function canBeShown(parameters: Parameters): boolean {
   return secrets.every((name) => /^[\w.-]{4,}$/.test(parameters[name] ?? 'none'));

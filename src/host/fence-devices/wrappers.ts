@@ -29,7 +29,7 @@ export interface Invocation {
 /** What the wrapper of snmpget prints instead of a state that is neither on nor off. */
 export const unknownOutletState = 'HF_OUTLET_STATE_UNKNOWN';
 
-/** With -E, ipmitool replaces the empty password that the agent passes by IPMITOOL_PASSWORD. */
+/** With -E, ipmitool uses IPMITOOL_PASSWORD instead of the empty password that the agent passes. */
 const passwordFromEnvironment = 'exec "$@" -E';
 
 /** Drops the agent's `-c COMMUNITY`, which would override snmp.conf. */
@@ -64,7 +64,7 @@ export async function invocationOf(agent: FenceAgent, parameters: Parameters, li
 
 async function wrapIpmitool(agent: FenceAgent, all: Parameters, limitMs: number): Promise<Invocation> {
   const { password = '', password_script: script, ...parameters } = all;
-  // ipmitool_path must name a file, but sudo_path can be any command that the call of ipmitool is appended to.
+  // ipmitool_path must name a file, but sudo_path can be any command, to which the ipmitool call is appended.
   const hooks = { use_sudo: '1', sudo_path: shellRunning('HOLDFAST_IPMITOOL') };
   checkHooks(agent, hooks);
   const environment = {
@@ -90,7 +90,7 @@ async function passwordFrom(script: string, timeoutMs: number): Promise<string> 
   throw new HoldfastError('HF_AGENT', 'its password_script prints no password on this node: fix the script');
 }
 
-/** The passphrases of SNMPv3 need no care: only version 1 is allowed, for which the agent does not pass them on. */
+/** SNMPv3 passphrases need no handling: only version 1 is allowed, for which the agent does not pass them on. */
 async function wrapSnmp(agent: FenceAgent, all: Parameters): Promise<Invocation> {
   const { community = agent.metaData.parameters.get('community')?.default ?? '', ...parameters } = all;
   const wrapped = (name: string, variable: string) => `${shellRunning(variable)} ${programOf(agent, all, name)}`;

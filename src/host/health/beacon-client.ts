@@ -1,4 +1,4 @@
-/** The connection with holdfast-beacon (native/beacon), the program that sends and hears beacons in the guests' networks. */
+/** The connection to holdfast-beacon (native/beacon), which sends and receives beacons on the VM networks. */
 
 import { createConnection, type Socket } from 'node:net';
 import { networkName } from '../../ports/guest-networks.js';
@@ -7,18 +7,18 @@ const retryMs = 5_000;
 
 export interface BeaconSender {
   readonly nodeId: number;
-  /** At most 32 bytes without blanks. */
+  /** At most 32 bytes, without spaces. */
   readonly cluster: string;
   /** The 16 bytes with which beacons are signed; null if the cluster has no secret. */
   readonly key: Buffer | null;
 }
 
-/** The way of one network through one uplink. A tag of 0 is none. */
+/** The path of one network through one uplink. A tag of 0 means untagged. */
 export interface Lane {
   readonly bridge: string;
   readonly vlan: number | null;
   readonly port: string;
-  /** The MAC address that beacons come from. */
+  /** The source MAC address of beacons. */
   readonly source: string;
   readonly sentTag: number;
   /** The tags with which frames of the network arrive. They may be the same. */
@@ -26,13 +26,13 @@ export interface Lane {
 }
 
 export interface BeaconAnswers {
-  /** `heardMs` is by CLOCK_BOOTTIME. */
+  /** `heardMs` is on CLOCK_BOOTTIME. */
   readonly onBeacon: (network: string, nodeId: number, heardMs: number) => void;
-  /** Called after each attempt to reach the program: with a sentence if it has failed, else with null. */
+  /** Called after each attempt to connect to the program: with a message if it failed, otherwise with null. */
   readonly onProblem: (problem: string | null) => void;
 }
 
-/** Connects again until it is closed. */
+/** Reconnects until it is closed. */
 export class BeaconClient {
   readonly #socketPath: string;
   readonly #sender: BeaconSender;
@@ -49,7 +49,7 @@ export class BeaconClient {
     this.#socket = this.#connect();
   }
 
-  /** Takes all lanes on which beacons are sent and heard, and the nodes that do not sign theirs. */
+  /** Sets all lanes on which beacons are sent and received, and the nodes that do not sign theirs. */
   watch(lanes: readonly Lane[], unsignedNodeIds: readonly number[]): void {
     const words = lanes.flatMap(({ bridge, vlan, port, source, sentTag, heardTags }) => [
       ...[bridge, vlan ?? 0, port, source.replaceAll(':', '')],
@@ -68,7 +68,7 @@ export class BeaconClient {
   }
 
   #connect(): Socket {
-    let problem = "has ended: see 'journalctl --unit=holdfast-beacon@*'";
+    let problem = "has exited: see 'journalctl --unit=holdfast-beacon@*'";
     let received = '';
     const socket = createConnection(this.#socketPath).setEncoding('utf8');
     socket.unref();
@@ -79,14 +79,12 @@ export class BeaconClient {
     });
     socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
       if (['ENOENT', 'ECONNREFUSED'].includes(code)) {
-        problem = "does not run: run 'systemctl enable --now holdfast-beacon.socket'";
+        problem = "is not running: run 'systemctl enable --now holdfast-beacon.socket'";
       }
     });
     socket.on('close', () => {
       if (this.#isClosed) return;
-      this.#answers.onProblem(
-        `only the carrier of the guests' networks is monitored, because holdfast-beacon ${problem}`,
-      );
+      this.#answers.onProblem(`only the carrier of the VM networks is monitored, because holdfast-beacon ${problem}`);
       this.#retryTimer = setTimeout(() => {
         this.#socket = this.#connect();
       }, retryMs).unref();

@@ -1,4 +1,4 @@
-/** Finds out how the frames of a guest network leave and reach this node, so that beacons can take the same way. */
+/** Determines how the frames of a VM network leave and reach this node, so that beacons can take the same path. */
 
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import type { Lane } from './beacon-client.js';
 import { isBridge, uplinksOf } from './bridges.js';
 
 export interface NetworkHost {
-  /** The directory of sysfs. */
+  /** The sysfs mount point. */
   readonly sys: string;
   hasIpAddress(device: string): boolean;
   /** Returns the output of `bridge -json -compressvlans vlan show`. Sysfs does not have the VLANs of a port. */
@@ -30,7 +30,9 @@ export const thisHost: NetworkHost = {
 
 export interface Network {
   readonly uplinks: readonly Uplink[];
-  /** Null if beacons cannot be used. A private bridge has none: there, they would only disturb the guests. */
+  /**
+   * Null if beacons cannot be used. A private bridge has no lanes, because beacons there would only disturb the guests.
+   */
   readonly lanes: readonly Lane[] | null;
 }
 
@@ -38,13 +40,15 @@ const vlanRange = z.object({ vlan: z.int(), vlanEnd: z.int().optional(), flags: 
 const vlanTable = z.array(z.object({ ifname: z.string(), vlans: z.array(vlanRange) }));
 type VlanTable = z.infer<typeof vlanTable>;
 
-/** Listening, learning and blocking, in which spanning tree on this node lets a port forward nothing (linux/if_bridge.h). */
+/**
+ * Listening, learning and blocking: the states in which spanning tree on this node blocks a port (linux/if_bridge.h).
+ */
 const blockedStates: readonly string[] = ['1', '2', '4'];
 
 /** What the networks of one bridge have in common. */
 interface Bridge {
   readonly uplinks: readonly Uplink[];
-  /** Null for an interface that is no bridge. */
+  /** Null for an interface that is not a bridge. */
   readonly ports: readonly Pick<Lane, 'port' | 'source'>[] | null;
   readonly filtersVlans: boolean;
 }
@@ -73,7 +77,8 @@ async function readBridge(device: string, host: NetworkHost): Promise<Bridge | n
   const ports: Pick<Lane, 'port' | 'source'>[] = [];
   for (const { name: port } of uplinks) {
     if (blockedStates.includes((await attribute(port, 'brport/state')) ?? '')) continue;
-    // Port security limits the addresses behind a switch port. It has seen that of the bridge only if the host talks there.
+    // Port security limits the addresses behind a switch port. It knows the bridge's address only if the host sends
+    // traffic there.
     const source = await attribute(host.hasIpAddress(device) ? device : port, 'address');
     if (source) ports.push({ port, source });
   }
@@ -91,12 +96,12 @@ async function readVlans(host: NetworkHost): Promise<VlanTable | null> {
 function lanesOf(bridge: string, vlan: number | null, { ports, filtersVlans }: Bridge, table: VlanTable | null) {
   if (ports === null || (filtersVlans && table === null)) return null;
   const rangesOf = (port: string) => table?.find(({ ifname }) => ifname === port)?.vlans ?? [];
-  // Released agents send through the bridge, which puts their beacons into its own PVID. They have to hear these.
+  // Released agents send through the bridge, which puts their beacons into its own PVID. They must receive these.
   const id = vlan ?? rangesOf(bridge).find(({ flags }) => flags.includes('PVID'))?.vlan ?? 1;
   return ports.flatMap((port): Lane[] => {
     if (!filtersVlans) return [{ bridge, vlan, ...port, sentTag: 0, heardTags: [0, 0] }];
     const range = rangesOf(port.port).find(({ vlan: first, vlanEnd = first }) => first <= id && id <= vlanEnd);
-    // The guests do not get through this uplink, so neither may a beacon.
+    // Guest traffic does not pass through this uplink, so a beacon must not either.
     if (range === undefined) return [];
     const sentTag = range.flags.includes('Egress Untagged') ? 0 : id;
     return [{ bridge, vlan, ...port, sentTag, heardTags: [id, range.flags.includes('PVID') ? 0 : id] }];

@@ -19,7 +19,7 @@ export interface BlockStack {
 /** RBD_FEATURE_EXCLUSIVE_LOCK */
 const exclusiveLock = 0x4;
 
-/** Remembers what is below the devices, which many volumes share. So each look needs a new one. */
+/** Caches the underlying devices, which many volumes share. So each poll needs a new instance. */
 export class BlockStacks {
   readonly #root: string;
   readonly #exclusive = new Map<string, boolean>();

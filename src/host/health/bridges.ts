@@ -6,15 +6,16 @@ import type { Uplink } from '../../ports/guest-networks.js';
 import { readAttribute } from '../os/files.js';
 
 /**
- * Returns the uplinks of a bridge; null if it does not exist. A private bridge has none. The carrier of the bridge itself
- * tells nothing, because a guest's port keeps it up. Any other interface is its own uplink, as for a macvtap device on it.
- * @param sys the directory of sysfs, for tests
+ * Returns the uplinks of a bridge; null if it does not exist. A private bridge has none. The carrier of the bridge
+ * itself means nothing, because a guest's port keeps it up. Any other interface is its own uplink, as for a macvtap
+ * device on it.
+ * @param sys the sysfs mount point, for tests
  */
 export async function uplinksOf(device: string, sys = '/sys'): Promise<readonly Uplink[] | null> {
   const place = join(sys, 'class/net', device);
   if ((await namesIn(place)) === null) return null;
   const uplinks: Uplink[] = [];
-  // One after the other: a node may have hundreds of guests, and the agent needs the same threads for other files.
+  // Sequentially: a node may have hundreds of guests, and the agent needs the same threads for other files.
   for (const port of (await namesIn(join(place, 'brif'))) ?? [device]) {
     if (await leadsOutside(port, sys)) uplinks.push(...(await linkOf(port, sys)));
   }

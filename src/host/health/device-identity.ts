@@ -1,11 +1,14 @@
-/** Names a block device so that two nodes can tell whether they have the same one. This reads only /sys, which never hangs. */
+/**
+ * Identifies a block device so that two nodes can check whether they have the same one. This reads only /sys, which
+ * never hangs.
+ */
 
 import { readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { DiskLocation } from '../../core/state/disk-locations.js';
 import { readAttribute } from '../os/files.js';
 
-/** SATA, USB, NVMe on PCI, and volumes of ZFS. A disk behind any other controller may be on a SAN. */
+/** SATA, USB, PCI NVMe, and ZFS volumes. A disk behind any other controller may be on a SAN. */
 const localPlace = /\/ata\d+\/|\/usb\d+\/|\/pci[^/]*\/.*\/nvme\/|\/virtual\/block\/zd\d+/;
 /** `LVM-` and the UUID of the volume group. That of the volume follows, and changes when it is restored from a backup. */
 const volumeGroup = /^LVM-(\w{32})/;

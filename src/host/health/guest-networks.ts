@@ -1,4 +1,4 @@
-/** The networks of the guests, by /sys and through the program holdfast-beacon. */
+/** Monitors the VM networks through /sys and holdfast-beacon. */
 
 import { createHash, createHmac } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -7,13 +7,16 @@ import { secretOf } from '../corosync/secret.js';
 import { BeaconClient, type BeaconSender } from './beacon-client.js';
 import { type Network, type NetworkHost, readNetworks, thisHost } from './beacon-lanes.js';
 
-/** More than any cluster has. Without a secret, a guest can send beacons in any name, and must not fill the memory with them. */
+/**
+ * More than any cluster has. Without a secret, a guest can forge beacons from any node, and must not exhaust the memory
+ * that way.
+ */
 const maxNodes = 128;
 
 export interface GuestNetworksOptions {
   /** The Unix socket of holdfast-beacon; null turns beacons off. */
   readonly socket: string | null;
-  /** Called with a sentence when beacons can no longer be sent and heard, and with null when they can again. */
+  /** Called with a message when beacons can no longer be sent and received, and with null when they can again. */
   readonly onProblem: (problem: string | null) => void;
   /** For tests. */
   readonly host?: NetworkHost;
@@ -21,13 +24,13 @@ export interface GuestNetworksOptions {
 
 export class HostGuestNetworks implements GuestNetworks {
   readonly #options: GuestNetworksOptions;
-  /** Null before the first configuration, and after the end. */
+  /** Null before the first configuration, and after closing. */
   #identity: BeaconIdentity | null = null;
-  /** Null until the key was read. */
+  /** Null until the key has been read. */
   #sender: BeaconSender | null = null;
   #client: BeaconClient | null = null;
   #problem: string | null = null;
-  #isLooking = false;
+  #isPolling = false;
   /** By name; null if it does not exist. */
   #networks: ReadonlyMap<string, Network | null> = new Map();
   #unsignedNodeIds: readonly number[] = [];
@@ -49,7 +52,7 @@ export class HostGuestNetworks implements GuestNetworks {
 
   async #begin(identity: BeaconIdentity): Promise<void> {
     const { localNodeId, clusterName, network } = identity;
-    // Many clusters have the name that corosync's package gives them.
+    // Many clusters keep the default name from corosync's package.
     const secret = network === undefined ? '' : await secretOf(network).catch(() => '');
     if (this.#identity !== identity) return;
     // Other clusters and guests need not read the name, and it may be too long.
@@ -62,7 +65,7 @@ export class HostGuestNetworks implements GuestNetworks {
 
   watch(bridges: readonly string[], unsignedNodeIds: readonly number[] = []): void {
     this.#unsignedNodeIds = unsignedNodeIds;
-    if (!this.#isLooking) this.#look(bridges);
+    if (!this.#isPolling) this.#poll(bridges);
   }
 
   conditions(): BridgeCondition[] {
@@ -83,11 +86,11 @@ export class HostGuestNetworks implements GuestNetworks {
     this.#client = null;
   }
 
-  async #look(bridges: readonly string[]): Promise<void> {
-    this.#isLooking = true;
+  async #poll(bridges: readonly string[]): Promise<void> {
+    this.#isPolling = true;
     this.#networks = await readNetworks(bridges, this.#options.host ?? thisHost);
-    this.#isLooking = false;
-    // If a network is needed again one day, the time since its last beacon is no outage.
+    this.#isPolling = false;
+    // If a network is needed again later, the time since its last beacon must not count as an outage.
     for (const name of this.#heard.keys()) if (!this.#networks.has(name)) this.#heard.delete(name);
     this.#send();
   }
@@ -98,12 +101,12 @@ export class HostGuestNetworks implements GuestNetworks {
     if (this.#sender === null || socket === null || lanes.length === 0) {
       this.#client?.close();
       this.#client = null;
-      this.#tell(null);
+      this.#report(null);
       return;
     }
     this.#client ??= new BeaconClient(socket, this.#sender, {
       onBeacon: (network, nodeId, heardMs) => this.#hear(network, nodeId, heardMs),
-      onProblem: (problem) => this.#tell(problem),
+      onProblem: (problem) => this.#report(problem),
     });
     this.#client.watch(lanes, this.#unsignedNodeIds);
   }
@@ -111,17 +114,17 @@ export class HostGuestNetworks implements GuestNetworks {
   #hear(bridge: string, nodeId: number, heardMs: number): void {
     const heard = this.#heard.get(bridge) ?? new Map<number, number>();
     this.#heard.set(bridge, heard);
-    // The node that was heard last stands last.
+    // The most recently heard node comes last.
     heard.delete(nodeId);
     heard.set(nodeId, heardMs);
     const [first] = heard.keys();
     if (first !== undefined && heard.size > maxNodes) heard.delete(first);
   }
 
-  #tell(problem: string | null): void {
+  #report(problem: string | null): void {
     if (problem === this.#problem) return;
     this.#problem = problem;
-    // The time without the program is no outage of a network.
+    // Time without the program does not count as a network outage.
     if (problem !== null) this.#heard.clear();
     this.#options.onProblem(problem);
   }

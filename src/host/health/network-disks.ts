@@ -1,4 +1,6 @@
-/** Disks on RBD and iSCSI that QEMU opens itself. No file or device shows their condition, so qemu-io opens them the same way. */
+/**
+ * RBD and iSCSI disks that QEMU opens itself. No file or device shows their health, so qemu-io opens them the same way.
+ */
 
 import { createHash } from 'node:crypto';
 import type { CommandRunner } from '../os/process.js';
@@ -11,14 +13,14 @@ export interface NetworkDisk {
   readonly options: Readonly<Record<string, unknown>>;
   /** The file with the secret in base64; null if none is needed. The secret itself never passes through the agent. */
   readonly secretFile: string | null;
-  /** False if the disk is only opened, which takes an answer of the server too. */
+  /** False if the disk is only opened, which also needs an answer from the server. */
   readonly mayRead: boolean;
 }
 
 export const secretId = 'secret0';
 
 const prefix = 'qemu:';
-/** Less than it takes until storage counts as silent. */
+/** Shorter than the time after which storage counts as hung. */
 const answerMs = 15_000;
 
 /** Returns the name that stands for the disk in `Supplies`. */
@@ -39,7 +41,7 @@ export class NetworkDiskReader implements StorageReader {
   }
 
   async open(): Promise<void> {
-    // Each read has a process of its own.
+    // Each read has its own process.
   }
 
   async read(name: string): Promise<Answer> {
@@ -47,7 +49,7 @@ export class NetworkDiskReader implements StorageReader {
     if (disk === null) return { kind: 'missing' };
     const { place, options, secretFile, mayRead } = disk;
     const secret = secretFile === null ? [] : ['--object', `secret,id=${secretId},format=base64,file=${secretFile}`];
-    // The guest writes what is on the disk, so its format must not be guessed.
+    // The guest controls the contents of the disk, so its format must not be guessed.
     const image = `json:${JSON.stringify({ driver: 'raw', file: options })}`;
     const end = await this.#run(`storage:${createHash('sha256').update(place).digest('hex').slice(0, 16)}`, {
       file: 'qemu-io',
@@ -58,17 +60,17 @@ export class NetworkDiskReader implements StorageReader {
       keepBytes: 1_024,
     });
     if (end.kind === 'exit' && end.status === 0) return { kind: 'read' };
-    // This says nothing about the storage. A service of systemd runs the program through a shell, which exits with 127.
+    // This says nothing about the storage. A transient service runs the program through a shell, which exits with 127.
     const isMissing = end.kind === 'exit' && end.status === 127;
     if (end.kind === 'unstartable' || isMissing) throw new Error('qemu-io cannot be run');
-    // A missing module or a wrong key looks like an outage, so each failure may be the reader's own.
+    // A missing module or a wrong key looks like an outage, so any failure may be the reader's own fault.
     if (end.kind === 'timeout')
       return { kind: 'failed', error: null, refusal: `no answer within ${answerMs / 1_000} s` };
     const [message = ''] = end.stderr.trim().split('\n').slice(-1);
-    return { kind: 'failed', error: 'EIO', refusal: message.replace(`device ${image}`, 'it') || 'qemu-io has failed' };
+    return { kind: 'failed', error: 'EIO', refusal: message.replace(`device ${image}`, 'it') || 'qemu-io failed' };
   }
 
   close(): void {
-    // A process that still runs ends with its timeout.
+    // A process that is still running is killed at its timeout.
   }
 }

@@ -1,4 +1,4 @@
-/** The connection with a process of holdfast-probe (native/storage_probe), which reads files and block devices. */
+/** The connection to one holdfast-probe process (native/storage_probe), which reads files and block devices. */
 
 import { createConnection, type Socket } from 'node:net';
 import { resolve } from 'node:path';
@@ -6,7 +6,7 @@ import type { Answer, StorageReader } from './storage-monitor.js';
 
 /** The path names no disk here. `check` reports that. */
 const missingErrors: readonly string[] = ['ENOENT', 'ENOTDIR', 'ENOTBLK', 'ENAMETOOLONG', 'ELOOP'];
-/** NFS says this to a squashed root, but so does CephFS to a client that it has evicted. */
+/** NFS returns these to a squashed root, but so does CephFS to a client that it has evicted. */
 const refusals: readonly string[] = ['EACCES', 'EPERM'];
 
 export class ProbeClient implements StorageReader {
@@ -21,7 +21,7 @@ export class ProbeClient implements StorageReader {
   async open(onEnd: (error: Error) => void): Promise<void> {
     if (this.#socket !== null) return;
     this.#socket = this.#connect(onEnd);
-    // The first line only says that the program runs.
+    // The first line only confirms that the program is running.
     await this.#nextLine();
   }
 

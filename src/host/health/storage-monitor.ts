@@ -1,6 +1,6 @@
 /**
- * Asks one storage about its disks, and draws a conclusion from the answers. A question may hang for ever, so nothing here waits
- * for it, and no other is asked before it has ended: that would hang, too.
+ * Monitors one storage by reading its disks, and derives its condition from the results. A read may hang for ever, so
+ * nothing here waits for it, and no other read starts before it has finished, because that would hang too.
  */
 
 import type { Clock } from '../../ports/clock.js';
@@ -11,7 +11,9 @@ export type Answer =
   | { readonly kind: 'read' | 'cached' | 'missing' }
   /** The path leads through a symbolic link, perhaps to other storage. */
   | { readonly kind: 'link'; readonly target: string }
-  /** `error` is null after a timeout. With `refusal`, the cause may be the reader's lack of rights or of configuration. */
+  /**
+   * `error` is null after a timeout. With `refusal`, the cause may be the reader's own permissions or configuration.
+   */
   | { readonly kind: 'failed'; readonly error: string | null; readonly refusal?: string };
 
 type Failure = Extract<Answer, { kind: 'failed' }>;
@@ -19,14 +21,14 @@ type Failure = Extract<Answer, { kind: 'failed' }>;
 export interface StorageReader {
   /**
    * Resolves once `read` can be called. Both reject with an error whose message is for `StorageCondition.error`.
-   * @param onEnd gets such an error if the reader has to be opened again
+   * @param onEnd receives such an error if the reader must be reopened
    */
   open(onEnd: (error: Error) => void): Promise<void>;
   read(disk: string): Promise<Answer>;
   close(): void;
 }
 
-/** Asks about a disk by way of `read`, and may overrule its answer. */
+/** Checks a disk through `read`, and may override its answer. */
 export type Question = (read: () => Promise<Answer>) => Promise<Answer>;
 
 export class StorageProbe {
@@ -34,9 +36,9 @@ export class StorageProbe {
   readonly #clock: Pick<Clock, 'bootMs'>;
   #condition: Omit<StorageCondition, 'place'> = { answeredMs: null, watchedMs: null, error: null };
   #questions: ReadonlyMap<string, Question> = new Map();
-  /** The last answer about each disk. */
+  /** The last answer for each disk. */
   readonly #answers = new Map<string, Answer>();
-  /** Counts the rounds, so that each disk has its turn. */
+  /** Counts the rounds, so that each disk gets its turn. */
   #turn = 0;
   #hasWorked = false;
   #isWaiting = false;
@@ -54,13 +56,13 @@ export class StorageProbe {
     return this.#isWaiting;
   }
 
-  /** Returns where the first symbolic link in a path leads; undefined if there is none, or if it is not known yet. */
+  /** Returns the target of the first symbolic link in a path; undefined if there is none, or if it is not known yet. */
   targetOf(path: string): string | undefined {
     const answer = this.#answers.get(path);
     return answer?.kind === 'link' ? answer.target : undefined;
   }
 
-  /** Begins a round of questions, by disk, unless the last one has not ended. */
+  /** Starts a round of checks, keyed by disk, unless the last one is still in progress. */
   ask(questions: ReadonlyMap<string, Question>): void {
     this.#questions = questions;
     for (const disk of this.#answers.keys()) if (!questions.has(disk)) this.#answers.delete(disk);
@@ -78,7 +80,10 @@ export class StorageProbe {
     this.#reader.close();
   }
 
-  /** One real read proves the storage. Without one, all disks are asked, and a failure outweighs what a cache has answered. */
+  /**
+   * One real read proves that the storage works. Without one, all disks are read, and a failure outweighs a cached
+   * answer.
+   */
   async #round(): Promise<void> {
     await this.#reader.open((error) => this.#noteEnd(error));
     if (this.#condition.watchedMs === null) {
@@ -109,7 +114,7 @@ export class StorageProbe {
     else this.#noteAnswer(best === 'cached');
   }
 
-  /** Returns the next disk in turn, then those that could be read last time, then the others. */
+  /** Returns the next disk in turn, then those that were readable last time, then the others. */
   #order(): string[] {
     const disks = [...this.#questions.keys()];
     const next = disks.splice(this.#turn++ % disks.length, 1);

@@ -1,4 +1,7 @@
-/** Watches the storage behind disks, with one probe for each mount, device, set of logical volumes, pool and target. */
+/**
+ * Monitors the storage behind disks, with one storage monitor for each mount, device, set of logical volumes, pool and
+ * target.
+ */
 
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -12,9 +15,9 @@ import { NetworkDiskReader, networkDiskOf } from './network-disks.js';
 import { ProbeClient } from './probe-client.js';
 import { type Answer, type Question, StorageProbe } from './storage-monitor.js';
 
-/** A load report has room for so many. src/package/holdfast-probe.socket allows for several agents. */
+/** A load report has room for this many. src/package/holdfast-probe.socket allows for several agents. */
 const maxProbes = limits.supplies;
-/** Linux follows no more than this, either. */
+/** The same limit as in Linux. */
 const maxLinks = 40;
 
 export interface StorageWatchOptions {
@@ -23,21 +26,21 @@ export interface StorageWatchOptions {
   readonly clock: Pick<Clock, 'bootMs'>;
   /** Runs qemu-io. */
   readonly run?: CommandRunner;
-  /** The time between two questions to the same storage. */
+  /** The interval between two reads of the same storage. */
   readonly intervalMs?: number;
   /** Prefix of /proc, /dev and /sys, for tests. */
   readonly root?: string;
 }
 
 interface Storage {
-  /** Disks with the same key share a probe. A replaced mount has another key, because the old one may still hang. */
+  /** Disks with the same key share a monitor. A replaced mount gets a new key, because the old one may still hang. */
   readonly key: string;
   readonly place: string;
   readonly isRemote: boolean;
   readonly question: Question;
 }
 
-/** What one look knows about this node. */
+/** What one poll knows about this node. */
 interface Layout {
   readonly mounts: readonly Mount[];
   readonly stacks: BlockStacks;
@@ -52,29 +55,29 @@ export class HostStorageWatch implements StorageWatch {
   #disks: readonly string[] = [];
   #isInUse: (disk: string) => boolean = () => false;
   #leftOut: readonly string[] = [];
-  /** By the key of the storage. */
+  /** By storage key. */
   readonly #probes = new Map<string, StorageProbe>();
-  /** By disk. Without a probe, there is nothing to read here. */
+  /** By disk. Without a monitor, there is nothing to read here. */
   #found: ReadonlyMap<string, { readonly probe: StorageProbe | null; readonly place: string }> = new Map();
-  /** Those of the last look. */
+  /** From the last poll. */
   #devices: ReadonlyMap<string, BlockStack> = new Map();
-  #isLooking = false;
+  #isPolling = false;
   #isClosed = false;
-  #lookedMs = 0;
-  /** The time since which `#look` has been called without a pause. */
+  #polledMs = 0;
+  /** Since when `#poll` has been called without a gap. */
   #awakeMs = 0;
 
   constructor(options: StorageWatchOptions) {
     this.#options = options;
     this.#intervalMs = options.intervalMs ?? 10_000;
-    this.#timer = setInterval(() => this.#look(), this.#intervalMs).unref();
+    this.#timer = setInterval(() => this.#poll(), this.#intervalMs).unref();
   }
 
   watch(disks: readonly string[], isInUse = this.#isInUse): void {
     this.#isInUse = isInUse;
     if (isDeepStrictEqual(disks, this.#disks)) return;
     this.#disks = [...disks];
-    this.#look();
+    this.#poll();
   }
 
   conditions(): ReadonlyMap<string, StorageCondition> {
@@ -98,27 +101,29 @@ export class HostStorageWatch implements StorageWatch {
     for (const probe of this.#probes.values()) probe.close();
   }
 
-  /** While this agent or the whole machine stood still, nobody asked, and the silence of the storage means nothing. */
+  /**
+   * While this agent or the whole node was stalled, no reads were issued, so the silence of the storage means nothing.
+   */
   #awakeSince(nowMs: number): number {
-    return nowMs - this.#lookedMs > 3 * this.#intervalMs ? nowMs : this.#awakeMs;
+    return nowMs - this.#polledMs > 3 * this.#intervalMs ? nowMs : this.#awakeMs;
   }
 
-  /** Finds out who has to be asked about what, and asks. */
-  async #look(): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  /** Assigns the disks to storage monitors, and starts their reads. */
+  async #poll(): Promise<void> {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     const disks = this.#disks;
     const sorted = await this.#sort(disks).catch(() => null);
-    this.#isLooking = false;
+    this.#isPolling = false;
     if (sorted === null || this.#isClosed) return;
     const nowMs = this.#options.clock.bootMs();
     this.#awakeMs = this.#awakeSince(nowMs);
-    this.#lookedMs = nowMs;
+    this.#polledMs = nowMs;
 
     const { questions, storages } = sorted;
     const wanted = new Map([...questions].slice(0, maxProbes));
     for (const [key, probe] of this.#probes) {
-      // One that hangs is kept, in case that somebody needs this storage again.
+      // A hung monitor is kept, in case this storage is needed again.
       if (wanted.has(key) || probe.isWaiting) continue;
       probe.close();
       this.#probes.delete(key);
@@ -141,8 +146,8 @@ export class HostStorageWatch implements StorageWatch {
   }
 
   /**
-   * Returns the storage of each disk, and the questions to each storage. A path with a symbolic link is asked about where
-   * the link is, too, because it may change.
+   * Returns the storage of each disk, and the checks for each storage. A path with a symbolic link is also checked on
+   * the storage that holds the link, because the link may change.
    */
   async #sort(disks: readonly string[]) {
     const { root } = this.#options;
@@ -182,7 +187,7 @@ export class HostStorageWatch implements StorageWatch {
     devices.set(name, stack);
     const key = [stack.place, ...stack.disks].join(' ');
     const mayRead = (): boolean => !stack.isExclusive || isInUse();
-    // A read that hangs still counts while its VM is being stopped.
+    // A hung read still counts while its VM is being stopped.
     if (!mayRead() && !this.#probes.get(key)?.isWaiting) return null;
     const question: Question = async (read) => {
       if (!mayRead()) return { kind: 'missing' };
@@ -193,7 +198,7 @@ export class HostStorageWatch implements StorageWatch {
   }
 }
 
-/** A file system that has become read-only still reads well, but no VM can run on it. */
+/** A file system that has become read-only can still be read, but no VM can run on it. */
 function onMount(answer: Answer, mount: Mount): Answer {
   const isFound = answer.kind === 'read' || answer.kind === 'cached';
   return isFound && isReadOnly(mount) ? { kind: 'failed', error: 'EROFS' } : answer;

@@ -1,5 +1,5 @@
 /**
- * The connection with holdfast-disk (native/heartbeat_disk), the program that reads and writes the pulse disk. It may hang for
+ * The connection to holdfast-disk (native/heartbeat_disk), which reads and writes the heartbeat disk. It may hang for
  * ever, so nothing here waits for it.
  */
 
@@ -7,8 +7,8 @@ import { createConnection, type Socket } from 'node:net';
 
 const retryMs = 1_000;
 /**
- * The program answers about once a second. After this much silence, the client connects again: a program that hangs keeps its
- * connection even after it was killed, while the next one may already work.
+ * The program answers about once a second. After this much silence, the client reconnects: a hung program keeps its
+ * connection even after it is killed, while its successor may already be working.
  */
 const silenceMs = 10_000;
 
@@ -20,35 +20,35 @@ export interface DiskRequest {
   /** A device, a file, or a directory. */
   readonly path: string;
   readonly clusterName: string;
-  /** The slot of this node. */
+  /** This node's slot. */
   readonly slot: number;
   /** The number of slots to read, with the header in block 0. */
   readonly slots: number;
 }
 
 export interface DiskAnswers {
-  /** The content of another node's slot has changed. After each connect, all slots that are in use are told. */
+  /** The content of another node's slot has changed. After each connect, all slots in use are reported. */
   readonly onSlot: (slot: number, content: Buffer) => void;
-  /** The slot of this node has changed, and not by a write of this connection. */
+  /** This node's slot has changed, and not through a write of this connection. */
   readonly onOverwritten: () => void;
   /** All slots were read. `tookMs` also covers the write; null if there was none. */
   readonly onRound: (id: string, tookMs: number | null) => void;
-  /** See native/heartbeat_disk/problems.h; and `connect ERROR` if the program cannot be reached. */
+  /** See native/heartbeat_disk/problems.h; or `connect ERROR` if the program is unreachable. */
   readonly onProblem: (problem: string) => void;
 }
 
-/** Connects again until it is closed. */
+/** Reconnects until it is closed. */
 export class HeartbeatDiskClient {
   readonly #socketPath: string;
   readonly #request: DiskRequest;
   readonly #answers: DiskAnswers;
   #socket: Socket;
   #received: Buffer = Buffer.alloc(0);
-  /** The program has taken the last pulse, or there was none since the last round. */
+  /** The program has accepted the last pulse, or there has been none since the last round. */
   #isReady = false;
   /** Until its first round has ended, a connection reports what was in the slots before. */
   #hasRead = false;
-  /** The newest pulse that was not sent yet. */
+  /** The newest pulse that has not been sent yet. */
   #waiting: Buffer | null = null;
   #retryTimer: NodeJS.Timeout | undefined;
   #silenceTimer: NodeJS.Timeout | undefined;
@@ -61,7 +61,7 @@ export class HeartbeatDiskClient {
     this.#socket = this.#connect();
   }
 
-  /** Only the newest pulse counts: it replaces one that the program has not taken yet. */
+  /** Only the newest pulse counts: it replaces one that the program has not accepted yet. */
   write(pulse: Buffer): void {
     this.#waiting = pulse;
     this.#sendWaiting();
@@ -83,7 +83,7 @@ export class HeartbeatDiskClient {
     socket.unref();
     socket.on('data', (data: Buffer) => this.#receive(data));
     socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-      // EAGAIN: the program has hung for so long that its queue is full of connections.
+      // EAGAIN: the program has been hung for so long that its connection backlog is full.
       if (!this.#isClosed && code !== 'EAGAIN') this.#answers.onProblem(`connect ${code}`);
     });
     this.#silenceTimer = setTimeout(() => socket.destroy(), silenceMs).unref();

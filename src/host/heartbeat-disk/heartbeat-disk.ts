@@ -1,4 +1,4 @@
-/** The pulse disk, through the program holdfast-disk. */
+/** The heartbeat disk, accessed through holdfast-disk. */
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
@@ -12,17 +12,18 @@ import { saveLastView } from '../store/last-view.js';
 import { HeartbeatDiskClient } from './client.js';
 import { heartbeatDiskProblem } from './problems.js';
 
-/** After this time, the key is read again. */
-const lookMs = 10_000;
+/** The interval at which the key is reread. */
+const pollMs = 10_000;
 /** The program answers about once a second. A disk that takes longer than this is too slow to rely on. */
 const patienceMs = 5_000;
 /**
- * Another writer uses the slot of this node if that was overwritten this often within this time. Once or twice proves nothing:
- * the write of an earlier holdfast-disk that hung may arrive late, and a write that failed may have been made all the same.
+ * This many overwrites within this time mean that another writer uses this node's slot. One or two prove nothing: a
+ * write from an earlier, hung holdfast-disk may arrive late, and a write that reported failure may still have been
+ * made.
  */
 const overwrites = { count: 3, withinMs: 30_000 } as const;
 
-const noSecret = new Error('corosync does not tell its key: update corosync to version 3');
+const noSecret = new Error('corosync does not report its key: upgrade corosync to version 3');
 
 export interface HeartbeatDiskOptions {
   /** A device, a file, or a directory. */
@@ -37,18 +38,20 @@ export interface HeartbeatDiskOptions {
 export class HostHeartbeatDisk implements HeartbeatDisk {
   readonly #options: HeartbeatDiskOptions;
   #handler: (fromId: number, pulse: DiskPulse) => void = () => undefined;
-  /** Null before the first one, and after the end. */
+  /** Null before the first one, and after closing. */
   #configuration: ClusterConfiguration | null = null;
   #configured = '';
   #key: Buffer | null = null;
   #client: HeartbeatDiskClient | null = null;
   #timer: NodeJS.Timeout | undefined;
-  /** The last content of each slot that the handler got, because a new connection tells all of them again. */
+  /**
+   * The last content of each slot that was passed to the handler, because a new connection reports all of them again.
+   */
   readonly #heard = new Map<number, Buffer>();
   #condition: DiskCondition;
-  /** The time at which the program last said anything, or was asked to begin. */
+  /** When the program last sent anything, or was asked to begin. */
   #heardMs = 0;
-  /** The last times at which the slot of this node was found overwritten, the oldest first. */
+  /** The last times at which this node's slot was found overwritten, oldest first. */
   #overwrittenMs: readonly number[] = [];
   #view: LastView | null = null;
   #saving: Promise<void> = Promise.resolve();
@@ -71,7 +74,7 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     this.#key = null;
     this.#client?.close();
     this.#client = null;
-    this.#look(configuration);
+    this.#pollKey(configuration);
   }
 
   write(pulse: DiskPulse): void {
@@ -87,7 +90,7 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     const { stateDir, log } = this.#options;
     this.#view = view;
     this.#saving = this.#saving.then(async () => {
-      // Later ones have come while an earlier one was written.
+      // Newer ones arrived while an earlier one was being written.
       if (this.#view !== view) return;
       await saveLastView(stateDir, view).catch((error: Error) => log.error({ err: error }, error.message));
     });
@@ -103,7 +106,7 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
   #problem(nowMs: number): string | null {
     const silentMs = this.#client === null ? 0 : nowMs - this.#heardMs;
     if (silentMs >= patienceMs) {
-      return `has not answered for ${Math.floor(silentMs / 1_000)} s: check the storage and the way to it`;
+      return `has not answered for ${Math.floor(silentMs / 1_000)} s: check the storage and the network path to it`;
     }
     // Writing continues: if both clusters stopped, each would find the disk free again.
     const isShared =
@@ -111,31 +114,31 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     return this.#condition.problem ?? (isShared ? heartbeatDiskProblem(this.#options.path, 'overwritten') : null);
   }
 
-  /** Reads the key, now and from time to time, and connects as soon as there is one. */
-  async #look(configuration: ClusterConfiguration): Promise<void> {
+  /** Reads the key, now and periodically, and connects as soon as there is one. */
+  async #pollKey(configuration: ClusterConfiguration): Promise<void> {
     clearTimeout(this.#timer);
     const { localNodeId, clusterName, network } = configuration;
     if (localNodeId > highestSlot) {
       const ids = `node ids up to ${highestSlot}, but this node has ${localNodeId}`;
-      this.#tell({ problem: `has slots for ${ids}: give the nodes small ids (nodeid) in corosync.conf` });
+      this.#report({ problem: `has slots for ${ids}: give the nodes small ids (nodeid) in corosync.conf` });
       return;
     }
     const secret = network === undefined ? noSecret : await secretOf(network).catch((error: Error) => error);
     if (configuration !== this.#configuration) return;
     if (secret instanceof Error) {
-      this.#tell({ problem: `cannot be used, because ${secret.message}` });
+      this.#report({ problem: `cannot be used, because ${secret.message}` });
     } else {
       this.#key = pulseKey(clusterName, secret);
       this.#client ??= this.#connect(configuration);
     }
-    this.#timer = setTimeout(() => this.#look(configuration), lookMs).unref();
+    this.#timer = setTimeout(() => this.#pollKey(configuration), pollMs).unref();
   }
 
   #connect({ localNodeId, clusterName, nodes }: ClusterConfiguration): HeartbeatDiskClient {
     const { path, socket } = this.#options;
     const ids = [localNodeId, ...nodes.map(({ nodeId }) => nodeId)].filter((nodeId) => nodeId <= highestSlot);
     const request = { path, clusterName, slot: localNodeId, slots: Math.max(...ids) + 1 };
-    this.#tell({ problem: null });
+    this.#report({ problem: null });
     return new HeartbeatDiskClient(socket, request, {
       onSlot: (slot, content) => this.#receive(slot, content),
       onOverwritten: () => {
@@ -143,13 +146,13 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
       },
       onRound: (id, tookMs) => {
         const answeredMs = this.#options.clock.bootMs();
-        this.#tell({ id, answeredMs, problem: null, ...(tookMs === null ? {} : { tookMs }) });
+        this.#report({ id, answeredMs, problem: null, ...(tookMs === null ? {} : { tookMs }) });
       },
-      onProblem: (problem) => this.#tell({ problem: heartbeatDiskProblem(path, problem) }),
+      onProblem: (problem) => this.#report({ problem: heartbeatDiskProblem(path, problem) }),
     });
   }
 
-  #tell(change: Partial<DiskCondition>): void {
+  #report(change: Partial<DiskCondition>): void {
     this.#heardMs = this.#options.clock.bootMs();
     this.#condition = { ...this.#condition, ...change };
   }

@@ -1,6 +1,7 @@
 /**
- * Finds the storage that other nodes may share. A disk or a mount may hang for ever, so this only reads what the kernel and
- * udev keep in memory: the table of mounts, /sys, and names in /dev. It never opens or examines a disk or a mount.
+ * Finds storage that may be shared with other nodes. A disk or a mount may hang for ever, so this reads only what the
+ * kernel and udev keep in memory: the mount table, /sys, and names in /dev. It never opens or examines a disk or a
+ * mount.
  */
 
 import { readdir, readlink } from 'node:fs/promises';
@@ -15,10 +16,10 @@ import { type Mount, readMounts } from '../os/mounts.js';
 const networkTypes: readonly string[] = ['nfs', 'nfs4', 'ceph'];
 const clusterTypes: readonly string[] = ['gfs2', 'ocfs2'];
 
-/** Returns why a file system of this type cannot help, as a clause about "it"; null if it can. */
+/** Returns why a file system of this type is unsuitable, as a clause about "it"; null if it is suitable. */
 export function refusedType(type: string): string | null {
   if (!clusterTypes.includes(type)) return null;
-  return `it is ${type.toUpperCase()}, whose locks need the network of the cluster`;
+  return `it is ${type.toUpperCase()}, whose locking depends on the cluster network`;
 }
 
 export function sharedMounts(mounts: readonly Mount[]): SharedStorage[] {
@@ -38,7 +39,8 @@ export function sharedMounts(mounts: readonly Mount[]): SharedStorage[] {
 export function idOfMount({ type, source, root }: Mount): string {
   const whole = `${source}${root === '/' ? '' : root}`;
   if (type !== 'ceph') return whole;
-  // `USER@FSID.NAME=/PATH`, or in older versions `MONITOR,MONITOR:/PATH`. Nodes may have different users and orders.
+  // `USER@FSID.NAME=/PATH`, or in older versions `MONITOR,MONITOR:/PATH`. Nodes may differ in the user and in the order
+  // of the monitors.
   const [, named] = /^[^@/]*@(.*)$/.exec(whole) ?? [];
   if (named !== undefined) return `ceph ${named}`;
   const at = whole.indexOf(':/');
@@ -54,26 +56,28 @@ export interface BlockDevice {
   readonly number: string;
   /** Its place in /sys/devices, which shows how it is attached. */
   readonly place: string;
-  /** The names in /dev/disk/by-id that lead to it. */
+  /** The names in /dev/disk/by-id that point to it. */
   readonly links: readonly string[];
   readonly holders: readonly string[];
   readonly slaves: readonly string[];
-  /** Begins with `mpath-` or `part1-mpath-`. Empty if multipath has not made the device. */
+  /** Begins with `mpath-` or `part1-mpath-`. Empty if it is not a multipath device. */
   readonly dmUuid: string;
   /** The kernel's copy of the disk's own name, such as `naa.6001405…`; empty if it has none. */
   readonly wwid: string;
-  /** As udev has found it: a file system, LVM, a partition table; empty if there is nothing on it. */
+  /** As detected by udev: a file system, LVM or a partition table; empty if there is nothing on it. */
   readonly content: string;
-  /** Null if it is no image of RBD. */
+  /** Null if it is not an RBD image. */
   readonly rbd: { readonly pool: string; readonly image: string; readonly features: number } | null;
 }
 
 /** iSCSI, Fibre Channel, and NVMe over a network. */
 const remotePlace = /\/session\d+\/|\/rport-|\/nvme-fabrics\//;
-/** A disk of a virtual machine, one behind a controller, or one with several paths. SATA, USB and NVMe in this machine are not. */
+/**
+ * A virtual disk, a disk behind a controller, or a multipath disk. Local SATA, USB and NVMe disks are not ambiguous.
+ */
 const ambiguousPlace = /\/virtio\d+\/|\/host\d+\/target|\/end_device-|\/nvme-subsystem\//;
 const localPlace = /\/ata\d+\/|\/usb\d+\//;
-/** Names that no other disk in the world has, or that the administrator has given. Others can be the same on all nodes. */
+/** Names that are globally unique, or that the administrator has assigned. Other names can be the same on all nodes. */
 const uniqueLinks = [/^wwn-/, /^scsi-3/, /^nvme-(?:eui|uuid)\./, /^dm-uuid-(?:part\d+-)?mpath-/, /^virtio-/];
 const exclusiveLock = 0x4;
 
@@ -87,7 +91,7 @@ export function sharedDisks(devices: readonly BlockDevice[], mounts: readonly Mo
   const isRemote = (device: BlockDevice): boolean => remotePlace.test(device.place) || below(device).some(isRemote);
   return devices.flatMap((device) => {
     const { name, place, rbd, holders } = device;
-    // The paths of a multipath device are no disks of their own.
+    // The paths of a multipath device are not separate disks.
     if (holders.some((holder) => byName.get(holder)?.dmUuid.startsWith('mpath-'))) return [];
     const mayBeLocal = rbd === null && !isRemote(device);
     if (mayBeLocal && device.dmUuid === '' && (localPlace.test(place) || !ambiguousPlace.test(place))) return [];
@@ -97,7 +101,7 @@ export function sharedDisks(devices: readonly BlockDevice[], mounts: readonly Mo
     const against =
       use ??
       (hasExclusiveLock(device) ? "it has an exclusive lock: create it with 'rbd create --image-shared'" : null) ??
-      (known.path === `/dev/${name}` ? `its name ${known.path} may change with the next boot` : null);
+      (known.path === `/dev/${name}` ? `its name ${known.path} may change at the next boot` : null);
     return [{ ...known, mayBeLocal, against }];
   });
 }
@@ -108,7 +112,7 @@ function nameOfImage({ name }: BlockDevice, { pool, image }: NonNullable<BlockDe
   return { id, path: `/dev/rbd/${id}` };
 }
 
-/** Returns null if nothing tells whether another node has the same disk. */
+/** Returns null if there is no way to know whether another node has the same disk. */
 function nameOf({ links, wwid, name }: BlockDevice): Pick<SharedStorage, 'id' | 'path'> | null {
   for (const pattern of uniqueLinks) {
     const [link] = links.filter((each) => pattern.test(each)).sort(compareText);
@@ -130,7 +134,7 @@ function useOf(
   return holders.length > 0 ? `${holders.join(' and ')} uses it` : null;
 }
 
-// ---- this machine ----
+// ---- this node ----
 
 /** @param root prefix of /proc, /sys, /dev and /run, for tests */
 export async function readSharedStorage(root = '/'): Promise<SharedStorage[]> {
@@ -141,7 +145,7 @@ export async function readSharedStorage(root = '/'): Promise<SharedStorage[]> {
 export async function readBlockDevices(root = '/'): Promise<BlockDevice[]> {
   const links = await linksByName(join(root, 'dev/disk/by-id'));
   const devices: BlockDevice[] = [];
-  // One after the other, because a node may have thousands of paths to disks.
+  // Sequentially, because a node may have thousands of disk paths.
   for (const name of await namesIn(join(root, 'sys/class/block'))) {
     const device = await readBlockDevice(root, name, links.get(name) ?? []);
     if (device !== null) devices.push(device);
@@ -166,7 +170,7 @@ async function readBlockDevice(root: string, name: string, links: readonly strin
     holders: await namesIn(join(folder, 'holders')),
     slaves: await namesIn(join(folder, 'slaves')),
     dmUuid,
-    // Not the attribute `serial`: to read it, the kernel asks a virtio disk, which may hang.
+    // Not the `serial` attribute: reading it makes the kernel query a virtio disk, which may hang.
     wwid: await attribute('device/wwid'),
     content: await contentOf(root, number),
     rbd: await rbdOf(root, name),
@@ -207,14 +211,14 @@ async function namesIn(folder: string): Promise<string[]> {
 
 const pollIntervalMs = 60_000;
 
-/** Looks for shared storage now and every minute. Returns the function that tells what was found last. */
+/** Scans for shared storage now and every minute. Returns a function that returns the latest result. */
 export function followSharedStorage(read = readSharedStorage): () => readonly SharedStorage[] {
   let found: readonly SharedStorage[] = [];
-  const look = async (): Promise<void> => {
+  const scan = async (): Promise<void> => {
     // Without /proc or /sys, nothing is found, and no harm is done.
     found = await read().catch(() => []);
-    setTimeout(look, pollIntervalMs).unref();
+    setTimeout(scan, pollIntervalMs).unref();
   };
-  look();
+  scan();
   return () => found;
 }

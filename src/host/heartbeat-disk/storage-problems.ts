@@ -1,6 +1,6 @@
 /**
- * Finds out why storage would fail exactly when a pulse disk is needed. Like shared-storage.ts, this touches no disk. It
- * sends nothing either: the kernel tells the route to a server when a UDP socket is connected to it.
+ * Detects storage that would fail exactly when the heartbeat disk is needed. Like shared-storage.ts, this touches no
+ * disk. It sends nothing either: connecting a UDP socket to a server is enough to learn the route from the kernel.
  */
 
 import { createSocket } from 'node:dgram';
@@ -17,7 +17,7 @@ import { runProcess } from '../os/process.js';
 import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } from './shared-storage.js';
 
 /**
- * Returns what speaks against a pulse disk at this path, as sentences with a remedy.
+ * Returns the problems with a heartbeat disk at this path, as sentences with a remedy.
  * @param links the addresses of corosync's links, of any node
  * @param root prefix of /proc, /sys, /dev and /run, for tests
  */
@@ -28,7 +28,7 @@ export async function storageProblems(path: string, links: readonly string[], ro
     if (hasExclusiveLock(device)) return [lockProblem(path)];
     const isQueueing = device.dmUuid !== '' && (await waitsForPaths(device.name, root));
     const waiting = problem(
-      `writes to ${path} wait while no path works (queue_if_no_path)`,
+      `writes to ${path} block while all paths are down (queue_if_no_path)`,
       'set no_path_retry to fail for it in multipath.conf',
     );
     return [
@@ -40,19 +40,16 @@ export async function storageProblems(path: string, links: readonly string[], ro
   if (mount === undefined) return [];
   const refusal = refusedType(mount.type);
   if (refusal !== null)
-    return [problem(`${path} cannot be the pulse disk, because ${refusal}`, 'choose other storage')];
+    return [problem(`${path} cannot be the heartbeat disk, because ${refusal}`, 'choose other storage')];
   if (localTypes.includes(mount.type)) {
     return [
-      problem(
-        `${path} is on a disk of this machine (${mount.type}), which no other node reaches`,
-        'mount the shared storage',
-      ),
+      problem(`${path} is on a local disk (${mount.type}), which no other node can reach`, 'mount the shared storage'),
     ];
   }
   return routeProblem(path, serversOf(mount), links);
 }
 
-/** Returns why the device at this path must not be prepared although it can be written, with a remedy; else null. */
+/** Returns why the device at this path must not be prepared although it is writable, with a remedy; otherwise null. */
 export async function deviceRefusal(path: string, root = '/'): Promise<Problem | null> {
   const { device } = await deviceAt(path, root);
   return device !== undefined && hasExclusiveLock(device) ? lockProblem(path) : null;
@@ -88,7 +85,7 @@ const localTypes: readonly string[] = [
 
 // ---- the servers ----
 
-/** Returns the addresses of the servers behind a mount; of CephFS, those of its monitors. */
+/** Returns the addresses of the servers behind a mount; for CephFS, those of its monitors. */
 export function serversOf({ type, source, options }: Mount): string[] {
   const option = (name: string): string | undefined =>
     options.find((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
@@ -119,19 +116,19 @@ async function targetsOf(device: BlockDevice, devices: readonly BlockDevice[], r
 // ---- the routes ----
 
 async function routeProblem(path: string, servers: readonly string[], links: readonly string[]): Promise<Problem[]> {
-  const ofLinks = new Set((await Promise.all(links.map((link) => cardsOf(interfaceWith(link))))).flat());
+  const ofLinks = new Set((await Promise.all(links.map((link) => nicsOf(interfaceWith(link))))).flat());
   const routes = await Promise.all(
     servers.map(async (server) => {
       const name = interfaceWith(await localAddressTowards(server));
-      const cards = await cardsOf(name);
-      return { server, name, isLink: cards.length > 0 && cards.every((card) => ofLinks.has(card)) };
+      const nics = await nicsOf(name);
+      return { server, name, isLink: nics.length > 0 && nics.every((nic) => ofLinks.has(nic)) };
     }),
   );
   const [first] = routes;
-  // One way that is not a link of corosync is enough.
+  // One route that avoids corosync's links is enough.
   if (first === undefined || !routes.every(({ isLink }) => isLink)) return [];
-  const text = `${path} does not help if all links fail, because the way to its server ${first.server} is a link of corosync (${first.name})`;
-  return [problem(text, 'connect the storage by a network of its own')];
+  const text = `${path} does not help if all links fail, because the route to its server ${first.server} uses a corosync link (${first.name})`;
+  return [problem(text, 'connect the storage through a separate network')];
 }
 
 /** Returns null if there is no route. */
@@ -149,23 +146,23 @@ async function localAddressTowards(server: string): Promise<string | null> {
   }
 }
 
-/** Returns the name of the interface of this machine that has the address; null if none has it. */
+/** Returns the name of the local interface that has the address; null if none has it. */
 function interfaceWith(address: string | null): string | null {
   const found = Object.entries(networkInterfaces()).find(([, has]) => has?.some((each) => each.address === address));
   return found?.[0] ?? null;
 }
 
-/** Returns the network cards below an interface, which may be a VLAN, a bridge or a bond. */
-async function cardsOf(name: string | null): Promise<string[]> {
+/** Returns the NICs below an interface, which may be a VLAN, a bridge or a bond. */
+async function nicsOf(name: string | null): Promise<string[]> {
   if (name === null) return [];
   const entries = await readdir(join('/sys/class/net', name)).catch(() => []);
   const lower = entries.filter((entry) => entry.startsWith('lower_')).map((entry) => entry.slice('lower_'.length));
-  return lower.length === 0 ? [name] : (await Promise.all(lower.map(cardsOf))).flat();
+  return lower.length === 0 ? [name] : (await Promise.all(lower.map(nicsOf))).flat();
 }
 
 // ---- multipath ----
 
-/** Returns false if it is not known: only root may ask. */
+/** Returns false if it is unknown, because only root can query it. */
 async function waitsForPaths(device: string, root: string): Promise<boolean> {
   const name = await readAttribute(join(root, 'sys/class/block', device), 'dm/name');
   if (!name) return false;

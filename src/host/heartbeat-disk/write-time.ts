@@ -1,8 +1,8 @@
 import { runProcess } from '../os/process.js';
 
 /**
- * Writes 4 KiB three times, as the pulse disk does, and prints how long the slowest write took. The file loses its name before
- * the first write, so nothing is left of it.
+ * Writes 4 KiB three times, as holdfast-disk does, and prints how long the slowest write took. The file is unlinked
+ * before the first write, so nothing is left behind.
  */
 const program = `
 const { closeSync, constants, openSync, unlinkSync, writeSync } = require('node:fs');
@@ -20,8 +20,8 @@ console.log(slowest);
 `;
 
 /**
- * Measures how long a write to a directory takes, in milliseconds. A process of its own does it, because the storage may hang
- * for ever. Returns `late` if there is no answer in time, and null if this user cannot write there.
+ * Measures how long a write to a directory takes, in milliseconds. A separate process does the writing, because the
+ * storage may hang for ever. Returns `late` if there is no answer in time, and null if this user cannot write there.
  */
 export async function measureWrite(directory: string, timeoutMs = 5_000): Promise<number | 'late' | null> {
   const request = { file: process.execPath, args: ['-e', program, directory], environment: {} };

@@ -1,6 +1,6 @@
 /**
- * The group whose members may make changes. It may be in a directory such as LDAP, which another process asks: the answer
- * can take long, and Node would ask with one of the few threads that also write the log to disk.
+ * The group whose members may make changes. It may be in a directory such as LDAP, so a separate process looks it up:
+ * the lookup can be slow, and Node would do it on one of the few threads that also write the log to disk.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { groupIdOf } from '../config.js';
 import { type CommandRunner, runChild } from './process.js';
 
 const answerMs = 20_000;
-/** The pause after the first question without an answer. It doubles with each further one. */
+/** The delay after the first failed lookup. It doubles with each further one. */
 const firstPauseMs = 5_000;
 const longestPauseMs = 600_000;
 
@@ -27,7 +27,7 @@ export interface AdminGroupOptions {
 }
 
 export class AdminGroup {
-  /** The id of the group. Undefined as long as it is unknown: only root may make changes then. */
+  /** The group id. Undefined while it is unknown, and then only root may make changes. */
   gid: number | undefined;
   readonly #name: string;
   readonly #run: CommandRunner;
@@ -45,7 +45,7 @@ export class AdminGroup {
     }
   }
 
-  /** Asks until the group is found, since the directory may be out of reach when this node starts. Never rejects. */
+  /** Retries until the group is found, since the directory may be unreachable when this node starts. Never rejects. */
   async #search(problem: HoldfastError, log: GroupLog, firstPauseMs: number): Promise<void> {
     log.info({}, `only root may make changes until the group ${this.#name} is found`);
     for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
@@ -60,7 +60,7 @@ export class AdminGroup {
   }
 
   async #ask(): Promise<number | undefined> {
-    // The list of members, at the end of the line, can be long.
+    // The member list, at the end of the line, can be long.
     const args = ['-c', 'getent group "$0" | cut -d: -f3', this.#name];
     const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
     const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes: 64 };

@@ -1,4 +1,6 @@
-/** Runs a program or asks a web server, and says as a clause why that has failed. For probes and notifications. */
+/**
+ * Runs a program or makes an HTTP request, and describes a failure as a clause. For health probes and notifications.
+ */
 
 import { request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
@@ -15,16 +17,16 @@ import { agentMessage } from './program-message.js';
 
 type Program = Pick<ProcessRequest, 'file' | 'args' | 'environment' | 'timeoutMs' | 'input' | 'endsGroup'>;
 
-/** This node was short of something, so the attempt could not begin. That says nothing about what it was to reach. */
+/** This node ran short of something, so the attempt could not begin. That says nothing about its target. */
 export class NotBegun extends Error {}
 
-/** Errors of a connection for which this node lacks file descriptors, memory or ports. */
+/** Connection errors that mean that this node lacks file descriptors, memory or ports. */
 const shortages: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'EADDRNOTAVAIL']);
 
-/** Runs programs that are run again and again. */
+/** Runs programs that are called repeatedly. */
 export class Attempts {
   readonly #run: CommandRunner;
-  /** Processes that even SIGKILL did not end when the program of that name last ran. */
+  /** Processes that survived SIGKILL when the program of that name last ran. */
   readonly #hanging = new Map<string, readonly GroupMember[]>();
 
   constructor(run: CommandRunner = runChild) {
@@ -32,13 +34,13 @@ export class Attempts {
   }
 
   /**
-   * Resolves with the reason of a failure; null if the program exits with status 0. The reason has no arguments of the
-   * program, which may be passwords. @throws NotBegun
+   * Resolves with the reason for a failure; null if the program exits with status 0. The reason omits the program's
+   * arguments, which may be passwords. @throws NotBegun
    */
   async run(name: string, program: Program): Promise<string | null> {
-    // Otherwise a broken disk would collect one more process with each attempt.
+    // Otherwise a broken disk would leave one more hung process with each attempt.
     for (const member of this.#hanging.get(name) ?? []) {
-      if (await isLeft(member).catch(notBegun)) return `an earlier one cannot be ended: ${member.text}`;
+      if (await isLeft(member).catch(notBegun)) return `an earlier one cannot be killed: ${member.text}`;
     }
     const environment = { PATH: process.env.PATH ?? '', ...program.environment };
     const limits = { killGraceMs: 1_000, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };
@@ -62,7 +64,7 @@ function notBegun({ message }: Error): never {
   throw new NotBegun(message);
 }
 
-/** Resolves with the status that a web server answers. Rejects with the reason if it does not answer. */
+/** Resolves with the HTTP status. Rejects with the reason if the server does not answer. */
 export function httpStatus(url: string, options: RequestOptions, timeoutMs: number, body = ''): Promise<number> {
   const signal = AbortSignal.timeout(timeoutMs);
   const request = url.startsWith('https:') ? requestHttps : requestHttp;
@@ -77,7 +79,7 @@ export function httpStatus(url: string, options: RequestOptions, timeoutMs: numb
   });
 }
 
-/** Returns the reason why a connection has failed, as the message of an error. It is `NotBegun` if this node is the cause. */
+/** Returns an error whose message says why a connection failed. It is `NotBegun` if this node is the cause. */
 export function failure(error: NodeJS.ErrnoException, { aborted }: AbortSignal, timeoutMs: number): Error {
   if (aborted) return new Error(noAnswer(timeoutMs));
   const [name = '', words = error.message] = getSystemErrorMap().get(error.errno ?? 0) ?? [];

@@ -1,4 +1,4 @@
-/** Small files: bounded reading, attributes of sysfs and procfs, and writing that survives a reset. */
+/** Small files: bounded reads, sysfs and procfs attributes, and writes that survive a reset. */
 
 import { type BigIntStats, constants } from 'node:fs';
 import { mkdir, open, readlink, rename, rm } from 'node:fs/promises';
@@ -36,7 +36,7 @@ export async function readPart(path: string, end: 'head' | 'tail', maxBytes: num
   }
 }
 
-/** The kernel limits an attribute of sysfs to one page. */
+/** The kernel limits a sysfs attribute to one page. */
 const maxAttributeBytes = 4_096;
 
 /** Returns the trimmed text of an attribute in sysfs or procfs, or undefined if it cannot be read. */
@@ -107,9 +107,8 @@ export async function writeDurably(
 }
 
 /**
- * Replaces a small file that every user may read, and that need not survive a reset. Readers get the old text or the new
- * one, in full. Other users may own the directory, so a link that they have put in the place of the temporary file is
- * removed and not followed.
+ * Atomically replaces a small world-readable file that need not survive a reset. Other users may own the directory, so
+ * a link that they have planted at the path of the temporary file is removed, not followed.
  */
 export async function publish(path: string, text: string): Promise<void> {
   const temporary = `${path}.new`;
@@ -117,7 +116,7 @@ export async function publish(path: string, text: string): Promise<void> {
   const file = await open(temporary, 'wx');
   try {
     await file.writeFile(text);
-    // The umask of a service may forbid what others need.
+    // A service's umask may deny access that others need.
     await file.chmod(0o644);
   } finally {
     await file.close();
@@ -137,8 +136,9 @@ async function writeSynced(path: string, text: (mark: string) => string | Uint8A
 }
 
 /**
- * Returns a mark that tells a file from its copies. A copy may get the inode of the original, which is free again when the
- * original was replaced, but nobody can set its time of birth. Few file systems have no such time. It is 0 there.
+ * Returns a mark that distinguishes a file from its copies. A copy may get the inode of the original, which is freed
+ * when the original is replaced, but its birth time cannot be set. On the few file systems without a birth time, it is
+ * 0.
  */
 export function markOf({ ino, birthtimeNs }: BigIntStats): string {
   return `${ino}.${birthtimeNs}`;
@@ -154,16 +154,16 @@ async function syncDirectory(path: string): Promise<void> {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOENT: 'create the directory that is missing from this path, or set another stateDir',
-  ENOSPC: 'free some space on its file system',
-  EDQUOT: 'free some space on its file system',
-  EROFS: 'mount its file system for writing, or make it writable for the service (ReadWritePaths=)',
+  ENOENT: 'create the missing directory in this path, or set another stateDir',
+  ENOSPC: 'free up space on its file system',
+  EDQUOT: 'free up space on its file system',
+  EROFS: 'mount its file system read-write, or make it writable for the service (ReadWritePaths=)',
   EACCES: 'make it writable for root, and run this as root',
   EPERM: 'make it writable for root, and run this as root',
-  EMFILE: 'raise the limit of open files (LimitNOFILE=)',
-  ENFILE: 'raise the limit of open files (fs.file-max)',
-  ENOTDIR: 'remove the file that is in the place of a directory, or set another stateDir',
-  EEXIST: 'remove the file that is in the place of a directory, or set another stateDir',
+  EMFILE: 'raise the limit on open files (LimitNOFILE=)',
+  ENFILE: 'raise the limit on open files (fs.file-max)',
+  ENOTDIR: 'remove the file that stands where a directory should be, or set another stateDir',
+  EEXIST: 'remove the file that stands where a directory should be, or set another stateDir',
 };
 
 /** Returns an HF_STORE error that names the path, the cause and the remedy. */

@@ -1,8 +1,8 @@
-/** The one form in which people read times: in the command line, in warnings and in the evidence about resets. */
+/** The single format for times that operators read: in the CLI, in warnings and in the evidence about resets. */
 
 /**
- * Returns the local time with its zone, such as `2026-11-22 21:00:00 +01:00`, or `… UTC` where that is the zone. So it can be
- * compared with the clock on the wall, and with the logs of nodes in other zones.
+ * Returns the local time with its zone, such as `2026-11-22 21:00:00 +01:00`, or `… UTC` where that is the zone. It can
+ * then be compared with the wall clock, and with the logs of nodes in other zones.
  */
 export function localTime(wallMs: number): string {
   const offsetMinutes = -new Date(wallMs).getTimezoneOffset();

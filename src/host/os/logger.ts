@@ -1,9 +1,9 @@
-/** The agent's log: JSON lines on standard output. If nobody reads them, lines are lost, but the agent never waits. */
+/** The agent's log: JSON lines on standard output. If they are not read, lines are dropped; the agent never blocks. */
 
 import { writeSync } from 'node:fs';
 import { type Logger, pino } from 'pino';
 
-/** Priorities of journald (sd-daemon(3)) by pino's levels. */
+/** journald priorities (sd-daemon(3)) by pino level. */
 const priorities: Readonly<Record<number, number>> = { 10: 7, 20: 7, 30: 6, 40: 4, 50: 3, 60: 2 };
 
 /**
@@ -12,7 +12,7 @@ const priorities: Readonly<Record<number, number>> = { 10: 7, 20: 7, 30: 6, 40: 
  */
 export function createLogger(level: string, underJournal: boolean): Logger {
   // Reading process.stdout makes Node set a pipe or socket to non-blocking mode (measured). Otherwise the agent would
-  // hang as soon as nobody reads its output, for instance when journald hangs.
+  // hang as soon as its output is not read, for instance when journald hangs.
   void process.stdout;
   let torn = false;
   const destination = {
@@ -28,7 +28,7 @@ export function createLogger(level: string, underJournal: boolean): Logger {
   return pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination);
 }
 
-/** Writes a line. A full pipe may take only its beginning, or nothing. */
+/** Writes a line. A full pipe may accept only part of it, or nothing. */
 function writeLine(line: string): 'whole' | 'torn' | 'lost' {
   const bytes = Buffer.from(line);
   try {

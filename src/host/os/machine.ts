@@ -1,6 +1,6 @@
 /**
- * The machine that this agent runs on: its boot id, its clocks, whether a directory of it survives a reset,
- * and why systemd ends the agent.
+ * The host that this agent runs on: its boot id, its clocks, whether a directory survives a reset, and why systemd is
+ * stopping the agent.
  */
 
 import { execFile } from 'node:child_process';
@@ -25,7 +25,7 @@ export function readBootId(root = '/'): string {
   return `${machine.digest('hex').slice(0, 16)}.${boot}`;
 }
 
-/** The installation, and the hardware by its firmware or device tree. */
+/** Identify the installation, and the hardware by its firmware or device tree. */
 const machineMarks = [
   '/etc/machine-id',
   '/sys/class/dmi/id/product_uuid',
@@ -40,16 +40,16 @@ function readText(path: string): string {
   }
 }
 
-/** Vendors and products that only virtual machines have, as the firmware names them. */
+/** Vendor and product names that only the firmware of a VM reports. */
 const virtualNames = /\b(QEMU|KVM|Bochs|VMware|VirtualBox|OpenStack|Virtual Machine)\b/;
 
 /**
- * Returns the name of the hypervisor if this is a virtual machine, which can be paused from outside; else null.
+ * Returns the name of the hypervisor if this node is a VM, which can be paused from outside; otherwise null.
  * @param root prefix of /proc and /sys, for tests
  */
 export function hypervisorOf(root = '/'): string | null {
   const read = (path: string): string => readText(join(root, path));
-  // The first domain of Xen has the flag too, but it is the one that pauses others.
+  // Xen's dom0 has the flag too, but it is the one that pauses others.
   if (read('/proc/xen/capabilities').includes('control_d')) return null;
   const firmware = `${read('/sys/class/dmi/id/sys_vendor')} ${read('/sys/class/dmi/id/product_name')}`.trim();
   // Only x86 has the flag.
@@ -58,7 +58,7 @@ export function hypervisorOf(root = '/'): string | null {
   return firmware || read('/sys/hypervisor/type') || 'unknown hypervisor';
 }
 
-/** Returns the machine's clocks and Node's timers. */
+/** Returns the host's clocks and Node's timers. */
 export function createHostClock(native: Pick<WatchdogNative, 'boottimeMs'>): Clock {
   return {
     bootMs: () => Math.floor(native.boottimeMs()),
@@ -74,8 +74,8 @@ export function createHostClock(native: Pick<WatchdogNative, 'boottimeMs'>): Clo
 const inMemory: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
 
 /**
- * Returns whether a directory is on a file system in memory, so that a reset loses it. A directory that does not exist
- * yet is judged by the nearest parent that does. If the file system cannot be determined, the answer is false.
+ * Returns whether a directory is on an in-memory file system, so that a reset loses it. For a directory that does not
+ * exist yet, the nearest existing parent is checked. False if the file system cannot be determined.
  */
 export async function isVolatile(directory: string): Promise<boolean> {
   try {
@@ -87,11 +87,11 @@ export async function isVolatile(directory: string): Promise<boolean> {
   }
 }
 
-/** Returns a warning if the directory for everything that must survive a reset does not survive one; else null. */
+/** Returns a warning if the state directory would not survive a reset; otherwise null. */
 export async function volatileWarning(stateDir: string): Promise<Problem | null> {
   if (!(await isVolatile(stateDir))) return null;
   return problem(
-    `${stateDir} is in memory, so this node forgets the cluster with each reset`,
+    `${stateDir} is in memory, so this node loses its cluster state at every reset`,
     'set stateDir to a directory on a disk',
   );
 }
@@ -103,7 +103,7 @@ const killMs = 1_000;
 
 /** Paths that only tests change. */
 export interface Systemd {
-  /** Exists if systemd booted this machine. sd_booted(3) makes the same test. */
+  /** Exists if systemd booted this host. sd_booted(3) makes the same test. */
   readonly mark: string;
   readonly systemctl: string;
 }
@@ -111,14 +111,14 @@ export interface Systemd {
 const systemd: Systemd = { mark: '/run/systemd/system', systemctl: 'systemctl' };
 
 /**
- * Why an agent ends: its machine goes down, or somebody has stopped it and nobody starts it again soon. In all other
+ * Why an agent is exiting: its node is going down, or it was stopped and will not be restarted soon. In all other
  * cases, such as a restart, an upgrade or a signal, the next agent starts at once.
  */
 export type Ending = 'reboot' | 'poweroff' | 'stop';
 
 /**
- * Asks systemd why this agent ends. Resolves within three seconds, with null if the next agent starts at once, if systemd
- * does not run here, or if systemd cannot be asked; `onProblem` is told why it cannot.
+ * Asks systemd why this agent is being stopped. Resolves within three seconds, with null if the next agent starts at
+ * once, if systemd does not run here, or if systemd cannot be queried; `onProblem` then receives the reason.
  */
 export function endingUnderWay(
   onProblem: (why: string) => void,
@@ -130,7 +130,7 @@ export function endingUnderWay(
     const fail = (why: string): void => {
       if (hasFailed) return;
       hasFailed = true;
-      onProblem(`cannot ask systemd why this agent is to end (${why})`);
+      onProblem(`cannot ask systemd why this agent is being stopped (${why})`);
       resolve(null);
     };
     // A process that hangs in the kernel survives even SIGKILL, so do not wait for it.
@@ -144,7 +144,7 @@ export function endingUnderWay(
   });
 }
 
-/** The targets of systemd that end all services. After a soft reboot the kernel, and so the boot id, is the same. */
+/** The systemd targets that stop all services. A soft reboot keeps the kernel, and so the boot id. */
 const shutdownTargets: Readonly<Record<string, 'reboot' | 'poweroff'>> = {
   'reboot.target': 'reboot',
   'kexec.target': 'reboot',
@@ -160,16 +160,16 @@ export function shutdownIn(output: string): 'reboot' | 'poweroff' | null {
 }
 
 /**
- * The same for the end of this agent. A unit has one job at a time. To restart a unit, systemd gives it a job of the type
- * `restart`, which becomes a `start` when the unit has stopped. A `stop` leaves it stopped, whether it was typed, or comes
- * from a conflicting unit or from `systemctl isolate`.
+ * The same for the exit of this agent. A unit has one job at a time. To restart a unit, systemd gives it a `restart`
+ * job, which becomes a `start` once the unit has stopped. A `stop` leaves it stopped, whether it comes from an
+ * operator, a conflicting unit or `systemctl isolate`.
  */
 export function endingIn(output: string): Ending | null {
   const isStopped = jobsIn(output).some(({ unit, type }) => unit === 'holdfast.service' && type === 'stop');
   return shutdownIn(output) ?? (isStopped ? 'stop' : null);
 }
 
-/** Each line has the number of the job, its unit, its type and its state. */
+/** Each line has the job's number, unit, type and state. */
 function jobsIn(output: string): readonly { readonly unit: string; readonly type: string }[] {
   return output
     .split('\n')

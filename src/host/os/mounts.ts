@@ -1,17 +1,17 @@
-/** The table of mounts. The kernel keeps it in memory, so nothing here touches a disk or a mount. */
+/** The mount table. The kernel keeps it in memory, so nothing here touches a disk or a mount. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 export interface Mount {
-  /** The number of the device, as in `8:16`. */
+  /** The device number, as in `8:16`. */
   readonly number: string;
   /** The directory of the file system that is mounted. */
   readonly root: string;
   readonly point: string;
   readonly type: string;
   readonly source: string;
-  /** Those of the file system. The others say `ro` for every mount, because the agent runs in a sandbox. */
+  /** The superblock options. The per-mount options always say `ro`, because the agent runs in a sandbox. */
   readonly options: readonly string[];
 }
 
@@ -27,7 +27,7 @@ export function parseMounts(text: string): Mount[] {
   });
 }
 
-/** The kernel writes blanks and the like as octal numbers. */
+/** The kernel escapes spaces and the like in octal. */
 function unescaped(word: string): string {
   return word.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
@@ -40,7 +40,7 @@ export async function readMounts(root = '/'): Promise<Mount[]> {
 /** Returns the mount that the path is on. Links in the path are not followed, because that would touch the disk. */
 export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefined {
   const above = mounts.filter(({ point }) => point === '/' || path === point || path.startsWith(`${point}/`));
-  // The later of two mounts at the same place is seen.
+  // Of two mounts at the same point, the later one is visible.
   return above.reduce<Mount | undefined>(
     (best, each) => (each.point.length >= (best?.point.length ?? 0) ? each : best),
     undefined,

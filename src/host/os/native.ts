@@ -30,10 +30,10 @@ function remedy(error: unknown): string {
   if (library) return `${library} is not installed: install corosync's libraries (apt-get install corosync)`;
   if ((error as NodeJS.ErrnoException).code === 'MODULE_NOT_FOUND')
     return `it has not been built: run \`npm run addon\` ${placeAndNeeds()}`;
-  return `${message}: build it again for this machine and this version of Node (remove build/, then \`npm run addon\`)`;
+  return `${message}: rebuild it for this host and this version of Node (remove build/, then \`npm run addon\`)`;
 }
 
-/** The Debian package has no list of what the addon is built with, because it has the addon. */
+/** The Debian package does not list the addon's build dependencies, because it ships the addon. */
 function placeAndNeeds(): string {
   const manifest = packageFile('package.json');
   const { config } = JSON.parse(readFileSync(manifest, 'utf8')) as { config?: { addonNeeds: string } };
@@ -98,7 +98,7 @@ export interface NativeKeeper {
   ): boolean;
   /** Moves the end of the lease forward. Returns an `Extension` of native/addon/watchdog/keeper.h. */
   extend(deadlineMs: number, leaseMs: number): number;
-  /** Stops petting for good and resets the machine. */
+  /** Stops petting for good and resets the node. */
   reset(reason: string): void;
   stats(): NativeKeeperStats;
   /** Returns how late pets began, and how late they were done. */
@@ -168,8 +168,8 @@ export interface NativePet {
 /** The part of the addon for corosync, implemented in native/addon/corosync/corosync.cc. */
 export interface CorosyncNative {
   /**
-   * Starts a thread that connects to corosync, and connects again whenever the connection is lost. `bell` is called
-   * when there are events to drain. It must not throw.
+   * Starts a thread that connects to corosync, and reconnects whenever the connection is lost. `bell` is called when
+   * there are events to drain. It must not throw.
    */
   readonly CorosyncLink: new (
     options: CorosyncLinkOptions,
@@ -192,7 +192,7 @@ export interface CorosyncLinkOptions {
 }
 
 export interface CorosyncLink {
-  /** Returns `disconnected` until JavaScript has drained the `configuration` event of the present connection. */
+  /** Returns `disconnected` until JavaScript has drained the `configuration` event of the current connection. */
   send(data: Uint8Array): SendResult;
   /**
    * Returns some of the oldest events, all from the same connection. The bell does not ring again until this has
@@ -212,12 +212,12 @@ export interface CorosyncLink {
 export type LinkEvent = ClusterEvent | { readonly type: 'closed' };
 
 export interface CorosyncStats {
-  /** Messages that wait to be given to corosync. */
+  /** Messages that are queued for corosync. */
   readonly outboundMessages: number;
-  /** Messages that corosync has taken and not yet delivered back to this node; at most 150. */
+  /** Messages that corosync has accepted and not yet delivered back to this node; at most 150. */
   readonly inFlightMessages: number;
-  /** Events that wait for JavaScript. */
+  /** Events that are queued for JavaScript. */
   readonly inboundEvents: number;
-  /** Number of times that corosync was too busy to take a message (CS_ERR_TRY_AGAIN) since the link connected. */
+  /** How often corosync was too busy to accept a message (CS_ERR_TRY_AGAIN) since the link connected. */
   readonly tryAgains: number;
 }

@@ -1,4 +1,4 @@
-/** Runs programs with a timeout and bounded output, and ends process groups. */
+/** Runs programs with a timeout and bounded output, and kills process groups. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
@@ -18,9 +18,9 @@ export interface ProcessRequest {
   readonly killGraceMs: number;
   /** Number of bytes to keep from the end of stdout and of stderr. */
   readonly keepBytes: number;
-  /** After this many bytes, stdout or stderr is closed, which ends most programs. Default: no limit. */
+  /** After this many bytes, stdout or stderr is closed, which terminates most programs. Default: no limit. */
   readonly maxBytes?: number;
-  /** Also ends the processes that the program leaves behind when it exits. Default false. */
+  /** Also kills the processes that the program leaves behind when it exits. Default false. */
   readonly endsGroup?: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface ProcessOutput {
   readonly truncated: boolean;
 }
 
-/** `survivors` are processes of the group that hang in the kernel, so that even SIGKILL has not ended them. */
+/** `survivors` are processes of the group that hang in the kernel, and so have survived SIGKILL. */
 export type ProcessEnd =
   | { readonly kind: 'exit'; readonly status: number; readonly survivors?: readonly GroupMember[] }
   | { readonly kind: 'signal'; readonly signal: string; readonly survivors: readonly GroupMember[] }
@@ -39,7 +39,7 @@ export type ProcessEnd =
   /** The program could not be started. `code` is the name of the errno. */
   | { readonly kind: 'unstartable'; readonly code: string };
 
-/** Errors of a program that another attempt on this node cannot cure. All others are shortages, which may be over soon. */
+/** Errors that a retry on this node cannot fix. All others are shortages, which may be transient. */
 export const lastingErrors: ReadonlySet<string> = new Set([
   'ENOENT',
   'EACCES',
@@ -53,17 +53,17 @@ export const lastingErrors: ReadonlySet<string> = new Set([
 /** Time after the program's exit to wait for the end of its output, which a daemon may have inherited. */
 const drainMs = 50;
 /**
- * After the first of these bytes, the output is read in pieces with pauses between them, at about 3 MB/s. Reading all that
- * an endless program writes would take a whole core. It must not be left unread either, since the program would wait for
- * ever, and closing the pipe would end a program that works.
+ * Beyond `afterBytes`, the output is read in throttled chunks, at about 3 MB/s. Reading everything that a runaway
+ * program writes would take a whole core. It cannot be left unread either, since the program would block for ever, and
+ * closing the pipe would kill a working program.
  */
 const slow = { afterBytes: 4 * 1024 * 1024, pauseMs: 20 } as const;
 
 /**
- * Runs a program without a shell, in a session of its own, with `/` as working directory. Never rejects.
+ * Runs a program without a shell, in its own session, with `/` as working directory. Never rejects.
  *
- * If the program exits, the processes that it has started live on, unless `endsGroup` is set: they may be daemons. If it
- * is killed or exceeds its timeout, its whole process group is ended before this resolves.
+ * If the program exits, its children keep running unless `endsGroup` is set, because they may be daemons. If it is
+ * killed or times out, its whole process group is killed before this resolves.
  */
 export async function runProcess(request: ProcessRequest): Promise<ProcessEnd & ProcessOutput> {
   let child: ChildProcess;
@@ -87,10 +87,10 @@ export async function runProcess(request: ProcessRequest): Promise<ProcessEnd & 
   try {
     const end = await settle(child, request);
     if (end.kind === 'exit' || end.kind === 'signal') {
-      // The last words of a program are the most useful ones.
+      // The end of a program's output is the most useful part.
       stdout.hurry();
       stderr.hurry();
-      // If the event loop was held up, the timer fires before the output is read. One more turn reads it.
+      // If the event loop was blocked, the timer fires before the output is read. One more turn reads it.
       await Promise.race([Promise.all([stdout.ended, stderr.ended]), sleep(drainMs).then(() => turn())]);
     }
     return { ...end, stdout: stdout.text(), stderr: stderr.text(), truncated: stdout.truncated };
@@ -106,7 +106,10 @@ export type CommandRunner = (name: string, request: ProcessRequest) => Promise<P
 
 export const runChild: CommandRunner = (_, request) => runProcess(request);
 
-/** The agent should have a high priority (holdfastd(8)). Programs inherit it from the thread that starts them. */
+/**
+ * Programs inherit the nice value of the thread that starts them, and must not inherit a raised priority from the
+ * agent.
+ */
 function withNormalPriority<T>(start: () => T): T {
   const own = getPriority();
   if (own >= 0) return start();
@@ -130,7 +133,7 @@ type ProgramEnd =
   | Exclude<ProcessEnd, { readonly kind: 'signal' | 'timeout' }>
   | { readonly kind: 'signal'; readonly signal: string };
 
-/** Waits for the program to exit. Ends its group if it is killed or exceeds the timeout. */
+/** Waits for the program to exit. Kills its group if it is killed or times out. */
 async function settle(child: ChildProcess, request: ProcessRequest): Promise<ProcessEnd> {
   const exited = new Promise<ProgramEnd>((resolve) => {
     child.once('error', (error) => resolve({ kind: 'unstartable', code: errorCode(error) }));
@@ -157,7 +160,7 @@ class Tail {
   readonly #keepBytes: number;
   #kept: Buffer = Buffer.alloc(0);
   #leftBytes: number;
-  /** Bytes that are read without pauses. */
+  /** Bytes that are read without throttling. */
   #fastBytes: number = slow.afterBytes;
   #pause: NodeJS.Timeout | undefined;
 
@@ -177,7 +180,7 @@ class Tail {
     return this.#kept.toString('utf8');
   }
 
-  /** Reads the rest without pauses. */
+  /** Reads the rest without throttling. */
   hurry(): void {
     this.#fastBytes = Number.POSITIVE_INFINITY;
     clearTimeout(this.#pause);
@@ -207,12 +210,12 @@ class Tail {
 export interface LivingProcess {
   readonly pid: number;
   readonly comm: string;
-  /** That of its first thread: `Z` if that one has ended and others have not. */
+  /** The state of its first thread: `Z` if that one has exited and others have not. */
   readonly state: string;
   readonly parent: number;
   readonly group: number;
   readonly session: number;
-  /** Start time in ticks since the boot. Pids are reused, but pid and start time together identify one process. */
+  /** Start time in ticks since boot. Pids are reused, but pid and start time together identify one process. */
   readonly startTicks: number;
 }
 
@@ -235,7 +238,7 @@ export interface GroupMember {
   readonly text: string;
 }
 
-/** Time for a killed group to disappear. A busy machine needs less, even to free much memory. */
+/** Time for a killed group to disappear. Even a busy host that has much memory to free needs less. */
 const killedMs = 2000;
 export const pollMs = 50;
 
@@ -269,7 +272,7 @@ export async function readLiving(pid: number, root = '/'): Promise<LivingProcess
   return { pid, comm, state, parent, group, session, startTicks: Number(fields[18]) };
 }
 
-/** The unit of the times in /proc (USER_HZ), the same on all machines that Node supports. */
+/** The unit of the times in /proc (USER_HZ), the same on all platforms that Node supports. */
 export const tickMs = 10;
 
 /** Returns the CPU time of a process, milliseconds. `stat` is the text of /proc/PID/stat. */

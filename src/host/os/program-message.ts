@@ -1,8 +1,8 @@
-/** Finds the line of a program's output that explains its end, without what may be a password. */
+/** Finds the line of a program's output that explains its exit, with possible passwords redacted. */
 
 const maxMessageLength = 300;
 
-/** As ocf-shellfuncs and as fence agents write it. */
+/** In the formats of ocf-shellfuncs and of fence agents. */
 const date = '(?:[A-Z][a-z]{2} +\\d+ [\\d:]{8}|[\\d-]{10} [\\d:,]{12}) ';
 /** The prefix of messages that agents write to standard error. */
 const prefix = new RegExp(`^(?:ocf-exit-reason:|(?:${date})?(?:(?:CRIT|ERROR|WARNING|WARN|INFO|DEBUG): *)?)`);
@@ -12,15 +12,18 @@ const prefix = new RegExp(`^(?:ocf-exit-reason:|(?:${date})?(?:(?:CRIT|ERROR|WAR
  */
 const preferences = [/^ocf-exit-reason:/, /\b(?:ERROR|CRIT)\b/, /\bWARN(?:ING)?\b/, /\S/];
 
-/** A shorter value is no secret, and is often part of other words. */
+/** A shorter value is not a secret, and is often part of other words. */
 const minSecretLength = 4;
-/** A word of a longer value is a secret if it has this length, and more than letters and the marks around them. */
+/**
+ * A word within a longer value counts as a secret if it is this long, and is more than letters with punctuation around
+ * them.
+ */
 const minWordLength = 8;
 const plainWord = /^[^\p{L}\p{N}]*\p{L}+[^\p{L}\p{N}]*$|^\/[\w./-]*$/u;
 
 /**
- * Replaces the values of parameters in a text by their names: `(password)`. Everybody may read the messages of programs,
- * in the log and in the status, but not the values.
+ * Replaces parameter values in a text with their names: `(password)`. Any user may read the messages of programs, in
+ * the log and in the status, but not the values.
  */
 function withoutValues(text: string, parameters: Readonly<Record<string, string>>): string {
   const names = new Map<string, string>();
@@ -34,11 +37,11 @@ function withoutValues(text: string, parameters: Readonly<Record<string, string>
 }
 
 /**
- * Returns what a message may repeat of a value: a line of it, what follows a `=`, or a word of a script. Plain words and
- * paths of a script are left out, because a message without them would explain nothing.
+ * Returns the parts of a value that a message might echo: a line, what follows a `=`, or a word of a script. Plain
+ * words and paths of a script are left out, because a message without them would explain nothing.
  */
 function secretsIn(value: string): string[] {
-  // The options of a mount, for instance, are a list with commas.
+  // Mount options, for instance, are a comma-separated list.
   const words = value.split(/[\s"'`;|&<>()]+/).flatMap((word) => [word, ...word.split(',')]);
   const assigned = words.map((word) => word.slice(word.indexOf('=') + 1 || word.length));
   const odd = words.filter((word) => word.length >= minWordLength && !plainWord.test(word));
@@ -49,7 +52,7 @@ function secretsIn(value: string): string[] {
 
 /**
  * Returns the line of an agent's output that best explains its exit, or an empty string if it wrote nothing. The output
- * is not trusted: the line is shortened, its control characters are replaced, and it has no values of parameters.
+ * is untrusted: the line is shortened, its control characters are replaced, and parameter values are redacted.
  */
 export function agentMessage(
   stderr: string,

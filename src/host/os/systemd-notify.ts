@@ -1,4 +1,4 @@
-/** The agent as a service of systemd (sd_notify(3)). */
+/** The agent as a systemd service (sd_notify(3)). */
 
 import { errnoName, type Native } from './native.js';
 
@@ -8,9 +8,9 @@ export function isService(): boolean {
 }
 
 /**
- * Tells systemd that the agent has started, and from then on that its event loop turns. If the loop hangs for
- * `WatchdogSec=`, systemd starts the agent again, long before the lease ends.
- * @param onProblem called with the reason if systemd cannot be told
+ * Notifies systemd that the agent has started, and from then on that its event loop is alive. If the loop hangs for
+ * `WatchdogSec=`, systemd restarts the agent, long before the lease expires.
+ * @param onProblem called with the reason if systemd cannot be notified
  */
 export function reportToSystemd(native: Pick<Native, 'notify'>, onProblem: (why: string) => void): void {
   const socket = process.env.NOTIFY_SOCKET;

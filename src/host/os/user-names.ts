@@ -1,4 +1,4 @@
-/** The names of users. Many are in a directory such as LDAP, which can take long to answer, so nobody waits for it. */
+/** User names. Many are in a directory such as LDAP, which can be slow, so callers never wait for a lookup. */
 
 import { readFileSync } from 'node:fs';
 import { type CommandRunner, runChild } from './process.js';
@@ -33,7 +33,7 @@ export class UserNames {
     }
   }
 
-  /** Asks once at a time for each user. Never rejects. */
+  /** At most one lookup at a time for each user. Never rejects. */
   async #ask(uid: number): Promise<void> {
     this.#asked.add(uid);
     const args = ['-c', 'getent passwd "$0" | cut -d: -f1', String(uid)];

@@ -65,7 +65,7 @@ export function parseXml(source: string): XmlElement {
     if (found.text !== undefined && parent === document && found.text.trim() !== '') {
       throw fail('text outside the root element');
     }
-    // Some resource agents write a bare '&' into their descriptions, which nobody here reads.
+    // Some resource agents have a bare '&' in their descriptions, so entities are not checked here.
     if (found.text !== undefined) parent.text += found.text;
     if (found.close !== undefined) {
       if (found.close !== parent.name) throw fail(`</${found.close}> has no matching start tag`);
@@ -100,7 +100,7 @@ function parseAttributes(source: string, fail: (what: string) => XmlError): Map<
   return attributes;
 }
 
-/** Returns the text of an element for people, in one line. An entity that is unknown stays as it is written. */
+/** Returns the text of an element for display, on one line. An unknown entity is left as it is. */
 export function plainText({ text }: XmlElement): string {
   const decoded = text.replace(/&[^;&\s]{1,10};/g, (entity) => {
     try {

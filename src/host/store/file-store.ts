@@ -9,9 +9,9 @@
  * Each file is one line with the format, the length and the SHA-256 of the rest, followed by JSON. It is written in the
  * oldest format that can hold its content, so that the node can be downgraded until the cluster version is raised.
  *
- * A node that votes with an older log than it has stored could make the cluster lose committed commands. So `log` names its
- * own inode and time of birth: a copy of it, from a backup for instance, has others. This does not notice a file system
- * that is rolled back as a whole.
+ * A node that votes with an older log than it has stored could make the cluster lose committed commands. So `log`
+ * records its own inode and birth time, which differ in a copy, such as one from a backup. This does not detect the
+ * rollback of a whole file system.
  */
 
 import { createHash } from 'node:crypto';
@@ -98,13 +98,13 @@ export class FileStore implements Store {
   }
 
   /**
-   * Puts the files back that could not be used, because an operator knows that they are the newest this node has written.
-   * @throws HoldfastError HF_STORE if there are none, or if the present store is in use
+   * Restores the files that were set aside as unusable, once an operator confirms that they are this node's newest.
+   * @throws HoldfastError HF_STORE if there are none, or if the current store is in use
    */
   async trustUnusable(): Promise<void> {
     const present = await this.load();
     if (present.outcome === 'loaded' && present.record.valid && !present.record.lost) {
-      throw new HoldfastError('HF_STORE', `the store in ${this.#directory} is complete: there is nothing to put right`);
+      throw new HoldfastError('HF_STORE', `the store in ${this.#directory} is intact: there is nothing to fix`);
     }
     const from = present.outcome === 'damaged' ? this.#directory : join(this.#directory, 'unusable');
     const found = await read(from, false).catch((error: Error) => {
@@ -114,7 +114,8 @@ export class FileStore implements Store {
       );
     });
     if (found === null) throw new HoldfastError('HF_STORE', `there is no store in ${from}: restore a copy there`);
-    // A copy cannot show that its view was the last one, so a node with a quorum device must not continue alone by it.
+    // A copy cannot prove that its view was the last one, so a node with a quorum device must not rely on it to
+    // continue alone.
     const { storingIds: _, ...record } = found;
     await this.save(record);
   }
@@ -122,13 +123,13 @@ export class FileStore implements Store {
   async #setAside(): Promise<void> {
     const aside = join(this.#directory, 'unusable');
     const names = (await readdir(this.#directory)).filter((name) => name === 'log' || name.startsWith('snapshot-'));
-    // If the last attempt was interrupted, the log is there already.
+    // If the last attempt was interrupted, the log is already there.
     if (names.includes('log')) await rm(aside, { recursive: true, force: true });
     await mkdir(aside, { recursive: true, mode: 0o700 });
     for (const name of names.sort()) await rename(join(this.#directory, name), join(aside, name));
   }
 
-  /** Writes the snapshot unless it is on disk already, and returns the name of its file. */
+  /** Writes the snapshot unless it is already on disk, and returns the name of its file. */
   async #saveSnapshot(value: DurableRecord['snapshot']): Promise<string> {
     if (this.#snapshot?.value === value) return this.#snapshot.name;
     const text = wrap(JSON.stringify(snapshotForOlderAgents(value)), versionOfState(value.state));
@@ -188,7 +189,7 @@ function unwrap(text: string, name: string): unknown {
   const [kind, length, hash] = text.slice(0, Math.max(end, 0)).split(' ');
   const body = text.slice(end + 1);
   const format = Number(/^holdfast-([1-9]\d{0,5})$/.exec(kind ?? '')?.[1]);
-  if (end < 0 || Number.isNaN(format)) throw new Damage(`${name} is not in the format of Holdfast`);
+  if (end < 0 || Number.isNaN(format)) throw new Damage(`${name} is not in Holdfast's format`);
   if (Number(length) !== Buffer.byteLength(body))
     throw new Damage(`${name} should have ${length} bytes but has ${Buffer.byteLength(body)}`);
   if (hash !== sha256(body)) throw new Damage(`${name} does not match its checksum`);

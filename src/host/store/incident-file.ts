@@ -13,7 +13,7 @@ const format = 'holdfast-incidents-1';
 export class IncidentFile implements IncidentStore {
   readonly #directory: string;
   readonly #path: string;
-  /** A write that was cut off has left a part of a line. */
+  /** An interrupted write has left a partial line. */
   #isTruncated = false;
   #exists = false;
   /** The format number of the file that was found; NaN if there was none. */

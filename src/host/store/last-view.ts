@@ -1,4 +1,7 @@
-/** The last view of this node, in a file of its own: older agents would take a store with more in it for damaged. @throws NewerFormat */
+/**
+ * This node's last view, in a separate file, because older agents would treat a store with extra content as damaged.
+ * @throws NewerFormat
+ */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

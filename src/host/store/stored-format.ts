@@ -7,7 +7,7 @@ import { HoldfastError } from '../../core/errors.js';
 
 const knownFormat = 1;
 
-/** The file is intact, and a newer version needs it. So it is neither interpreted, nor replaced, nor moved aside. */
+/** The file is intact, and a newer version needs it. So it is not interpreted, replaced or moved aside. */
 export class NewerFormat extends HoldfastError {
   constructor(what: string, format: number, known = knownFormat, remedy = 'upgrade Holdfast on this node') {
     const cause = `${what} has format ${format}, which is newer than this version of Holdfast can read (${known})`;
@@ -25,7 +25,8 @@ export function refuseNewerFormat(what: string, format: unknown): void {
 }
 
 /**
- * Parses stored JSON, and returns it without its format number. A value that is no format number stays for the schema.
+ * Parses stored JSON, and returns it without its format number. An invalid format number is left for the schema to
+ * reject.
  * @throws NewerFormat; SyntaxError
  */
 export function parseStored(what: string, text: string): unknown {

@@ -9,11 +9,11 @@ interface Common {
    * emulator's own value for an emulator.
    */
   readonly kappa?: 1 | 2;
-  /** True if this device was seen to reset this machine. Default false. */
+  /** True if this device has been seen to reset this node. Default false. */
   readonly validated?: boolean;
   /**
-   * True if an earlier agent may have left the device counting. This matters only for a driver that does not say whether
-   * it counts. Default false.
+   * True if an earlier agent may have left the device counting. This matters only for a driver that does not report
+   * whether it is counting. Default false.
    */
   readonly wasArmed?: boolean;
 }
@@ -21,7 +21,7 @@ interface Common {
 /** Either the path of a kernel device, such as `/dev/watchdog0`, or the socket of an emulator. */
 export type WatchdogOptions = (Common & { readonly device: string }) | (Common & { readonly emulator: string });
 
-/** No driver of Linux accepts a longer timeout. */
+/** No Linux driver accepts a longer timeout. */
 const maxTimeoutS = 65_535;
 const minPetIntervalMs = 50;
 const maxLeaseMs = 3_600_000;
@@ -112,5 +112,5 @@ export function checkLease(leaseMs: number): number {
 
 export function checkReason(reason: string): string {
   if (typeof reason === 'string' && reason.length > 0 && reason.length <= maxReasonLength) return reason;
-  return reject('the reason of a reset', `a sentence of at most ${maxReasonLength} characters`, reason);
+  return reject('the reason for a reset', `a sentence of at most ${maxReasonLength} characters`, reason);
 }

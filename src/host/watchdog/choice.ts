@@ -1,6 +1,6 @@
 /**
  * Decides which watchdog the agent uses, and how far it may rely on it. The order of preference is: hardware before
- * softdog, validated before not validated, free before held by systemd, then the lowest number.
+ * softdog, validated before unvalidated, free before held by systemd, then the lowest number.
  */
 
 import { execFile } from 'node:child_process';
@@ -22,9 +22,9 @@ import {
 
 /** A watchdog with the result of its last validation. */
 export interface KnownWatchdog extends FoundWatchdog {
-  /** The last validation of this device with its present driver, machine and firmware; null if there is none. */
+  /** The last validation of this device with its current driver, host and firmware; null if there is none. */
   readonly validation: Validation | null;
-  /** A validation with another driver, machine or firmware, and a sentence that says why it does not count; or null. */
+  /** A validation with another driver, host or firmware, and a sentence that says why it does not count; or null. */
   readonly foreign: { readonly validation: Validation; readonly why: string } | null;
   /** Path of the device's record if it is damaged or cannot be read, else null. It may have said `did-not-reset`. */
   readonly damagedRecord: string | null;
@@ -39,7 +39,7 @@ export interface KnownWatchdogs {
 }
 
 /**
- * Lists the watchdogs of this machine. If the records of validations cannot be read, a note says so.
+ * Lists this node's watchdogs. If the validation records cannot be read, a note says so.
  * @param root prefix of /dev, /proc and /sys, for tests
  */
 export async function knownWatchdogs(stateDir: string, root = '/'): Promise<KnownWatchdogs> {
@@ -68,19 +68,17 @@ async function withRecords({ results, damaged, newer }: ValidationRecords, root:
   return { watchdogs, board, notes };
 }
 
-/**
- * Returns why a watchdog must never be used, whatever the configuration allows; null if nothing is known against it.
- */
+/** Returns why a watchdog must never be used, whatever the configuration allows; null if it has no known problem. */
 export function knownProblem({ device, problem, validation, damagedRecord }: KnownWatchdog): string | null {
   if (problem !== null) return problem;
   if (damagedRecord !== null) return damagedProblem(device, damagedRecord);
   if (validation?.verdict !== 'did-not-reset') return null;
-  return `${device} did not reset this machine when it was validated (${localTime(Date.parse(validation.when))}): fix the cause and validate it again, or name another device`;
+  return `${device} did not reset this node when it was validated (${localTime(Date.parse(validation.when))}): fix the cause and validate it again, or choose another device`;
 }
 
 /** @param path of the damaged record */
 export function damagedProblem(device: string, path: string): string {
-  return `the validation record of ${device} is damaged or cannot be read (${path}), and may have said that the watchdog does not reset this machine: validate it again`;
+  return `the validation record of ${device} is damaged or cannot be read (${path}), and may have said that the watchdog does not reset this node: validate it again`;
 }
 
 export interface WatchdogChoice {
@@ -97,7 +95,7 @@ const merits: readonly ((watchdog: KnownWatchdog) => boolean)[] = [
   (watchdog) => watchdog.holder === null || watchdog.holder.setting === null,
 ];
 
-/** Returns the device that `auto` stands for. Between equals, the first in the list wins. */
+/** Returns the device that `auto` stands for. In a tie, the first in the list wins. */
 export function chooseWatchdog(watchdogs: readonly KnownWatchdog[]): WatchdogChoice {
   const usable = watchdogs.filter((watchdog) => knownProblem(watchdog) === null);
   const [best, ...others] = merits.reduceRight<readonly KnownWatchdog[]>(
@@ -112,13 +110,13 @@ export function chooseWatchdog(watchdogs: readonly KnownWatchdog[]): WatchdogCho
 }
 
 const noWatchdog =
-  "this machine has no watchdog (/dev/watchdog0, /dev/watchdog): load its board's driver, or softdog if the board has none";
+  "this node has no watchdog (/dev/watchdog0, /dev/watchdog): load its board's driver, or softdog if the board has none";
 
 function reasonFor(best: KnownWatchdog, others: readonly KnownWatchdog[], all: readonly KnownWatchdog[]): string {
   const refused = refusedHardware(all);
   const instead = refused === null ? 'there is no other' : `the hardware watchdog cannot be used (${refused})`;
   const facts = [
-    best.kind === 'hardware' ? 'hardware' : `not hardware, but ${instead}; it cannot reset a kernel that hangs`,
+    best.kind === 'hardware' ? 'hardware' : `not hardware, but ${instead}; it cannot reset a hung kernel`,
     best.validation?.verdict === 'resets' ? 'validated' : 'not validated yet',
     ...(others.length === 0 ? [] : [`preferred to ${others.map(({ device }) => device).join(', ')}`]),
   ];
@@ -137,11 +135,14 @@ export interface ConfiguredWatchdog {
   /** Null if the device is not in the list of watchdogs. */
   readonly known: KnownWatchdog | null;
   readonly board: Board;
-  /** If `auto` had to fall back to softdog: why the hardware watchdogs cannot be used, with the remedies. Else null. */
+  /**
+   * If `auto` had to fall back to softdog: why the hardware watchdogs cannot be used, with the remedies. Otherwise
+   * null.
+   */
   readonly insteadOf: string | null;
 }
 
-/** Loads the module softdog. Tests replace it. */
+/** Loads the softdog module. Tests replace it. */
 export type LoadSoftdog = () => Promise<void>;
 
 export const loadSoftdog: LoadSoftdog = async () => {
@@ -153,8 +154,8 @@ export const loadSoftdog: LoadSoftdog = async () => {
 
 /**
  * Finds the device that the configuration names. For `auto` this loads softdog if no other watchdog can be used: it
- * resets a machine whose processes hang, though not one whose kernel hangs.
- * @throws HF_WATCHDOG if there is no usable watchdog, HF_STORE if the records of validations cannot be read
+ * resets a node whose processes hang, though not one whose kernel hangs.
+ * @throws HF_WATCHDOG if there is no usable watchdog, HF_STORE if the validation records cannot be read
  */
 export async function findConfiguredWatchdog(
   configured: string,
@@ -243,7 +244,7 @@ export function trustIn(
   if (measured === null) return unvalidated(device, known, config, insteadOf);
   if (config.kappa !== null && config.kappa < measured) {
     const tooLow = problem(
-      `watchdog.kappa is ${config.kappa} in the configuration, but ${device} took ${measured} timeouts to reset this machine`,
+      `watchdog.kappa is ${config.kappa} in the configuration, but ${device} took ${measured} timeouts to reset this node`,
       `remove kappa from the configuration, or set it to ${measured}`,
     );
     return { kappa: measured, validated: true, problem: tooLow, protection: 'UNPROTECTED (no watchdog)' };
@@ -268,5 +269,5 @@ function unvalidated(
 function whyUnvalidated(device: string, known: KnownWatchdog | null): string {
   if (known?.foreign) return `the validation of ${device} does not count, because ${known.foreign.why}`;
   if (known?.validation) return `the last validation of ${device} gave no verdict (${known.validation.sentence})`;
-  return `${device} was never seen to reset this machine`;
+  return `${device} has never been seen to reset this node`;
 }

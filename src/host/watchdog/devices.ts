@@ -1,6 +1,6 @@
 /**
- * The watchdogs of this machine: their state, who has them open, and why one must not be used. All of this comes from
- * /sys, /dev, /proc and the kernel's log. No device is opened, because opening an idle watchdog arms it.
+ * This node's watchdogs: their state, which program has them open, and why one must not be used. All of this comes from
+ * /sys, /dev, /proc and the kernel log. No device is opened, because opening an idle watchdog arms it.
  */
 
 import type { Stats } from 'node:fs';
@@ -20,7 +20,9 @@ import {
 } from './drivers.js';
 
 export interface KernelWatchdogState {
-  /** Name that the driver gives to the device; `unknown` for a legacy driver, which tells it only when it is opened. */
+  /**
+   * Name that the driver gives to the device; `unknown` for a legacy driver, which reports it only once it is opened.
+   */
   readonly identity: string;
   /** Name of the driver; null if it cannot be determined. */
   readonly driver: string | null;
@@ -37,7 +39,7 @@ export interface KernelWatchdogState {
   readonly bootStatus: number;
   /**
    * True if every close stops the watchdog, not only a magic close. The death of the agent would then disarm it. This
-   * is the case for drivers without WDIOF_MAGICCLOSE unless nowayout is set. False if sysfs does not tell.
+   * is the case for drivers without WDIOF_MAGICCLOSE unless nowayout is set. False if sysfs does not show it.
    */
   readonly stopsOnClose: boolean;
   /** False for a legacy driver (ib700, IPMI), which has no entry in sysfs. Most of its state is unknown. */
@@ -46,7 +48,7 @@ export interface KernelWatchdogState {
 
 export interface FoundWatchdog extends KernelWatchdogState {
   readonly device: string;
-  /** `software` is softdog, a timer of the kernel. It cannot reset a machine whose kernel hangs. */
+  /** `software` is softdog, a kernel timer. It cannot reset a node whose kernel hangs. */
   readonly kind: 'hardware' | 'software';
   /** The program that has the device open, and the setting that made it do so, if known; null if none can be found. */
   readonly holder: (Holder & { readonly setting: string | null }) | null;
@@ -69,16 +71,16 @@ export interface WatchdogInventory {
 /** MAX_DOGS of the kernel. */
 const maxWatchdogs = 32;
 
-/** Lists all watchdogs of this machine. @param root prefix of /dev, /proc and /sys, for tests */
+/** Lists all of this node's watchdogs. @param root prefix of /dev, /proc and /sys, for tests */
 export async function findWatchdogs(root = '/'): Promise<WatchdogInventory> {
   const logging = await driversThatLog(root);
-  // Reading the log blocks for some ten milliseconds, so it is read only if it can contain something of use.
+  // Reading the log blocks for tens of milliseconds, so it is read only if it can contain something useful.
   const log = logging.length === 0 ? [] : readKernelLog(root);
   const watchdogs: FoundWatchdog[] = [];
   const notes: string[] = [];
   for (const device of await deviceNames(root)) {
     try {
-      watchdogs.push(await look(device, root, log));
+      watchdogs.push(await inspect(device, root, log));
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       notes.push(error.message);
@@ -100,7 +102,7 @@ async function deviceNames(root: string): Promise<readonly string[]> {
   return others.includes('watchdog') ? [...numbered, '/dev/watchdog'] : numbered;
 }
 
-async function look(device: string, root: string, log: readonly string[]): Promise<FoundWatchdog> {
+async function inspect(device: string, root: string, log: readonly string[]): Promise<FoundWatchdog> {
   const state = await readKernelWatchdog(device, root);
   const found = await findHolder(device, root);
   const holder = found === undefined ? null : { ...found, setting: holderSetting(found, state.timeoutS) };
@@ -116,7 +118,7 @@ async function problemOf(
 ): Promise<string | null> {
   const logged = state.driver === null ? null : problemInLog(state.driver, log);
   const cause = logged ?? (state.inSysfs ? null : (await findLegacyDriver(root)).problem);
-  return cause === null ? refusalToArm(device, state) : `${device} cannot reset this machine: ${cause}`;
+  return cause === null ? refusalToArm(device, state) : `${device} cannot reset this node: ${cause}`;
 }
 
 /**
@@ -125,13 +127,13 @@ async function problemOf(
  */
 export function refusalToArm(device: string, { stopsOnClose }: KernelWatchdogState): string | null {
   if (!stopsOnClose) return null;
-  return `cannot arm ${device}, because its driver stops it when the agent dies (no WDIOF_MAGICCLOSE): load the driver with nowayout=1, or name another device`;
+  return `cannot arm ${device}, because its driver stops it when the agent dies (no WDIOF_MAGICCLOSE): load the driver with nowayout=1, or choose another device`;
 }
 
 /**
- * The same by the options that the driver states once the device is open (`struct watchdog_info`). Not every kernel has them
- * in sysfs. Those of legacy drivers are often wrong. A watchdog that was counting before may guard what runs here, so it is
- * kept.
+ * The same check, using the options that the driver reports once the device is open (`struct watchdog_info`). Not every
+ * kernel has them in sysfs, and those of legacy drivers are often wrong. A watchdog that was already counting may be
+ * guarding resources here, so it is kept.
  */
 export function refusalOnceOpen(device: string, state: KernelWatchdogState, options: number): string | null {
   const { inSysfs, active, nowayout } = state;
@@ -176,7 +178,7 @@ export async function readKernelWatchdog(device: string, root = '/'): Promise<Ke
   const number = deviceNumber(file);
   const folder = file.isCharacterDevice() ? (await sysfsFolders(root)).get(number) : undefined;
   if (!folder && !(file.isCharacterDevice() && number === miscWatchdog)) {
-    throw new HoldfastError('HF_WATCHDOG', `${device} is not a watchdog: name one of /dev/watchdog*`);
+    throw new HoldfastError('HF_WATCHDOG', `${device} is not a watchdog: choose one of /dev/watchdog*`);
   }
   return folder ? readFolder(folder, root) : readLegacyDriver(root);
 }
@@ -186,11 +188,10 @@ async function statDevice(device: string, root: string): Promise<Stats> {
     return await stat(join(root, device));
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    if (code !== 'ENOENT')
-      throw new HoldfastError('HF_WATCHDOG', `cannot look at ${device}: ${code}`, { cause: error });
+    if (code !== 'ENOENT') throw new HoldfastError('HF_WATCHDOG', `cannot access ${device}: ${code}`, { cause: error });
     throw new HoldfastError(
       'HF_WATCHDOG',
-      `there is no ${device} (ENOENT): load this board's watchdog driver, or softdog, or name another device`,
+      `there is no ${device} (ENOENT): load this board's watchdog driver, or softdog, or choose another device`,
       { cause: error },
     );
   }
@@ -286,7 +287,7 @@ export async function findHolder(device: string, root = '/'): Promise<Holder | u
   const isSame = (number: string): boolean =>
     number === own || (folders.has(own) && folders.get(number) === folders.get(own));
   const pids = (await readdir(join(root, '/proc')).catch((): string[] => [])).filter((name) => /^[0-9]+$/.test(name));
-  // systemd comes last, because it also keeps the watchdog of the agent open, for the agent's next start.
+  // systemd comes last, because it also holds the agent's watchdog open for the agent's next start.
   for (const pid of pids.sort((a, b) => Number(b) - Number(a))) {
     if (await holds(join(root, '/proc', pid, 'fd'), join(root, '/dev/'), isSame)) {
       return { pid: Number(pid), program: await programOf(join(root, '/proc', pid)) };
@@ -298,7 +299,7 @@ export async function findHolder(device: string, root = '/'): Promise<Holder | u
 async function holds(folder: string, devices: string, isSame: (number: string) => boolean): Promise<boolean> {
   for (const fd of await readdir(folder).catch((): string[] => [])) {
     const path = join(folder, fd);
-    // stat(2) hangs if the file is on a network file system that does not answer. readlink(2) never does.
+    // stat(2) hangs if the file is on a hung network file system. readlink(2) never does.
     const target = await readlink(path).catch(() => '');
     if (!target.startsWith(devices)) continue;
     const file = await stat(path).catch(() => undefined);
@@ -328,16 +329,17 @@ export async function openCause(
     if (code === 'EBUSY') return 'another agent has the emulated device open: stop that agent';
     return `the emulator does not answer (${code}): start watchdog-emulator with --socket ${path}`;
   }
-  if (code === 'ENOTTY') return 'it is not a watchdog: name one of /dev/watchdog*';
-  if (code === 'ENOENT') return `it does not exist (ENOENT): load this board's watchdog driver, or name another device`;
-  if (code !== 'EBUSY') return `${code}: look at the kernel's log, or name another device`;
+  if (code === 'ENOTTY') return 'it is not a watchdog: choose one of /dev/watchdog*';
+  if (code === 'ENOENT')
+    return `it does not exist (ENOENT): load this board's watchdog driver, or choose another device`;
+  if (code !== 'EBUSY') return `${code}: check the kernel log, or choose another device`;
   return busyCause(path, '/');
 }
 
 /** Explains who has a device open, with the remedy. @param root prefix of /dev, /sys and /proc, for tests */
 export async function busyCause(path: string, root: string): Promise<string> {
   const holder = await findHolder(path, root).catch(() => undefined);
-  if (!holder) return 'a program that cannot be found in /proc has it open (EBUSY): stop it, or name another device';
+  if (!holder) return 'a program that cannot be found in /proc has it open (EBUSY): stop it, or choose another device';
   const timeoutS = await readKernelWatchdog(path, root)
     .then((state) => state.timeoutS)
     .catch(() => 0);
@@ -349,11 +351,12 @@ export function heldBy({ pid, program, setting }: Holder & { readonly setting: s
   if (program === agentProgram)
     return problem(
       `held by pid ${pid} (${program}), which releases it when no resource runs on this node`,
-      'empty this node, and do not end that program before it has released the device, or this machine will be reset',
+      'evacuate this node, and do not kill that program before it has released the device, or this node will be reset',
     );
-  if (setting === null) return problem(`held by pid ${pid} (${program})`, 'stop that program, or name another device');
+  if (setting === null)
+    return problem(`held by pid ${pid} (${program})`, 'stop that program, or choose another device');
   return problem(
     `held by pid ${pid} (${program}, ${setting})`,
-    'set RuntimeWatchdogSec=0 in system.conf, or name another device',
+    'set RuntimeWatchdogSec=0 in system.conf, or choose another device',
   );
 }

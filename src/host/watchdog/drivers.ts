@@ -1,6 +1,6 @@
 /**
  * Knowledge about watchdog drivers that is not in /sys/class/watchdog: legacy drivers, which have no entry there, and
- * drivers that say only in the kernel's log that they cannot reset the machine.
+ * drivers that report only in the kernel log that they cannot reset the node.
  */
 
 import { closeSync, constants, openSync, readSync } from 'node:fs';
@@ -30,7 +30,7 @@ export interface LegacyDriver {
   readonly timeoutS: number;
   readonly pretimeoutS: number;
   readonly nowayout: boolean;
-  /** A sentence that says why it cannot reset the machine, or null. */
+  /** A sentence that says why it cannot reset the node, or null. */
   readonly problem: string | null;
 }
 
@@ -52,10 +52,10 @@ export async function findLegacyDriver(root: string): Promise<LegacyDriver> {
 }
 
 /**
- * Returns the shortest timeout that a watchdog accepts, in seconds. Some drivers state none in sysfs, and refuse short ones
- * all the same. A validation has asked the driver. Without one, iTCO counts as the boards on which it needs four ticks of a
- * second; on others, a tick has 0.6 s.
- * @param rounding the answers of the driver to a validation, by the time asked for; empty if there are none
+ * Returns the shortest timeout that a watchdog accepts, in seconds. Some drivers state no limit in sysfs, but still
+ * refuse short timeouts. A validation queries the driver. Without one, iTCO is assumed to need four ticks of a second,
+ * as on some boards; on others, a tick is 0.6 s.
+ * @param rounding the driver's answers during a validation, by requested timeout; empty if there are none
  */
 export function shortestTimeoutS(
   { identity, minTimeoutS }: { readonly identity: string; readonly minTimeoutS: number },
@@ -70,17 +70,17 @@ export function shortestTimeoutS(
 interface LogLineMeaning {
   readonly driver: string;
   readonly line: RegExp;
-  /** A sentence that says why the watchdog cannot reset the machine; null if the line says that it can. */
+  /** A sentence that says why the watchdog cannot reset the node; null if the line says that it can. */
   readonly problem: string | null;
 }
 
-/** Lines by which a driver says whether it can reset the machine. The last one in the log counts. */
+/** Log lines in which a driver reports whether it can reset the node. The last one in the log counts. */
 const logLineMeanings: readonly LogLineMeaning[] = [
   {
     driver: 'iTCO_wdt',
     line: /^iTCO_wdt\b.*NO_REBOOT flag.*disabled by hardware/,
     problem:
-      "this board's firmware forbids the reset (NO_REBOOT in the kernel's log): allow it in the firmware's settings, or name another device",
+      "this board's firmware forbids the reset (NO_REBOOT in the kernel log): allow it in the firmware settings, or choose another device",
   },
   { driver: 'iTCO_wdt', line: /^iTCO_wdt\b.*: initialized\./, problem: null },
   {
@@ -91,14 +91,14 @@ const logLineMeanings: readonly LogLineMeaning[] = [
   { driver: 'softdog', line: /^softdog: initialized\..*\bsoft_noboot=0/, problem: null },
 ];
 
-/** Returns why a driver cannot reset the machine according to the kernel's log, or null. */
+/** Returns why a driver cannot reset the node according to the kernel log, or null. */
 export function problemInLog(driver: string, log: readonly string[]): string | null {
   const meanings = logLineMeanings.filter((meaning) => meaning.driver === driver);
   const last = log.findLast((line) => meanings.some((meaning) => meaning.line.test(line)));
   return last === undefined ? null : (meanings.find((meaning) => meaning.line.test(last))?.problem ?? null);
 }
 
-/** Returns the loaded drivers for which the kernel's log is worth reading. @param root prefix of /sys, for tests */
+/** Returns the loaded drivers for which the kernel log is worth reading. @param root prefix of /sys, for tests */
 export async function driversThatLog(root: string): Promise<readonly string[]> {
   const modules = await readdir(join(root, '/sys/module')).catch((): string[] => []);
   return [...new Set(logLineMeanings.map(({ driver }) => driver))].filter((name) => modules.includes(name));
@@ -124,7 +124,7 @@ const maxLines = 50_000;
 const recordBytes = 8_192;
 
 /**
- * Returns the lines of the kernel's log without time and level, oldest first. Returns none if the log cannot be read.
+ * Returns the lines of the kernel log without time and level, oldest first. Returns none if the log cannot be read.
  * @param root prefix of /dev, for tests
  */
 export function readKernelLog(root = '/'): readonly string[] {

@@ -1,12 +1,12 @@
 /**
  * The watchdog port, implemented by the keeper: a native thread, and the only one that touches the open device.
  *
- * - While the lease runs, the keeper pets the device. JavaScript can only extend the lease.
- * - When the lease ends, the keeper never pets again and resets the machine. If that fails, the watchdog does it.
+ * - While the lease is valid, the keeper pets the device. JavaScript can only extend the lease.
+ * - When the lease expires, the keeper never pets again and resets the node. If that fails, the watchdog does it.
  * - If the agent dies while the watchdog is armed, the kernel closes the device, which pets it once more. The watchdog
- *   then resets the machine one period later, unless a new agent has got a lease and pets by then.
+ *   then resets the node one period later, unless a new agent has obtained a lease and pets by then.
  *
- * Both kernel devices and the emulator of the labs are driven in this way. native/README.md describes the thread.
+ * Both kernel devices and the lab emulator are driven in this way. native/README.md describes the thread.
  */
 
 import { HoldfastError } from '../../core/errors.js';
@@ -36,7 +36,8 @@ export type { WatchdogOptions } from './arguments.js';
 
 export type KeeperEvent =
   /**
-   * The lease has ended, or a reset was requested. The keeper will never pet again, and requests a reset every second.
+   * The lease has expired, or a reset was requested. The keeper will never pet again, and requests a reset every
+   * second.
    */
   | { readonly type: 'expired' }
   /** A pet failed after one that worked. The keeper keeps trying. `error` is the name of the errno. */
@@ -45,7 +46,7 @@ export type KeeperEvent =
   | { readonly type: 'pet-works' }
   /** The device could not be stopped. Nothing runs here, so it is petted without a lease. */
   | { readonly type: 'parked'; readonly why: string; readonly timeoutS: number }
-  /** The keeper could not reset the machine, so the watchdog has to do it. */
+  /** The keeper could not reset the node, so the watchdog has to do it. */
   | { readonly type: 'reset-failed'; readonly error: string };
 
 export interface KeeperWatchdogStats extends KeeperStats {
@@ -74,8 +75,8 @@ export type Refusal = () => Promise<string | null>;
 
 /**
  * Creates a watchdog and starts its keeper, but does not open the device. The keeper outlives this object: if the
- * object is garbage collected while the device is armed, the keeper pets until the lease ends and then resets the
- * machine.
+ * object is garbage collected while the device is armed, the keeper pets until the lease expires and then resets the
+ * node.
  * @throws HF_ARGUMENT, HF_ADDON, or HF_WATCHDOG if the keeper's thread cannot be started
  */
 export function createWatchdog(
@@ -167,7 +168,7 @@ class NativeWatchdog implements KeeperWatchdog {
     return kappa ?? (emulated ? (await this.inspect()).kappa : unmeasuredKappa);
   }
 
-  /** See the port. If the lease has already ended this does nothing: the machine is being reset. */
+  /** See the port. If the lease has already expired this does nothing, because the node is being reset. */
   extend(leaseDeadlineMs: number, leaseMs: number): void {
     const deadlineMs = checkInstant('leaseDeadlineMs', leaseDeadlineMs);
     const outcome = extensions[this.#keeper.extend(deadlineMs, checkLease(leaseMs))];
@@ -186,7 +187,7 @@ class NativeWatchdog implements KeeperWatchdog {
   async #release(): Promise<void> {
     const isOpen = this.stats().state !== 'idle';
     const { active, nowayout, maxTimeoutS } = await this.inspect().catch((error) => {
-      // The device has gone. Its lease must not outlast this call all the same.
+      // The device is gone. Even so, its lease must not outlast this call.
       if (isOpen && error instanceof HoldfastError) return { active: true, nowayout: false, maxTimeoutS: 0 };
       throw error;
     });
@@ -196,7 +197,7 @@ class NativeWatchdog implements KeeperWatchdog {
     if (problem !== null) await this.#park(maxTimeoutS, problem);
   }
 
-  /** Returns why the device goes on counting, or null if it has stopped. */
+  /** Returns why the device keeps counting, or null if it has stopped. */
   async #disarm(): Promise<string | null> {
     try {
       await this.adopt();
@@ -209,8 +210,8 @@ class NativeWatchdog implements KeeperWatchdog {
   }
 
   /**
-   * Gives a device that cannot be stopped a long timeout, and pets it without a lease. Nothing runs here, so nothing may
-   * reset this machine.
+   * Gives a device that cannot be stopped a long timeout, and pets it without a lease. Nothing runs here, so nothing
+   * may reset this node.
    */
   async #park(maxTimeoutS: number, why: string): Promise<void> {
     const timeoutS = parkedTimeoutS(maxTimeoutS);
@@ -249,8 +250,8 @@ class NativeWatchdog implements KeeperWatchdog {
   }
 
   /**
-   * Runs `arm` and `release` one after the other. Each has several steps, and a slow release must not disarm a device
-   * that was armed after the release was requested.
+   * Serialises `arm` and `release`. Each has several steps, and a slow release must not disarm a device that was armed
+   * after the release was requested.
    */
   async #inTurn(run: () => Promise<void>): Promise<void> {
     if (this.#unfinished >= maxWaiting) throw tooManyWait();
@@ -290,7 +291,7 @@ class NativeWatchdog implements KeeperWatchdog {
       stopsOnClose: ____,
       ...state
     } = await readKernelWatchdog(path);
-    // A legacy driver has no entry in sysfs, so nothing there says whether it counts.
+    // A legacy driver has no entry in sysfs, so nothing there shows whether it is counting.
     const active = state.active || (!inSysfs && this.#wasArmed);
     const device = { ...state, active, device: path, kind: 'kernel', kappa, validated } as const;
     if (inSysfs || this.stats().state === 'idle') return device;
@@ -320,13 +321,13 @@ type CommandName = keyof typeof commandTypes;
 
 const noOptions: CommandOptions = { timeoutS: 0, petIntervalMs: 0, leaseDeadlineMs: 0, leaseMs: 0, effectiveMs: 0 };
 
-/** Limit on callers that wait. More than a few means that the device hangs. */
+/** Limit on waiting callers. More than a few means that the device hangs. */
 const maxWaiting = 8;
 
 function tooManyWait(): HoldfastError {
   return new HoldfastError(
     'HF_BUSY',
-    'the watchdog does not answer, and too many commands wait for it: try again later',
+    'the watchdog does not answer, and too many commands are queued for it: try again later',
   );
 }
 
@@ -375,7 +376,7 @@ export class KeeperCommands {
     if (this.#keeper.post(type, timeoutS, petIntervalMs, leaseDeadlineMs, leaseMs, effectiveMs)) return;
     // The keeper will not accept the other commands either, so none of them may wait for an answer.
     for (const { reject } of this.#waiting.splice(0)) {
-      reject(new HoldfastError('HF_WATCHDOG', 'the keeper accepts no commands, because this thread of Node is ending'));
+      reject(new HoldfastError('HF_WATCHDOG', 'the keeper accepts no commands, because this Node thread is exiting'));
     }
   }
 }
@@ -408,14 +409,14 @@ async function watchdogError(failure: Failure): Promise<HoldfastError> {
 async function cause(failure: Failure): Promise<string> {
   const name = errnoName(failure.result.error);
   const { timeoutS } = failure.options ?? {};
-  const remedy = 'change fenceBoundMs, from which the timeout is derived, or name another device';
+  const remedy = 'change fenceBoundMs, from which the timeout is derived, or choose another device';
   switch (steps[failure.result.step]) {
     case 'state':
       return name === 'EALREADY'
         ? 'it is already armed: release it first'
-        : 'its lease has ended, and this machine is being reset';
+        : 'its lease has expired, and this node is being reset';
     case 'lease':
-      return 'the lease ended before the first pet: get a new lease and arm again';
+      return 'the lease expired before the first pet: get a new lease and arm again';
     case 'open':
       return openCause(failure, name);
     case 'timeout':
@@ -423,7 +424,7 @@ async function cause(failure: Failure): Promise<string> {
     case 'rounded':
       return `the driver changes a timeout of ${timeoutS} s to ${failure.result.info.timeoutS} s: ${remedy}`;
     default:
-      return `${name}: look at the kernel's log, or name another device`;
+      return `${name}: check the kernel log, or choose another device`;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The outside world of a validation: the device, the operator's terminal, and the witness that notes the death of the
- * validation's process.
+ * The ports of a validation: the device, the operator's terminal, and the witness that records the death of the
+ * validating process.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -31,7 +31,7 @@ export interface ValidationDevice {
   /** Pets for the first time, by a write, because some drivers only start then. */
   start(): PetTimes;
   pet(): PetTimes;
-  /** Closes the device by magic close. Some watchdogs keep counting all the same. */
+  /** Closes the device with a magic close. Some watchdogs keep counting regardless. */
   disarm(): void;
   /** Returns whether the watchdog is counting, or null if its driver does not report that. */
   isCounting(): Promise<boolean | null>;
@@ -46,7 +46,7 @@ export function createValidationDevice(
   const device = new native.Device(emulated, path);
   const check = (action: string, error: number): void => {
     if (error === 0) return;
-    throw new HoldfastError('HF_WATCHDOG', `cannot ${action} ${path}: ${errnoName(error)}: look at the kernel's log`);
+    throw new HoldfastError('HF_WATCHDOG', `cannot ${action} ${path} (${errnoName(error)}): check the kernel log`);
   };
   return {
     open: async () => {
@@ -95,13 +95,13 @@ async function isKernelCounting(path: string): Promise<boolean | null> {
 }
 
 /**
- * The program of the witness. Its arguments are the record, the line to append, and the root of cgroup v2.
+ * The witness script. Its arguments are the record, the line to append, and the root of cgroup v2.
  *
- * First it moves to the root cgroup, if it may. Otherwise whatever kills the cgroup of the validation
- * (memory.oom.group, cgroup.kill, systemd's KillMode) would kill the witness too. Then it waits for a word on its
- * input. If the input ends without one, the validation was killed, and the witness appends the line. It tries until the
- * line is on disk, for ten minutes: after that time no reset is taken for one by the watchdog. The line starts with a
- * line break, because the last step in the record may be incomplete.
+ * First it moves to the root cgroup, if it may. Otherwise whatever kills the validation's cgroup (memory.oom.group,
+ * cgroup.kill, systemd's KillMode) would kill the witness too. Then it waits for a word on its input. If the input ends
+ * without one, the validation was killed, and the witness appends the line. It retries for ten minutes until the line
+ * is on disk; after that, a reset is no longer attributed to the watchdog. The line starts with a line break, because
+ * the last step in the record may be incomplete.
  */
 const script = `[ -e "$3" ] && echo $$ >"$3"
 read -r word && exit
@@ -113,9 +113,9 @@ while [ -e "$1" ] && [ $tries -lt 610 ]; do
 done`;
 
 /**
- * A second process that notes in the record if the validation is killed after the last pet. The kernel then closes the
- * device, which pets or stops the watchdog, so a reset that follows does not tell the watchdog's time. Without the
- * note, the next boot would take the end of the signs of life for the reset.
+ * A second process that records it if the validation is killed after the last pet. The kernel then closes the device,
+ * which pets or stops the watchdog, so a later reset does not show the watchdog's timing. Without that record, the next
+ * boot would mistake the end of the signs of life for the reset.
  */
 export class ValidationWitness {
   readonly #path: string;
@@ -144,7 +144,7 @@ export class ValidationWitness {
       await once(witness, 'spawn');
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      const sentence = `cannot start ${this.#shell}, which would note the death of this command (${code ?? message}): raise the limits on processes and memory`;
+      const sentence = `cannot start ${this.#shell}, which would record the death of this command (${code ?? message}): raise the limits on processes and memory`;
       throw new HoldfastError('HF_STORE', sentence, { cause: error });
     }
     witness.on('error', () => undefined);
@@ -152,7 +152,7 @@ export class ValidationWitness {
     this.#process = witness;
   }
 
-  /** Ends the witness without a note. */
+  /** Ends the witness without recording anything. */
   release(): void {
     this.#process?.stdin?.end('done\n');
     this.#process = null;
@@ -168,7 +168,7 @@ const maxWaitingCharacters = 4_096;
 
 /**
  * Messages for the operator. Writing them may block, for instance on a terminal that is stopped by Ctrl-S or on a
- * serial console. That must not hold up the signs of life, so the messages are written in the background.
+ * serial console. That must not delay the signs of life, so the messages are written in the background.
  */
 export class ValidationOutput {
   readonly #write: BackgroundWrite;
@@ -195,7 +195,7 @@ export class ValidationOutput {
     });
   }
 
-  /** Keeps at most one write under way, because each occupies one of the few threads that also store signs of life. */
+  /** Keeps at most one write in flight, because each occupies one of the few threads that also store signs of life. */
   #writeNext(): void {
     const text = this.#waiting;
     this.#waiting = '';

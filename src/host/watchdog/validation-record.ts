@@ -2,7 +2,7 @@
  * The records of watchdog validations, in the directory `stateDir/watchdog`:
  *
  * - `run` belongs to the validation that has no verdict yet. It holds one line of JSON for each step. Each step is on
- *   disk before the validation goes on, so that the next boot can tell how far it got.
+ *   disk before the validation continues, so that the next boot can see how far it got.
  * - `watchdog0.json` and so on hold the verdict of the last validation of each device.
  */
 
@@ -32,7 +32,7 @@ export const unknownBoard = 'unknown board';
 /** Limit of a text in a record. A record with a longer one counts as damaged. */
 export const maxTextCharacters = 1_000;
 
-/** The machine, as far as it determines whether and when its watchdog resets it. */
+/** The hardware, as far as it determines whether and when its watchdog resets it. */
 export interface Board {
   /** Vendor and model from DMI or the device tree; `unknown board` if neither has them. */
   readonly board: string;
@@ -83,7 +83,7 @@ const maxInstantMs = 4e15;
 const instant = z.number().min(0).max(maxInstantMs);
 const text = z.string().max(maxTextCharacters);
 
-/** The watchdog and the machine that a validation was about. */
+/** The watchdog and the host that a validation covers. */
 const subject = {
   device: text,
   driver: text.nullable(),
@@ -109,7 +109,7 @@ export const stepSchema = z.discriminatedUnion('step', [
     wallMs: instant,
     timeoutAskedS: z.int().positive(),
   }),
-  /** Measurements from the time when the watchdog was still petted. */
+  /** Measurements taken while the watchdog was still being petted. */
   z.object({
     step: z.literal('measured'),
     identity: text,
@@ -123,26 +123,26 @@ export const stepSchema = z.discriminatedUnion('step', [
     timeLeftS: z.int().nullable(),
     pets: z.object({ count: z.int().positive(), medianMs: instant, maxMs: instant }),
   }),
-  /** Written before the last pet. From here on the watchdog may reset the machine. */
+  /** Written before the last pet. From here on the watchdog may reset the node. */
   z.object({ step: z.literal('last-pet-due'), bootMs: instant }),
   z.object({ step: z.literal('last-pet'), startMs: instant, endMs: instant, wallMs: instant }),
   /**
    * A sign of life. If the next one is not on disk by `untilMs`, the validation ends and disarms the watchdog.
-   * Therefore, if this is the last sign before a reset, the machine went down before `untilMs`.
+   * Therefore, if this is the last sign before a reset, the node went down before `untilMs`.
    */
   z.object({ step: z.literal('alive'), bootMs: instant, untilMs: instant }),
   /** The validation ended before the last pet, so it says nothing about the watchdog. */
   z.object({ step: z.literal('aborted'), reason: text }),
   /** The validation ended after the last pet. A reset that follows proves nothing. */
   z.object({ step: z.literal('interrupted'), reason: text }),
-  /** The machine was not reset in all the time that the validation waited. */
+  /** The node was not reset for as long as the validation waited. */
   z.object({ step: z.literal('outlived'), bootMs: instant }),
 ]);
 
 export type Step = z.infer<typeof stepSchema>;
 export type Begin = Extract<Step, { step: 'begin' }>;
 export type Measured = Extract<Step, { step: 'measured' }>;
-/** The last step of a validation whose machine was not reset. */
+/** The last step of a validation whose node was not reset. */
 export type Ending = Extract<Step, { step: 'aborted' | 'interrupted' | 'outlived' }>;
 
 const resultSchema = z.object({
@@ -152,7 +152,7 @@ const resultSchema = z.object({
   when: text.refine((when) => instant.safeParse(Date.parse(when)).success),
   /** Id of the boot in which the validation began. */
   bootBefore: text,
-  /** Id of the boot after the reset, in which the verdict was given; null if the machine was not reset. */
+  /** Id of the boot after the reset, in which the verdict was given; null if the node was not reset. */
   bootAfter: text.nullable(),
   timeoutAskedS: z.int().positive(),
   /** The timeout that the driver set; null if the validation ended before that was known. */
@@ -190,9 +190,9 @@ export function mismatch(validation: Validation, now: Subject): string | null {
   if (driver !== now.driver) return doneWith('driver', driver);
   if (now.identity !== 'unknown' && identity.trim() !== now.identity.trim()) return doneWith('identity', identity);
   if (board !== now.board) return doneWith('board', board);
-  if (machine !== now.machine) return 'it was done on another machine of the same model, with other serial numbers';
+  if (machine !== now.machine) return 'it was done on another host of the same model, with different serial numbers';
   if (firmware === now.firmware) return null;
-  return `${doneWith('firmware', firmware)}, but this machine now has ${now.firmware ?? 'an unknown one'}`;
+  return `${doneWith('firmware', firmware)}, but this node now has ${now.firmware ?? 'an unknown one'}`;
 }
 
 /** Names of the kernel's watchdogs. Other files, such as copies of a record, are ignored. */
@@ -323,8 +323,8 @@ export class RunFile {
   }
 
   /**
-   * Resolves when the step is on disk. Neither the event loop nor a later step waits for it, so a disk that hangs
-   * cannot keep the validation from disarming the watchdog.
+   * Resolves when the step is on disk. Neither the event loop nor a later step waits for it, so a hung disk cannot keep
+   * the validation from disarming the watchdog.
    * @throws HF_STORE
    */
   async append(step: Step): Promise<void> {
@@ -396,9 +396,9 @@ function deviceOf(path: string): string {
   return `/dev/${basename(path, '.json')}`;
 }
 
-/** Returns the error for a `run` that shows that a watchdog was tried, but no longer which one. */
+/** Returns the error for a `run` that shows that a watchdog was tested, but no longer which one. */
 export function damagedRun(path: string): HoldfastError {
-  const sentence = `${path} is damaged, so the watchdog that was validated and the result are unknown: remove the file and validate each watchdog again`;
+  const sentence = `${path} is damaged, so it is unknown which watchdog was validated and with what result: remove the file and validate each watchdog again`;
   return new HoldfastError('HF_STORE', sentence);
 }
 
@@ -424,12 +424,12 @@ async function stored<T>(directory: string, write: () => Promise<T>): Promise<T>
   }
 }
 
-/** Time between two looks at the records. The operator expects the agent to know the result of a validation soon. */
-const lookMs = 5_000;
+/** The polling interval for the records. The operator expects the agent to pick up the result of a validation soon. */
+const pollMs = 5_000;
 
 /**
- * Notices when a verdict is written or removed after the agent has read the records. The agent chose its watchdog by
- * those records, so it must not arm it any more, and has to be restarted.
+ * Detects that a verdict was written or removed after the agent read the records. The agent chose its watchdog from
+ * those records, so it must no longer arm it, and has to be restarted.
  */
 export class ValidationChanges {
   readonly #directory: string;
@@ -452,14 +452,14 @@ export class ValidationChanges {
     return `the validation records in ${this.#directory} have changed since this agent started: restart the agent`;
   }
 
-  /** Checks every few seconds while `mayNotify` returns true. Calls `tell` once, when the records have changed. */
-  watch(mayNotify: () => boolean, tell: (problem: string) => void, everyMs = lookMs): void {
-    const look = async (): Promise<void> => {
+  /** Checks every few seconds while `mayNotify` returns true. Calls `notify` once, when the records have changed. */
+  watch(mayNotify: () => boolean, notify: (problem: string) => void, everyMs = pollMs): void {
+    const poll = async (): Promise<void> => {
       const problem = mayNotify() ? await this.problem() : null;
-      if (problem !== null && mayNotify()) tell(problem);
-      else setTimeout(look, everyMs).unref();
+      if (problem !== null && mayNotify()) notify(problem);
+      else setTimeout(poll, everyMs).unref();
     };
-    setTimeout(look, everyMs).unref();
+    setTimeout(poll, everyMs).unref();
   }
 }
 

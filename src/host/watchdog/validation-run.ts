@@ -1,12 +1,12 @@
 /**
- * Runs a validation: it arms a watchdog, measures it, pets it a last time, and waits for the reset.
+ * Runs a validation: it arms a watchdog, measures it, pets it one last time, and waits for the reset.
  *
- * While it waits, it writes a sign of life to disk every 250 ms. The last one tells the next boot when the machine went
+ * While it waits, it writes a sign of life to disk every 250 ms. The last one shows the next boot when the node went
  * down. Anything else that silences the signs would look like a reset, and give a watchdog a verdict that it has not
  * earned. Two rules prevent that:
  *
  * - If a sign cannot be stored in time, the validation disarms the watchdog and ends. See SignPace.
- * - If the process is killed, another process notes it in the record. See ValidationWitness.
+ * - If the process is killed, another process records that. See ValidationWitness.
  *
  * If the driver has nowayout set, the watchdog cannot be disarmed. It is petted instead until the end of the validation
  * is on disk.
@@ -29,13 +29,13 @@ export interface RunPorts {
   say(text: string): void;
   /** Returns a request to end the validation, or null. */
   wanted(): Interruption | null;
-  /** From the end of `start` until `release`, the witness notes in the record if this process dies. */
+  /** From the end of `start` until `release`, the witness records it if this process dies. */
   readonly witness: { start(): Promise<void>; release(): void };
 }
 
 export interface Interruption {
   readonly reason: string;
-  /** True if this process must end in any case, for example because the machine shuts down. */
+  /** True if this process must exit regardless, for example because the node is shutting down. */
   readonly final: boolean;
 }
 
@@ -47,10 +47,10 @@ export interface RunOptions {
   readonly nowayout: boolean;
 }
 
-/** The end of a validation whose machine was not reset. */
+/** The end of a validation whose node was not reset. */
 export type RunEnd = Ending['step'];
 
-/** With a shorter timeout, the ticks of drivers and the time for the reset make one expiry look like two. */
+/** With a shorter timeout, driver ticks and the duration of the reset make one expiry look like two. */
 export const minValidationTimeoutS = 5;
 /** Timeouts to try on the driver. They include all that the agent may use. */
 const askedS = [2, 3, 5, 6, 7, 8, 10, 15, 20, 30, 60];
@@ -67,14 +67,14 @@ const maxStoreMs = 10_000;
 const disarmMs = 100;
 /** Time between attempts to store the end of a validation. */
 const retryMs = 1_000;
-/** If the next boot comes later than this after the last sign of life, it is not taken for a reset by the watchdog. */
+/** If the next boot comes later than this after the last sign of life, it is not attributed to the watchdog. */
 const tooLateToNotifyMs = maxBootMs + 10_000;
 /** Number of timeouts to wait for the reset. A usable watchdog needs at most two. */
 const waitedTimeouts = 4;
 const sayEveryMs = 1_000;
 
 /**
- * Runs a validation. If this returns, the machine was not reset, and the watchdog is disarmed unless its driver forbids
+ * Runs a validation. If this returns, the node was not reset, and the watchdog is disarmed unless its driver forbids
  * it.
  * @throws HF_WATCHDOG, HF_STORE
  */
@@ -102,14 +102,16 @@ async function endUnopened(reason: string, ports: RunPorts): Promise<RunEnd> {
   return 'aborted';
 }
 
-/** Filters the requests to end. With nowayout the validation cannot end early, so the operator is told so once. */
+/**
+ * Filters the requests to end. With nowayout the validation cannot end early, which is reported to the operator once.
+ */
 function heeded({ nowayout }: RunOptions, { wanted, say }: RunPorts): RunPorts['wanted'] {
-  let isTold = false;
+  let isReported = false;
   return () => {
     const interruption = wanted();
     if (interruption === null || !nowayout || interruption.final) return interruption;
-    if (!isTold) say('too late: the driver has nowayout set, so only a reset ends this');
-    isTold = true;
+    if (!isReported) say('too late: the driver has nowayout set, so only a reset ends this');
+    isReported = true;
     return null;
   };
 }
@@ -122,7 +124,7 @@ function failed(cause: unknown): Failed {
   return { cause };
 }
 
-/** Runs the validation with the device open, up to the reason to end it. Never rejects. */
+/** Runs the validation with the device open, until there is a reason to end it. Never rejects. */
 async function untilEnd(
   options: RunOptions,
   ports: RunPorts,
@@ -225,18 +227,18 @@ async function storePetting(step: Step, { append, device, clock, sleep }: RunPor
 function diskSilent(howLong: string): HoldfastError {
   return new HoldfastError(
     'HF_STORE',
-    `the disk of the state directory has confirmed no write ${howLong}: check it, and let nothing else use it during a validation`,
+    `the disk of the state directory has not confirmed a write ${howLong}: check it, and keep other load off it during a validation`,
   );
 }
 
-/** Pets the watchdog a last time and waits for the reset. Returns if it does not come. */
+/** Pets the watchdog one last time and waits for the reset. Returns if it does not come. */
 async function leaveAlone(timeoutS: number, ports: RunPorts): Promise<Ending> {
   const { device, clock, append, say } = ports;
   const wallMs = clock.wallMs();
   const lastPet = device.pet();
   const write = follow(append({ step: 'last-pet', ...lastPet, wallMs }));
   say(
-    `petted for the last time, with a timeout of ${timeoutS} s: this machine should be reset in ${timeoutS} s, or ${2 * timeoutS} s`,
+    `petted for the last time, with a timeout of ${timeoutS} s: this node should be reset in ${timeoutS} s, or ${2 * timeoutS} s`,
   );
   return showLife(timeoutS, lastPet, write, ports);
 }
@@ -244,20 +246,20 @@ async function leaveAlone(timeoutS: number, ports: RunPorts): Promise<Ending> {
 /** Stores signs of life one after the other. Returns or throws before the next sign is overdue. */
 async function showLife(timeoutS: number, lastPet: PetTimes, first: Write, ports: RunPorts): Promise<Ending> {
   const { clock, sleep, append, wanted } = ports;
-  const tell = progress(ports);
+  const report = progress(ports);
   const pace = new SignPace(lastPet.endMs);
   const waitedMs = waitedTimeouts * timeoutS * 1_000;
   const signPauseMs = Math.max(minSignPauseMs, waitedMs / maxSigns);
   let write = first;
   let late = 0;
   for (let passedMs = 0; passedMs < waitedMs; passedMs = clock.bootMs() - lastPet.endMs) {
-    tell(passedMs);
+    report(passedMs);
     const interruption = wanted();
     if (interruption !== null) return { step: 'interrupted', reason: interruption.reason };
     if (write.outcome === 'failed') throw write.error;
     if (write.outcome === 'durable') write = follow(append(pace.next(clock.bootMs())));
     const leftMs = pace.overdueMs - disarmMs - clock.bootMs();
-    // If this process itself was held up, the sign may be on disk without the process knowing it yet. So look once
+    // If this process itself was stalled, the sign may be on disk without the process knowing it yet. So check once
     // more.
     late = leftMs > 0 ? 0 : late + 1;
     if (late > 1) throw diskSilent('in time after the last pet');
@@ -285,13 +287,14 @@ async function leave(ending: Ending, options: RunOptions, ports: RunPorts): Prom
 }
 
 /**
- * Disarms the watchdog and tells the operator the result. Returns true if it is still open, so that it can be petted.
+ * Disarms the watchdog and reports the result to the operator. Returns true if it is still open, so that it can be
+ * petted.
  */
 async function isStillOpen({ step }: Ending, { nowayout }: RunOptions, { device, say }: RunPorts): Promise<boolean> {
   const reset =
     step === 'outlived'
-      ? 'the watchdog is still counting and may yet reset this machine'
-      : 'the watchdog will reset this machine within its timeout, or twice that';
+      ? 'the watchdog is still counting and may yet reset this node'
+      : 'the watchdog will reset this node within its timeout, or twice that';
   if (nowayout) {
     say(`its driver has nowayout set: ${reset}`);
     return true;
@@ -310,9 +313,9 @@ async function isStillOpen({ step }: Ending, { nowayout }: RunOptions, { device,
 
 /**
  * Stores the last step. After the last pet this is vital: if the record ended with a sign of life, a reset for any
- * other reason would be taken for one by the watchdog. So while an interruption cannot be stored, this keeps trying
- * until the next boot would come too late for a verdict.
- * @param isOpen the watchdog could not be disarmed, and has to be petted meanwhile
+ * other reason would be attributed to the watchdog. So while an interruption cannot be stored, this keeps trying until
+ * the next boot would come too late for a verdict.
+ * @param isOpen the watchdog could not be disarmed, and has to be petted in the meantime
  */
 async function storeEnd(
   ending: Ending,
@@ -327,7 +330,7 @@ async function storeEnd(
     if (nowMs - startMs > patienceMs) throw write.error ?? diskSilent(`for ${patienceMs / 1_000} s`);
     if (nowMs - triedMs >= retryMs) {
       if (triedMs === startMs)
-        say(`the end of the validation is not on disk yet: do not reset this machine for ${patienceMs / 1_000} s`);
+        say(`the end of the validation is not on disk yet: do not reset this node for ${patienceMs / 1_000} s`);
       triedMs = nowMs;
       if (write.outcome === 'failed') write = follow(append(ending));
     }
@@ -344,7 +347,10 @@ function petIfPossible(device: ValidationDevice): void {
   }
 }
 
-/** Cuts the message to what a step may hold. A longer one would be skipped, and the record end with a sign of life. */
+/**
+ * Truncates the message to what a step may hold. A longer one would be skipped, and the record would end with a sign of
+ * life.
+ */
 function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).slice(0, maxTextCharacters);
 }

@@ -1,10 +1,10 @@
 /**
- * Gives a validation its verdict, from the steps in its record and the state of the machine afterwards.
+ * Derives the verdict of a validation from the steps in its record and the state of the node afterwards.
  *
- * The last sign of life tells when the machine went down. If that was one or two timeouts after the last pet, the
- * watchdog has reset the machine. At any other time it may have been a power failure, and the verdict is `unfinished`.
- * A verdict is never better than the truth, whatever interrupts the validation, except when the power fails just as the
- * reset is due.
+ * The last sign of life shows when the node went down. If that was one or two timeouts after the last pet, the watchdog
+ * reset the node. At any other time it may have been a power failure, and the verdict is `unfinished`. A verdict is
+ * never better than the truth, whatever interrupts the validation, except when the power fails just as the reset is
+ * due.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -52,7 +52,10 @@ export async function completeValidation(files: ValidationFiles, wallMs: number,
   return conclude(files, steps, facts);
 }
 
-/** Judges a validation and stores its verdict. The validation's own process calls this if the machine was not reset. */
+/**
+ * Derives the verdict of a validation and stores it. The validating process calls this itself if the node was not
+ * reset.
+ */
 export async function conclude(
   files: ValidationFiles,
   steps: readonly Step[],
@@ -81,7 +84,7 @@ export async function conclude(
 
 /**
  * Ensures that an unfinished validation does not replace the verdict `did-not-reset`, nor a damaged record that may
- * have said so. The watchdog stays refused until a validation shows that it resets the machine.
+ * have said so. The watchdog stays refused until a validation shows that it resets the node.
  */
 async function keepingRefusal(files: ValidationFiles, validation: Validation): Promise<Validation> {
   if (validation.verdict !== 'unfinished') return validation;
@@ -89,17 +92,17 @@ async function keepingRefusal(files: ValidationFiles, validation: Validation): P
   const since = `the validation of ${localTime(Date.parse(when))} is ${sentence}`;
   const { results, damaged } = await files.records();
   if (damaged.has(device)) {
-    const doubt = `the previous record was damaged, and may have said that the watchdog did not reset this machine; ${since}`;
+    const doubt = `the previous record was damaged, and may have said that the watchdog did not reset this node; ${since}`;
     return { ...validation, verdict: 'did-not-reset', sentence: doubt };
   }
   const before = results.find((result) => result.device === device);
   if (before?.verdict !== 'did-not-reset') return validation;
   if (mismatch(before, validation) !== null) return validation;
   const { run, bootBefore, bootAfter, evidence } = validation;
-  return { ...before, run, bootBefore, bootAfter, evidence: [`this verdict remains, because ${since}`, ...evidence] };
+  return { ...before, run, bootBefore, bootAfter, evidence: [`this verdict stands, because ${since}`, ...evidence] };
 }
 
-/** The present boot, as far as it matters for a verdict. */
+/** The current boot, as far as it matters for a verdict. */
 export interface BootFacts {
   readonly bootId: string;
   /** Start of the kernel by the wall clock. */
@@ -126,7 +129,8 @@ async function bootStatusOf(device: string, root: string): Promise<number | null
 
 /**
  * Returns whether the process of a validation is running.
- * @param now id of the present boot @param root prefix of /proc
+ * @param now id of the current boot
+ * @param root prefix of /proc
  */
 export async function isUnderWay({ bootId, pid, pidStarted }: Begin, now: string, root: string): Promise<boolean> {
   return bootId === now && (await processStart(pid, root)) === pidStarted;
@@ -147,11 +151,11 @@ export type DriverOutcome =
 const marginMs = 2_000;
 /** Drivers count in ticks of up to one second, so each expiry may come this much early. */
 const tickMs = 1_000;
-/** If the time of the reset is less certain than this, it does not tell one expiry from two. */
+/** If the time of the reset is less certain than this, one expiry cannot be distinguished from two. */
 const maxUncertaintyMs = 1_500;
 /** The wall clock may be set back by this much during the reset. If it is more, the clock proves nothing. */
 const wallErrorMs = 3_000;
-/** Longest time for firmware, a check of the file systems and everything else before the kernel starts. */
+/** Longest time for the firmware, a file system check and everything else before the kernel starts. */
 export const maxBootMs = 600_000;
 
 /** Each of these steps shows that the last pet was due, even if the others are lost. */
@@ -180,7 +184,7 @@ function untried(begin: Begin | undefined, steps: readonly Step[], facts: BootFa
   const { device, bootId } = begin;
   const aborted = stepOf(steps, 'aborted');
   if (aborted !== undefined) return `the validation of ${device} ended before the last pet: ${aborted.reason}`;
-  const what = bootId === facts.bootId ? 'its command died' : 'the machine went down';
+  const what = bootId === facts.bootId ? 'its command died' : 'the node went down';
   return `the validation of ${device} was not finished, because ${what} while the watchdog was still being petted: validate it again`;
 }
 
@@ -211,30 +215,30 @@ function find(steps: readonly Step[], begin: Begin, measured: Measured | undefin
   const end = steps.find(({ step }) => step === 'outlived' || step === 'interrupted');
   const pet = stepOf(steps, 'last-pet');
   if (end?.step === 'interrupted') return unfinished(end.reason);
-  if (measured === undefined || pet === undefined) return unfinished('the machine went down at the last pet');
+  if (measured === undefined || pet === undefined) return unfinished('the node went down at the last pet');
   if (end?.step === 'outlived') return didNotReset((end.bootMs - pet.endMs) / 1_000, measured);
-  if (begin.bootId === facts.bootId) return unfinished('its command died, and this machine was not reset');
+  if (begin.bootId === facts.bootId) return unfinished('its command died, and this node was not reset');
   const down = whenDown(steps, pet);
-  if (down === null) return unfinished('the machine went down at the last pet');
+  if (down === null) return unfinished('the node went down at the last pet');
   return checkReset(down, measured, facts, facts.bootWallMs - pet.wallMs);
 }
 
 function didNotReset(waitedS: number, { timeoutS }: Measured): Finding {
   return {
     ...{ verdict: 'did-not-reset', kappa: null, measuredMs: null, uncertaintyMs: null },
-    sentence: `it did not reset this machine, which was still running ${waitedS.toFixed(1)} s after the last pet with a timeout of ${timeoutS} s`,
+    sentence: `it did not reset this node, which was still running ${waitedS.toFixed(1)} s after the last pet with a timeout of ${timeoutS} s`,
     evidence: [],
   };
 }
 
-/** The time at which the machine went down, in milliseconds after the last pet. */
+/** When the node went down, in milliseconds after the last pet. */
 interface DownAt {
   readonly earliestMs: number;
   readonly latestMs: number;
 }
 
 /**
- * The machine was alive at its last sign of life. It went down before the next sign was overdue, because otherwise the
+ * The node was alive at its last sign of life. It went down before the next sign was overdue, because otherwise the
  * validation would have disarmed the watchdog.
  */
 function whenDown(steps: readonly Step[], pet: Extract<Step, { step: 'last-pet' }>): DownAt | null {
@@ -243,16 +247,16 @@ function whenDown(steps: readonly Step[], pet: Extract<Step, { step: 'last-pet' 
   return { earliestMs: last.bootMs - pet.endMs, latestMs: last.untilMs - pet.startMs };
 }
 
-/** @param bootedMs time from the last pet to the start of the present kernel, by the wall clock */
+/** @param bootedMs time from the last pet to the start of the current kernel, by the wall clock */
 function checkReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs: number): Finding {
   const { earliestMs, latestMs } = down;
   const evidence = [
-    `the last sign of life came ${inSeconds(earliestMs)} after the last pet; a machine that lived on would have disarmed the watchdog ${inSeconds(latestMs)} after it`,
+    `the last sign of life came ${inSeconds(earliestMs)} after the last pet; had the node kept running, it would have disarmed the watchdog ${inSeconds(latestMs)} after that pet`,
     `the next kernel (boot id ${facts.bootId}) started ${inSeconds(bootedMs)} after the last pet, by the wall clock${clockSentence(measured)}`,
     bootStatusSentence(measured.bootStatus, facts.bootStatus),
   ];
   if (latestMs - earliestMs > 2 * maxUncertaintyMs) {
-    return unfinished('the disk is too slow, or the machine too busy, to tell when the machine went down', evidence);
+    return unfinished('the disk is too slow, or the node too busy, to determine when the node went down', evidence);
   }
   if (bootedMs < earliestMs - wallErrorMs - (measured.boardClockErrorMs ?? 0)) {
     return unfinished(
@@ -261,7 +265,7 @@ function checkReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs
     );
   }
   if (bootedMs - latestMs > maxBootMs) {
-    return unfinished('the machine was down for much longer than a reset takes', evidence);
+    return unfinished('the node was down for much longer than a reset takes', evidence);
   }
   const kappa = kappaOf(latestMs, measured.timeoutS);
   if (kappa === null) return unfinished(mistimed(down, measured.timeoutS), evidence);
@@ -269,14 +273,14 @@ function checkReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs
   const uncertaintyMs = Math.ceil((latestMs - earliestMs) / 2);
   return {
     ...{ verdict: 'resets', kappa, measuredMs, uncertaintyMs },
-    sentence: `it reset this machine ${inSeconds(measuredMs)} ± ${inSeconds(uncertaintyMs)} after the last pet, with a timeout of ${measured.timeoutS} s: kappa ${kappa}`,
+    sentence: `it reset this node ${inSeconds(measuredMs)} ± ${inSeconds(uncertaintyMs)} after the last pet, with a timeout of ${measured.timeoutS} s: kappa ${kappa}`,
     evidence,
   };
 }
 
 /**
- * Returns how many timeouts after the last pet the machine went down; null if it was neither one nor two. If both fit,
- * as they may with a short timeout, the result is 2, which is the safe assumption. The latest possible time counts,
+ * Returns how many timeouts after the last pet the node went down; null if it was neither one nor two. If both fit, as
+ * they may with a short timeout, the result is 2, which is the safe assumption. The latest possible time counts,
  * because the budget relies on the reset coming within the margin.
  */
 function kappaOf(latestMs: number, timeoutS: number): 1 | 2 | null {
@@ -289,7 +293,7 @@ function kappaOf(latestMs: number, timeoutS: number): 1 | 2 | null {
 }
 
 function mistimed({ earliestMs, latestMs }: DownAt, timeoutS: number): string {
-  const went = `the machine went down ${inSeconds(earliestMs)} to ${inSeconds(latestMs)} after the last pet`;
+  const went = `the node went down ${inSeconds(earliestMs)} to ${inSeconds(latestMs)} after the last pet`;
   if (latestMs < timeoutS * 1_000) return `${went}, before the watchdog was due (timeout ${timeoutS} s)`;
   return `${went}, which is neither one timeout of ${timeoutS} s nor two`;
 }

@@ -87,7 +87,7 @@ logging {
 \ttimestamp: on
 }`;
 
-t.test('a change keeps every byte of the lines that it does not concern', async (t) => {
+t.test('a change preserves every byte of the lines that it does not touch', async (t) => {
   const add = (file: string) =>
     encodeConf(withNode(parseConf(decodeConf(Buffer.from(file, 'latin1'))), { name: 'c', addresses: ['::3'] }).text);
   const node = '\tnode {\n\t\tnodeid: 3\n\t\tname: c\n\t\tring1_addr: ::3\n\t}\n';
@@ -113,7 +113,7 @@ t.test('any bytes of a file survive', async (t) => {
   t.equal(encodeConf(passed.conf.text).toString('latin1'), pair, 'also on the way to another node');
 });
 
-t.test('files that corosync takes', async (t) => {
+t.test('files that corosync accepts', async (t) => {
   const top = `compatibility: whitetank\n${pair}`;
   t.equal(parseConf(top).version, 4, 'a setting outside all sections');
   const later = `${pair}\ntotem: {\n cluster_name : x\n crypto_hash:none\n secauth: on\n}\nquorum {\n device {\n }\n}`;
@@ -132,7 +132,7 @@ t.test('files that corosync takes', async (t) => {
   t.strictSame(withoutNode(lists, 'z').nodes, lists.nodes.slice(1));
 });
 
-t.test('nodes without an id get the one that corosync makes from their address', async (t) => {
+t.test('nodes without an id get the one that corosync derives from their address', async (t) => {
   const udpu = (settings: string, address: string) =>
     `totem {\n transport: udpu\n ${settings}\n}\nnodelist {\n node {\n ring0_addr: ${address}\n }\n}`;
   t.equal(parseConf(udpu('', '192.0.2.1')).nodes[0]?.nodeId, 3_221_225_985);
@@ -177,7 +177,7 @@ t.test('refusals', async (t) => {
   t.throws(() => refuseProxmox('pvecm add', directory), { code: 'HF_CONFLICT', message: /use 'pvecm add'/ });
 });
 
-t.test('only the file that Debian installs counts as none', async (t) => {
+t.test("only Debian's stock file counts as no configuration", async (t) => {
   t.ok(isDebianDefault(parseConf(debianDefault)));
   t.notOk(isDebianDefault(parseConf(owners)));
   t.notOk(
@@ -194,7 +194,7 @@ t.test('a new cluster has a short token only if the bound needs one', async (t) 
   t.match(conf, { version: 1, clusterName: 'lab', nodes: { length: 3 }, text: /token: 3100\n/ });
 });
 
-t.test('a token survives broken lines, but not a missing part', async (t) => {
+t.test('a token survives line wrapping, but not truncation', async (t) => {
   const next = { conf: parseConf(owners), key: Buffer.from([0, 255, 10]), with: [3] };
   const token = encodeToken(next);
   t.strictSame(decodeToken(`${token.slice(0, 50)}\r\n  ${token.slice(50)}\n`), next);
@@ -203,7 +203,7 @@ t.test('a token survives broken lines, but not a missing part', async (t) => {
   }
 });
 
-t.test('a token of the first release still opens', async (t) => {
+t.test('a token of the first release can still be decoded', async (t) => {
   const token =
     'holdfast-eNp1y0EKwyAQheGrDLMOEt11ICepJQQdW2kygrENJXj3ktptdu_n8e3okgQkLKnwArsVgDfnNSYhMEe5-bUWzqNMCxOkEKJjK9WKJM9zXEtDR7XVdvQEumWOcu_HyftMoC9G9cqo31XPoDmH5g-rFezwyR8knLZhwA63WB5IV92ZW_0CCPxDjA';
   t.match(decodeToken(token), { conf: { clusterName: 'office', nodes: { length: 2 } }, with: [1, 2] });

@@ -40,7 +40,7 @@ async function untilIdle(client: DrivenClient): Promise<number> {
   return client.events.length;
 }
 
-t.test('the key that corosync encrypts with', async (t) => {
+t.test("corosync's encryption key", async (t) => {
   // Corosync accepts no shorter one.
   const key = 'k'.repeat(128);
   const totem = `crypto_cipher: aes256\ncrypto_hash: sha256\nkey: ${key}`;
@@ -243,7 +243,7 @@ t.test('two nodes', async (t) => {
     t.equal(two.events[fromTwo + 1]?.type, 'configuration');
   });
 
-  await t.test('after a cut link and after the merge, the ring comes before the change of members', async (t) => {
+  await t.test('after a cut link and after the merge, the ring comes before the membership change', async (t) => {
     const from = one.events.length;
     nodes.cut(2);
     const lost = await one.event('quorum', (event) => !event.quorate, from);

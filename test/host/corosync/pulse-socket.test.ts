@@ -20,7 +20,7 @@ const pulse: Pulse = {
   reports: [report],
 };
 
-/** A port that is free on all addresses of this machine at this moment. */
+/** A port that is currently free on all local addresses. */
 async function freePort(): Promise<number> {
   const socket = createSocket('udp4');
   await new Promise<void>((done) => socket.bind(0, done));
@@ -51,7 +51,7 @@ async function receiverOf(t: Test) {
   const port = await freePort();
   const heard: string[] = [];
   const problems: (string | null)[] = [];
-  const socket = new PulseSocket({ port, onProblem: (problem) => problems.push(problem), lookMs: 50 });
+  const socket = new PulseSocket({ port, onProblem: (problem) => problems.push(problem), pollMs: 50 });
   socket.start((fromId, { incarnation }) => heard.push(`${fromId} ${incarnation}`));
   t.teardown(() => socket.close());
   return { port, heard, problems, socket };
@@ -92,7 +92,7 @@ t.test('a pulse counts only if it comes from the address of the node that it nam
 t.test('a node that corosync.conf does not list can be answered', async (t) => {
   const { port, heard, socket } = await receiverOf(t);
   socket.configure(configurationOf([address(1)]));
-  const removed = new PulseSocket({ port, onProblem: () => undefined, lookMs: 50 });
+  const removed = new PulseSocket({ port, onProblem: () => undefined, pollMs: 50 });
   t.teardown(() => removed.close());
   const answers: number[] = [];
   removed.start((fromId) => answers.push(fromId));
@@ -108,9 +108,9 @@ t.test('a node that corosync.conf does not list can be answered', async (t) => {
   t.strictSame([heard[0], answers[0]], ['4 i', 1]);
 });
 
-t.test('probes as large as the card allows precede some pulses, which tell about them', async (t) => {
+t.test('MTU probes as large as the NIC allows precede some pulses, which report them', async (t) => {
   const { port, socket } = await receiverOf(t);
-  const other = new PulseSocket({ port, onProblem: () => undefined, lookMs: 50 });
+  const other = new PulseSocket({ port, onProblem: () => undefined, pollMs: 50 });
   t.teardown(() => other.close());
   const heard: Pulse[] = [];
   other.start((_fromId, arrived) => heard.push(arrived));
@@ -123,12 +123,12 @@ t.test('probes as large as the card allows precede some pulses, which tell about
     () => sizes().size >= 4,
     () => socket.send(2, { ...pulse, number: ++number }),
   );
-  // The loopback interface takes more than fits into a datagram.
+  // The loopback MTU is larger than a datagram can be.
   t.strictSame([...sizes()].sort(), [1_280, 1_400, 1_500, 60_000]);
   t.ok(heard.every(({ largest, arrival }) => largest === 60_000 && arrival?.link === 0));
 });
 
-t.test('a link that cannot be used is reported, and harms no other', async (t) => {
+t.test('an unusable link is reported, and does not affect the others', async (t) => {
   const { port, heard, problems, socket } = await receiverOf(t);
   const blocker = createSocket('udp4');
   await new Promise<void>((done) => blocker.bind(port, address(9), done));
@@ -151,7 +151,7 @@ t.test('a link that cannot be used is reported, and harms no other', async (t) =
   t.strictSame([...new Set(heard)], ['2 i'], 'it is tried again');
 });
 
-t.test('the key is that of corosync, wherever that is, and may change', async (t) => {
+t.test("the key is corosync's, wherever it is stored, and may change", async (t) => {
   const { port, heard, socket } = await receiverOf(t);
   const from = await senderOf(t, 2);
   const hears = async (secret: string): Promise<void> => {

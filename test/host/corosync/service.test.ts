@@ -66,12 +66,12 @@ t.test('a damaged file counts as none', async (t) => {
   }
 });
 
-t.test('a command that fails is told with its reason and the remedy', async (t) => {
+t.test('a failed command is reported with its reason and the remedy', async (t) => {
   const dir = t.testdir({});
   const fails = (stop: readonly string[]): Promise<void> => service(dir, stop).corosync.stop(memory);
   await t.rejects(fails(['sh', '-c', 'echo it is masked >&2; exit 5']), {
     code: 'HF_COROSYNC',
-    message: /^'sh .*' failed \(it is masked\): stop corosync by hand$/,
+    message: /^'sh .*' failed \(it is masked\): stop corosync manually$/,
   });
   await t.rejects(fails(['false']), { message: /\(exit code 1\)/ });
   await t.rejects(fails(['/nonexistent/program']), { code: 'HF_COROSYNC' });

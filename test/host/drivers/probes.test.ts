@@ -38,8 +38,8 @@ function resource(settings: Partial<ResourceDefinition>, run?: CommandRunner) {
     ...{ probeFailures: 1, probeStartS: 0, probeTimeoutS: 60 },
     ...settings,
   };
-  /** Monitors the resource after a pause, and gives the probe time to end on a machine that is not busy. */
-  const look = async (changes: Partial<ResourceDefinition> = {}, afterMs = 10_000): Promise<OperationResult> => {
+  /** Monitors the resource after a pause, and gives the probe time to finish on a host that is not busy. */
+  const monitor = async (changes: Partial<ResourceDefinition> = {}, afterMs = 10_000): Promise<OperationResult> => {
     state.nowMs += afterMs;
     const result = await driver.run('monitor', { ...definition, ...changes });
     await sleep(20);
@@ -48,11 +48,11 @@ function resource(settings: Partial<ResourceDefinition>, run?: CommandRunner) {
   /** Monitors the resource until it has failed. Resolves with the detail. */
   const failure = async (changes: Partial<ResourceDefinition> = {}): Promise<string> => {
     for (;;) {
-      const { outcome, detail } = await look(changes);
+      const { outcome, detail } = await monitor(changes);
       if (outcome === 'failed') return detail;
     }
   };
-  return { state, driver, definition, look, failure };
+  return { state, driver, definition, monitor, failure };
 }
 
 /** Listens on the loopback interface until the test ends. Returns ADDRESS:PORT. */
@@ -69,8 +69,8 @@ async function listen(t: Test, server: Server): Promise<string> {
 
 /** Monitors a resource until it has been probed three times. The last probe but one has ended then. */
 async function staysHealthy(t: Test, settings: Partial<ResourceDefinition>, count: () => number): Promise<void> {
-  const { look } = resource(settings);
-  while (count() < 3) t.equal((await look()).outcome, 'running');
+  const { monitor } = resource(settings);
+  while (count() < 3) t.equal((await monitor()).outcome, 'running');
 }
 
 t.test('HTTP: a status below 400 is healthy, and no redirect is followed', async (t) => {
@@ -78,7 +78,7 @@ t.test('HTTP: a status below 400 is healthy, and no redirect is followed', async
   const answer: RequestListener = ({ url = '' }, response) => {
     asked.push(url);
     response.writeHead(Number(url.slice(1)), { location: '/500' });
-    // The body never ends, and nobody waits for it.
+    // The body never ends, and the probe does not wait for it.
     response.write('x');
   };
   const address = await listen(t, createServer(answer));
@@ -105,7 +105,7 @@ t.test('HTTPS: the certificate is not verified', async (t) => {
   await staysHealthy(t, { probe: `https://${address}/` }, () => count);
 });
 
-t.test('a server that refuses, hangs, closes early, talks nonsense or never gets done has failed', async (t) => {
+t.test('a server that refuses, hangs, closes early, sends garbage or never finishes has failed', async (t) => {
   const server = (talk: (socket: Socket) => void) => listen(t, createTcpServer(talk));
   const silent = await server(() => undefined);
   const endless = await server((socket) => {
@@ -127,7 +127,7 @@ t.test('a server that refuses, hangs, closes early, talks nonsense or never gets
     [`http://${nonsense}/`, /Parse Error/],
   ] as const;
   for (const [probe, why] of cases) {
-    // Only what never answers may run into the timeout, however busy this machine is.
+    // Only what never answers may hit the timeout, however busy this host is.
     const limit = String(why).includes('0.3 s') ? { probeTimeoutS: 0.3 } : {};
     t.match(await resource({ probe, ...limit }).failure(), why, probe);
   }
@@ -139,14 +139,14 @@ t.test('a server that refuses, hangs, closes early, talks nonsense or never gets
 t.test('a slow probe delays no monitor operation, and is the only one of its resource', async (t) => {
   const held: (() => void)[] = [];
   const server = createServer((_request, response) => void held.push(() => response.end()));
-  const { look, driver, definition } = resource({ probe: `http://${await listen(t, server)}/` });
-  while (held.length === 0) await look();
-  for (let round = 0; round < 5; round++) t.equal((await look()).outcome, 'running', 'it ends before the probe');
+  const { monitor, driver, definition } = resource({ probe: `http://${await listen(t, server)}/` });
+  while (held.length === 0) await monitor();
+  for (let round = 0; round < 5; round++) t.equal((await monitor()).outcome, 'running', 'it ends before the probe');
   await driver.run('start', definition);
-  await look();
+  await monitor();
   t.equal(held.length, 1);
   held[0]?.();
-  while (held.length === 1) t.equal((await look()).outcome, 'running');
+  while (held.length === 1) t.equal((await monitor()).outcome, 'running');
 });
 
 t.test('a command that exits with 0 is healthy, any other has failed', async (t) => {
@@ -174,18 +174,18 @@ t.test('a command that exits with 0 is healthy, any other has failed', async (t)
   t.notOk(isAlive(Number(runs()[0])), 'its whole group is ended');
 });
 
-t.test('a command that floods its output is cut off, so that the agent need not read it all', async (t) => {
+t.test('a command that floods its output has its pipe closed, so that the agent need not read it all', async (t) => {
   t.match(
     await resource({ probe: 'command:/usr/bin/yes' }).failure(),
     /failed once: (exit status 1|killed by SIGPIPE)/,
   );
 });
 
-t.test('a probe that cannot begin says nothing, and the next look repeats it', async (t) => {
+t.test('a probe that cannot be launched says nothing, and the next monitor retries it', async (t) => {
   const shortage = { kind: 'unstartable', stdout: '', stderr: '', truncated: false } as const;
   const cases: readonly (readonly [string, CommandRunner])[] = [
     ['it cannot be run (EMFILE)', async () => ({ ...shortage, code: 'EMFILE' })],
-    ['it cannot be run (no answer of systemd)', async () => ({ ...shortage, code: 'no answer of systemd' })],
+    ['it cannot be run (no answer from systemd)', async () => ({ ...shortage, code: 'no answer from systemd' })],
     ['EMFILE: too many open files', () => Promise.reject(new Error('EMFILE: too many open files'))],
   ];
   for (const [reason, refuse] of cases) {
@@ -195,16 +195,16 @@ t.test('a probe that cannot begin says nothing, and the next look repeats it', a
       attempts++;
       return isShort ? refuse(name, request) : runChild(name, request);
     };
-    const { state, look, failure } = resource({ probe: 'command:/bin/false', probeIntervalS: 600 }, run);
-    for (let round = 0; round < 5; round++) t.equal((await look()).outcome, 'running', reason);
+    const { state, monitor, failure } = resource({ probe: 'command:/bin/false', probeIntervalS: 600 }, run);
+    for (let round = 0; round < 5; round++) t.equal((await monitor()).outcome, 'running', reason);
     t.equal(attempts, 5, 'it does not wait for the interval');
-    t.same(state.told, [`the probe of ocf:web cannot begin on this node, and is tried again: ${reason}`]);
+    t.same(state.told, [`the probe of ocf:web cannot be launched on this node, and will be retried: ${reason}`]);
     isShort = false;
     t.match(await failure(), /failed once: exit status 1$/);
   }
 });
 
-t.test('a connection that this node has no means for says nothing about the other side', async (t) => {
+t.test('a connection that fails for lack of local resources says nothing about the other side', async (t) => {
   const { signal } = new AbortController();
   const failed = (name: 'EMFILE' | 'ENOBUFS' | 'EADDRNOTAVAIL' | 'ECONNREFUSED' | 'EHOSTUNREACH') =>
     failure(Object.assign(new Error(name), { errno: -constants.errno[name] }), signal, 1_000);
@@ -212,7 +212,7 @@ t.test('a connection that this node has no means for says nothing about the othe
   for (const name of ['ECONNREFUSED', 'EHOSTUNREACH'] as const) t.notOk(failed(name) instanceof NotBegun, name);
 });
 
-t.test('the reason of a failure has no arguments of the program, not even a part of one', async (t) => {
+t.test('the reason for a failure contains no argument of the program, not even part of one', async (t) => {
   const script = join(t.testdir(), 'check');
   writeFileSync(
     script,
@@ -233,8 +233,8 @@ t.test('failures count after the first success, or when the time for the start i
     response.writeHead(status).end();
   });
   const probe = `http://${await listen(t, server)}/`;
-  const { state, driver, definition, look, failure } = resource({ probe, probeFailures: 3, probeStartS: 300 });
-  while (state.nowMs < 280_000) t.equal((await look()).outcome, 'running', 'it is starting');
+  const { state, driver, definition, monitor, failure } = resource({ probe, probeFailures: 3, probeStartS: 300 });
+  while (state.nowMs < 280_000) t.equal((await monitor()).outcome, 'running', 'it is starting');
   t.match(await failure(), /failed 3 times: HTTP status 500$/);
   t.ok(state.nowMs >= 320_000, 'two more failures, after the first one that counts');
 
@@ -242,71 +242,71 @@ t.test('failures count after the first success, or when the time for the start i
   const startedMs = state.nowMs;
   status = 200;
   const before = count;
-  while (count < before + 2) await look();
+  while (count < before + 2) await monitor();
   status = 500;
   t.match(await failure(), /failed 3 times/);
   t.ok(state.nowMs < startedMs + 300_000, 'the start had ended with the first success');
   status = 200;
   await driver.run('stop', definition);
-  t.equal((await look()).outcome, 'running', 'the next start has a clean record');
+  t.equal((await monitor()).outcome, 'running', 'the next start has a clean record');
 });
 
-t.test('one success ends a row of failures', async (t) => {
+t.test('one success ends a series of failures', async (t) => {
   let count = 0;
   const server = createServer((_request, response) => response.writeHead(++count % 3 === 0 ? 200 : 500).end());
-  const { look } = resource({ probe: `http://${await listen(t, server)}/`, probeFailures: 3 });
-  while (count < 9) t.equal((await look()).outcome, 'running');
+  const { monitor } = resource({ probe: `http://${await listen(t, server)}/`, probeFailures: 3 });
+  while (count < 9) t.equal((await monitor()).outcome, 'running');
 });
 
-t.test('an old failure does not count after a pause of the monitoring', async (t) => {
+t.test('an old failure does not count after a pause in monitoring', async (t) => {
   let status = 500;
   let count = 0;
   const server = createServer((_request, response) => {
     count++;
     response.writeHead(status).end();
   });
-  const { look } = resource({ probe: `http://${await listen(t, server)}/` });
-  while (count === 0) await look();
+  const { monitor } = resource({ probe: `http://${await listen(t, server)}/` });
+  while (count === 0) await monitor();
   status = 200;
-  t.equal((await look({}, 60_000)).outcome, 'running', 'the cluster was disarmed, for instance');
-  while (count < 3) t.equal((await look()).outcome, 'running');
+  t.equal((await monitor({}, 60_000)).outcome, 'running', 'the cluster was disarmed, for instance');
+  while (count < 3) t.equal((await monitor()).outcome, 'running');
 });
 
 t.test('a changed or removed probe counts at once', async (t) => {
   const server = createServer((request, response) => response.writeHead(request.url === '/bad' ? 500 : 200).end());
   const address = await listen(t, server);
   const bad = `http://${address}/bad`;
-  const { look, failure } = resource({ probe: `http://${address}/` });
-  t.equal((await look()).outcome, 'running');
+  const { monitor, failure } = resource({ probe: `http://${address}/` });
+  t.equal((await monitor()).outcome, 'running');
   await failure({ probe: bad });
-  t.equal((await look({ probe: '' })).outcome, 'running');
+  t.equal((await monitor({ probe: '' })).outcome, 'running');
   await failure({ probe: bad });
-  t.equal((await look()).outcome, 'running');
+  t.equal((await monitor()).outcome, 'running');
 });
 
-t.test('what is paused is not probed', async (t) => {
-  const { state, look, failure } = resource({ probe: 'command:/bin/false' });
+t.test('a paused resource is not probed', async (t) => {
+  const { state, monitor, failure } = resource({ probe: 'command:/bin/false' });
   await failure();
   state.result = { ...running, paused: 'other' };
-  for (let round = 0; round < 5; round++) t.equal((await look()).outcome, 'running');
+  for (let round = 0; round < 5; round++) t.equal((await monitor()).outcome, 'running');
   state.result = { ...running, outcome: 'unclear' };
-  t.equal((await look()).outcome, 'unclear');
+  t.equal((await monitor()).outcome, 'unclear');
 });
 
 t.test('the probe has its own interval', async (t) => {
   let count = 0;
   const server = createTcpServer(() => count++);
-  const { driver, definition, look } = resource({ probe: `tcp:${await listen(t, server)}`, probeIntervalS: 60 });
+  const { driver, definition, monitor } = resource({ probe: `tcp:${await listen(t, server)}`, probeIntervalS: 60 });
   t.equal(await driver.monitorIntervalMs(definition), 20_000);
   t.equal(await driver.monitorIntervalMs({ ...definition, probeIntervalS: 5 }), 5_000);
   t.equal(await driver.monitorIntervalMs({ ...definition, probe: '', probeIntervalS: 5 }), 20_000);
-  while (count === 0) await look({}, 0);
-  for (let round = 0; round < 5; round++) await look();
+  while (count === 0) await monitor({}, 0);
+  for (let round = 0; round < 5; round++) await monitor();
   t.equal(count, 1);
-  while (count === 1) await look();
+  while (count === 1) await monitor();
 });
 
-t.test('a driver keeps its optional abilities', async (t) => {
+t.test('a driver keeps its optional capabilities', async (t) => {
   const { driver, definition, failure } = resource({ probe: 'command:/bin/false' });
   t.notOk('find' in driver);
   t.match(await driver.migrate?.(definition, 'node2'), { outcome: 'stopped' });
@@ -347,47 +347,47 @@ function booting(settings: Partial<ResourceDefinition> = {}) {
 const awaiting = { ...running, awaitsProbe: true };
 
 t.test('a resource awaits its probe until the first success, which is announced once', async (t) => {
-  const { start, look, endProbe, pending, changed } = booting();
+  const { start, monitor, endProbe, pending, changed } = booting();
   t.strictSame(await start(), awaiting);
   t.equal(pending.length, 1, 'the start begins the first probe');
   await endProbe(1);
-  t.strictSame(await look(), awaiting);
+  t.strictSame(await monitor(), awaiting);
   t.same(changed, []);
   await endProbe(0);
   t.same(changed, ['ocf:web'], 'although the driver has no onChange of its own');
-  t.strictSame(await look(), running);
+  t.strictSame(await monitor(), running);
   await endProbe(0);
   t.same(changed, ['ocf:web']);
   t.strictSame(await start(), awaiting, 'each start needs its own success');
 });
 
 t.test('a probe of an earlier run does not make a resource ready', async (t) => {
-  const { start, look, endProbe, changed } = booting();
+  const { start, monitor, endProbe, changed } = booting();
   await start();
   await start();
   await endProbe(0);
   t.same(changed, []);
-  t.strictSame(await look(), awaiting);
+  t.strictSame(await monitor(), awaiting);
 });
 
 t.test('nothing is awaited after the time for the start, without a probe, or while paused', async (t) => {
   const late = booting();
   await late.start();
-  t.strictSame(await late.look({}, 299_000), awaiting);
-  t.strictSame(await late.look({}, 1_000), running);
+  t.strictSame(await late.monitor({}, 299_000), awaiting);
+  t.strictSame(await late.monitor({}, 1_000), running);
   t.strictSame(await booting({ probe: '' }).start(), running);
   const paused = booting();
   paused.state.result = { ...running, paused: 'other' };
-  t.strictSame([await paused.start(), await paused.look()], [paused.state.result, paused.state.result]);
+  t.strictSame([await paused.start(), await paused.monitor()], [paused.state.result, paused.state.result]);
 });
 
 t.test('the probe that a start begins cannot fail the resource', async (t) => {
-  const { start, look, endProbe } = booting({ probeStartS: 0 });
+  const { start, monitor, endProbe } = booting({ probeStartS: 0 });
   await start();
   await endProbe(1);
-  t.strictSame(await look(), running);
+  t.strictSame(await monitor(), running);
   await endProbe(1);
-  t.equal((await look()).outcome, 'failed');
+  t.equal((await monitor()).outcome, 'failed');
 });
 
 t.test('the changes that a driver announces still reach the listener', async (t) => {

@@ -9,7 +9,7 @@ const devices = new HostFenceDevices({ directory: fake.directory });
 for (const name of ['fence_ipmilan', 'fence_redfish', 'fence_apc_snmp']) fake.agent(name, 'exit 1');
 const minimal = { ip: '192.0.2.33', username: 'admin', password: 'secret' };
 
-t.test('the shortest input works, and BMCs with IPMI get what they need', async (t) => {
+t.test('the shortest input works, and IPMI BMCs get the defaults that they need', async (t) => {
   t.same(withDefaults('fence_ipmilan', minimal), { ...minimal, lanplus: '1', cipher: '17' });
   t.same(withDefaults('fence_idrac', { ...minimal, cipher: '3' }), { ...minimal, lanplus: '1', cipher: '3' });
   t.same(withDefaults('fence_ilo4', { ...minimal, lanplus: '0' }), { ...minimal, lanplus: '0' });
@@ -25,40 +25,43 @@ t.test('old names are fine', async (t) => {
   t.same(await devices.checkDevice('fence_ipmilan', old), []);
 });
 
-t.test('what works but not well is a warning', async (t) => {
+t.test('settings that work poorly get a warning', async (t) => {
   const warned = async (agent: string, more: Record<string, string>) => {
     const [warning = '', ...others] = await devices.checkDevice(agent, { ...minimal, ...more });
     t.same(others, []);
     return warning;
   };
   t.match(await warned('fence_ipmilan', { lanplus: '1' }), /^without cipher, .*: set cipher=17, or cipher=3/);
-  t.match(await warned('fence_redfish', {}), /^without systems_uri, the last machine .*: set it to what 'curl/);
+  t.match(
+    await warned('fence_redfish', {}),
+    /^without systems_uri, the agent acts on the last system .*: set systems_uri to what 'curl/,
+  );
   t.equal(
     await warned('fence_ipmilan', { cipher: '17', ip: 'bmc3.example.org' }),
-    'bmc3.example.org is a name, which nobody finds while DNS does not answer: use the IP address',
+    'bmc3.example.org is a host name, which cannot be resolved while DNS is down: use the IP address',
   );
   t.match(await warned('fence_ipmilan', { cipher: '17', power_timeout: '600' }), /^power_timeout can only shorten /);
   t.equal(await warned('fence_ipmilan', { lanplus: '1', cipher: '17', password: 'ü'.repeat(10) }), '');
   t.equal(await warned('fence_ipmilan', { cipher: '17', ip: '[2001:db8::1]' }), '');
 });
 
-t.test('only agents whose word proves something are accepted', async (t) => {
+t.test('only agents whose report proves something are accepted', async (t) => {
   const rows = [
-    ['fence_virsh', 'it calls virtual machines off that still run: use fence_ipmilan, fence_redfish or fence_apc_snmp'],
-    ['fence_scsi', 'it cuts a node off from some disks only'],
-    ['fence_mpath', 'it cuts a node off from some disks only'],
+    ['fence_virsh', 'it can report running VMs as off: use fence_ipmilan, fence_redfish or fence_apc_snmp'],
+    ['fence_scsi', 'it only blocks access to some disks'],
+    ['fence_mpath', 'it only blocks access to some disks'],
     ['fence_sbd', 'it only asks a node to reset itself'],
-    ['fence_kdump', 'it only hears from nodes that have crashed'],
-    ['fence_dummy', 'it switches nothing'],
-    ['fence_heuristics_ping', 'it switches nothing'],
+    ['fence_kdump', 'it only listens for nodes that have crashed'],
+    ['fence_dummy', 'it does not power anything off'],
+    ['fence_heuristics_ping', 'it does not power anything off'],
     ...['fence_ilo', 'fence_ilo2', 'fence_drac'].map(
-      (name) => [name, 'it is for old BMCs, and nobody has shown that a node is off when it says so: use '] as const,
+      (name) => [name, 'it is for old BMCs, and has not been shown to report the power state reliably: use '] as const,
     ),
-    ['fence_xvm', 'nobody has shown that a machine is off when it says so: use fence_ipmilan'],
-    ['fence_impilan', 'nobody has shown that a machine is off when it says so: did you mean fence_ipmilan?'],
-    ['ipmilan', 'nobody has shown that a machine is off when it says so: did you mean fence_ipmilan?'],
-    ['../fence_ipmilan', 'nobody has shown'],
-    ['constructor', 'nobody has shown'],
+    ['fence_xvm', 'it has not been shown to report the power state reliably: use fence_ipmilan'],
+    ['fence_impilan', 'it has not been shown to report the power state reliably: did you mean fence_ipmilan?'],
+    ['ipmilan', 'it has not been shown to report the power state reliably: did you mean fence_ipmilan?'],
+    ['../fence_ipmilan', 'it has not been shown'],
+    ['constructor', 'it has not been shown'],
   ] as const;
   for (const [agent, why] of rows) {
     const error = await devices.checkDevice(agent, minimal).then(String, (reason: Error) => reason.message);
@@ -81,16 +84,16 @@ t.test('each mistake in the parameters has its own message', async (t) => {
     [ipmi, { username: undefined }, 'HF_AGENT', /needs the parameter username: /],
     [ipmi, { password: undefined }, 'HF_AGENT', /needs the parameter password: /],
     ['fence_apc_snmp', {}, 'HF_AGENT', /needs the parameter plug: /],
-    [ipmi, { ipport: 'x' }, 'HF_AGENT', /does not understand the value of ipport: give a whole number$/],
+    [ipmi, { ipport: 'x' }, 'HF_AGENT', /does not accept the value of ipport: give a whole number$/],
     [ipmi, { power_timeout: '20s' }, 'HF_AGENT', /the value of power_timeout: give a number of seconds$/],
     [ipmi, { lanplus: 'y' }, 'HF_AGENT', /the value of lanplus: give 1 or 0$/],
     [ipmi, { privlvl: 'root' }, 'HF_AGENT', /the value of privlvl: give operator or administrator$/],
     [ipmi, { cipher: '3 -v' }, 'HF_ARGUMENT', /^cipher must be a number: use 17, or 3 for an old BMC$/],
-    [ipmi, { lanplus: '1', password: 'ü'.repeat(11) }, 'HF_ARGUMENT', /^password has more than 20 bytes/],
-    [ipmi, { lanplus: '0', password: 'x'.repeat(17) }, 'HF_ARGUMENT', /^password has more than 16 bytes/],
-    [ipmi, { ip: 'https://192.0.2.33/' }, 'HF_ARGUMENT', /^ip must be the address of the device and nothing else: /],
-    [ipmi, { ip: '192.0.2.33 -v' }, 'HF_ARGUMENT', /^ip must be the address/],
-    [ipmi, { ipaddr: '192.0.2.33' }, 'HF_ARGUMENT', /^ipaddr is the old name of ip, .*: leave out ipaddr$/],
+    [ipmi, { lanplus: '1', password: 'ü'.repeat(11) }, 'HF_ARGUMENT', /^password is longer than 20 bytes/],
+    [ipmi, { lanplus: '0', password: 'x'.repeat(17) }, 'HF_ARGUMENT', /^password is longer than 16 bytes/],
+    [ipmi, { ip: 'https://192.0.2.33/' }, 'HF_ARGUMENT', /^ip must be only the address of the device, such as /],
+    [ipmi, { ip: '192.0.2.33 -v' }, 'HF_ARGUMENT', /^ip must be only the address/],
+    [ipmi, { ipaddr: '192.0.2.33' }, 'HF_ARGUMENT', /^ipaddr is the old name of ip, .*: omit ipaddr$/],
     [
       ipmi,
       { password: 'a\nb' },
@@ -98,11 +101,16 @@ t.test('each mistake in the parameters has its own message', async (t) => {
       /^password contains a control character, such as a line break: remove it$/,
     ],
     [ipmi, { username: 'a\u0085b' }, 'HF_ARGUMENT', /^username contains a control character/],
-    [ipmi, { 'a\nb': 'x' }, 'HF_ARGUMENT', /^a parameter has a name that no agent knows: /],
+    [ipmi, { 'a\nb': 'x' }, 'HF_ARGUMENT', /^a parameter name is invalid: /],
     [ipmi, { port: '623' }, 'HF_ARGUMENT', /^port cannot be set, because a BMC has no outlets: .* its port as ipport$/],
-    [ipmi, { pcmk_host_list: 'node1' }, 'HF_ARGUMENT', /^pcmk_host_list is a setting of Pacemaker: leave it out$/],
-    ['fence_apc_snmp', { plug: '1,2' }, 'HF_ARGUMENT', /^plug must be one outlet, .*: add a fence device for each$/],
-    ['fence_apc_snmp', { port: '1,2' }, 'HF_ARGUMENT', /^port must be one outlet/],
+    [ipmi, { pcmk_host_list: 'node1' }, 'HF_ARGUMENT', /^pcmk_host_list is a Pacemaker setting: omit it$/],
+    [
+      'fence_apc_snmp',
+      { plug: '1,2' },
+      'HF_ARGUMENT',
+      /^plug must be a single outlet, .*: add a fence device for each$/,
+    ],
+    ['fence_apc_snmp', { port: '1,2' }, 'HF_ARGUMENT', /^port must be a single outlet/],
   ];
   for (const name of [
     'action',
@@ -114,7 +122,7 @@ t.test('each mistake in the parameters has its own message', async (t) => {
     'help',
     'version',
   ]) {
-    rows.push([ipmi, { [name]: '0' }, 'HF_ARGUMENT', new RegExp(`^${name} cannot be set, because .*: leave it out$`)]);
+    rows.push([ipmi, { [name]: '0' }, 'HF_ARGUMENT', new RegExp(`^${name} cannot be set, because .*: omit it$`)]);
   }
   for (const [agent, more, code, message] of rows) {
     const parameters = Object.fromEntries(

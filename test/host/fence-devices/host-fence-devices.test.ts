@@ -15,7 +15,7 @@ const limitMs = 60_000;
 const ask = (agent: string, action: PowerAction, more: Record<string, string> = {}) =>
   devices.run({ agent, parameters: { ...parameters, ...more } }, action, limitMs);
 
-t.test('only the exit status together with the words proves a state', async (t) => {
+t.test('only the exit status together with the output proves a state', async (t) => {
   const rows: [PowerAction, number, string, 'on' | 'off' | null][] = [
     ['status', 0, 'Status: ON', 'on'],
     ['status', 2, 'Status: OFF', 'off'],
@@ -88,43 +88,43 @@ t.test('an IPv6 address has brackets where the agent adds a port to it', async (
   }
 });
 
-t.test('a silent agent is killed at the limit, with all that it has started', async (t) => {
+t.test('a silent agent is killed at the timeout, with all its children', async (t) => {
   const silent = 'sleep 300 & echo $! $$ >"$HERE/pids"; trap "" TERM; wait; sleep 300';
   fake.agent('fence_ipmilan', silent);
   await devices.checkDevice('fence_ipmilan', parameters);
   const device = { agent: 'fence_ipmilan', parameters };
   const startMs = performance.now();
   t.same(await devices.run(device, 'off', 3_000), {
-    problem: 'has not answered within 3 s: check its address and the way to it',
+    problem: 'did not answer within 3 s: check its address and the network path to it',
   });
-  // A timer of a busy machine may be late. Without the limit, it would take 300 s.
+  // A timer on a busy host may be late. Without the limit, it would take 300 s.
   t.ok(performance.now() - startMs < 30_000);
   const pids = fake.read('pids').trim().split(' ').map(Number);
   t.equal(pids.length, 2);
-  // The kernel may still be ending them.
+  // The kernel may still be killing them.
   while (pids.some(isAlive)) await sleep(20);
   t.pass('nothing is left');
 });
 
-t.test('an agent that ends leaves nothing running', async (t) => {
+t.test('an agent that exits leaves nothing running', async (t) => {
   fake.agent('fence_ipmilan', 'sleep 300 >/dev/null 2>&1 & echo $! >"$HERE/pids"; echo Success: Powered OFF');
   t.same(await ask('fence_ipmilan', 'off'), { power: 'off' });
   while (isAlive(Number(fake.read('pids')))) await sleep(20);
 });
 
-t.test('nothing is switched if there is no time left for it', async (t) => {
+t.test('no power action is taken if there is no time left for it', async (t) => {
   fake.agent('fence_ipmilan', 'cat "$HERE/input" >>"$HERE/all"; echo Status: ON');
   const device = { agent: 'fence_ipmilan', parameters };
-  t.match(await devices.run(device, 'off', 50), { problem: /^has not answered within 0.05 s: / });
+  t.match(await devices.run(device, 'off', 50), { problem: /^did not answer within 0.05 s: / });
   t.same(await ask('fence_ipmilan', 'status'), { power: 'on' });
   t.same(fake.read('all').match(/action=.*/g), ['action="status"']);
 });
 
-t.test('the limit also holds while an agent describes itself', async (t) => {
+t.test("the timeout also applies while an agent's metadata is read", async (t) => {
   const waits = 'until [ -e "$HERE/go" ]; do sleep 0.05; done';
   fake.program('fence_ilo3', `${waits}\ncat <<'END'\n${fake.metaData()}\nEND`);
   t.match(await devices.run({ agent: 'fence_ilo3', parameters }, 'off', 200), {
-    problem: /^has not answered within 0.2 s: /,
+    problem: /^did not answer within 0.2 s: /,
   });
   writeFileSync(fake.path('go'), '');
   t.same(await devices.checkDevice('fence_ilo3', parameters), []);
@@ -137,48 +137,50 @@ t.test('a problem never shows a password', async (t) => {
   );
   t.same(await ask('fence_ipmilan', 'off'), {
     problem:
-      "cannot be used, because its agent has failed (bad login (password) (username)): 'journalctl -t fence_ipmilan' may say more",
+      "cannot be used, because its agent failed (bad login (password) (username)): see 'journalctl -t fence_ipmilan'",
   });
   // These are written in another way, or found in other words.
   for (const password of ["it's-s3cret", 'abc', 'two words']) {
     const answer = await ask('fence_ipmilan', 'off', { password });
-    t.match(answer, { problem: /has failed \(exit status 1\)/ }, password);
+    t.match(answer, { problem: /failed \(exit status 1\)/ }, password);
   }
 });
 
-t.test('a state that cannot be read is asked for once more, with an explanation', async (t) => {
+t.test('a state that cannot be read is queried once more, verbosely', async (t) => {
   fake.agent(
     'fence_ipmilan',
     `grep -c verbose_level "$HERE/input" >>"$HERE/calls"
     grep -q verbose_level "$HERE/input" && echo '> RAKP 2 HMAC is invalid' >&2; exit 1`,
   );
-  const problem = 'refuses the password: correct it';
+  const problem = 'rejects the password: correct it';
   t.same(await ask('fence_ipmilan', 'status'), { problem });
   t.equal(fake.read('calls'), '0\n1\n');
   unlinkSync(fake.path('calls'));
   t.same(await ask('fence_ipmilan', 'off'), { problem });
-  t.equal(fake.read('calls'), '1\n', 'nothing is switched twice');
+  t.equal(fake.read('calls'), '1\n', 'no power action is repeated');
   fake.agent('fence_apc_snmp', 'echo x >>"$HERE/snmp"; echo Timeout: No Response from 127.0.0.1 >&2; exit 1');
   t.match(await ask('fence_apc_snmp', 'status'), { problem: /^does not answer/ });
   t.equal(fake.read('snmp'), 'x\n', 'the first run has explained it');
 });
 
-t.test('what keeps an agent from being asked', async (t) => {
-  const cannot = (why: string) => ({ problem: `cannot be asked, because ${why}` });
+t.test('what keeps an agent from being called', async (t) => {
+  const cannot = (why: string) => ({ problem: `cannot be queried, because ${why}` });
   t.same(
     await ask('fence_idrac', 'off'),
     cannot("fence_idrac is not installed on this node: run 'apt install fence-agents ipmitool'"),
   );
-  t.match(await ask('fence_scsi', 'off'), { problem: /^cannot be asked, because fence_scsi cannot be a fence device/ });
+  t.match(await ask('fence_scsi', 'off'), {
+    problem: /^cannot be queried, because fence_scsi cannot be a fence device/,
+  });
   fake.agent('fence_ipmilan', 'touch "$HERE/asked"; echo Success: Powered OFF');
   t.same(
     await ask('fence_ipmilan', 'off', { cipher: '3\naction=on' }),
     cannot('cipher contains a control character, such as a line break: remove it'),
   );
-  // Both would call an outlet off that is not.
+  // Both would report a powered outlet as off.
   fake.agent('fence_apc_snmp', 'touch "$HERE/asked"; echo Success: Powered OFF');
   t.match(await ask('fence_apc_snmp', 'off', { plug: '1,2' }), {
-    problem: /^cannot be asked, because plug must be one/,
+    problem: /^cannot be queried, because plug must be a single/,
   });
   t.match(await ask('fence_apc_snmp', 'off', { snmp_version: '2c' }), { problem: /because snmp_version must be 1/ });
   fake.agent('fence_apc_snmp', 'touch "$HERE/asked"', fake.metaData().replace('snmpget_path', 'other_path'));
@@ -194,9 +196,9 @@ t.test('what keeps an agent from being asked', async (t) => {
   fake.program('fence_imm', 'exit 0', 0o644);
   t.match(await ask('fence_imm', 'off'), { problem: /fence_imm cannot be run on this node \(EACCES\): run/ });
   fake.program('fence_imm', 'echo oops');
-  t.match(await ask('fence_imm', 'off'), { problem: /does not say which parameters it has \(text outside the root/ });
+  t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(text outside the root/ });
   fake.program('fence_imm', 'exit 2');
-  t.match(await ask('fence_imm', 'off'), { problem: /does not say which parameters it has \(exit status 2\): run/ });
+  t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(exit status 2\): run/ });
 });
 
 t.test('the metadata is read once for each version of an agent', async (t) => {

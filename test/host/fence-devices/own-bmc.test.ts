@@ -23,13 +23,13 @@ END
 exit; fi
 `;
 
-t.test('the BMC says its address and a cipher suite for it', async (t) => {
+t.test('the BMC reports its address and a cipher suite for it', async (t) => {
   t.same(await ask(settings('192.0.2.33', '0,1,2,3,6,7,8,11,12,15,16,17')), { address: '192.0.2.33', cipher: '17' });
   t.same(await ask(settings('192.0.2.33', '1,2,3,4,13')), { address: '192.0.2.33', cipher: '3' });
   t.same(await ask(settings('192.0.2.33', 'None')), { address: '192.0.2.33', cipher: null });
 });
 
-t.test('all LAN channels are asked', async (t) => {
+t.test('all LAN channels are queried', async (t) => {
   const unused = settings('0.0.0.0', '3', 1) + settings('0.0.0.0', '3', 3);
   const others = 'echo "Invalid channel: $3" >&2; exit 1';
   t.same(await ask(unused + settings('192.0.2.31', '17', 8) + others), { address: '192.0.2.31', cipher: '17' });
@@ -41,12 +41,12 @@ t.test('each problem has its remedy', async (t) => {
     [await ask(settings('0.0.0.0', '3')), /^the BMC has no address: give it one/],
     [
       await ask('echo Invalid channel >&2; exit 1'),
-      /^the BMC does not say its address \(Invalid channel\): run 'ipmitool mc/,
+      /^the BMC does not report its address \(Invalid channel\): run 'ipmitool mc/,
     ],
-    [await ask('exit 1'), /^the BMC does not say its address \(ipmitool says nothing\): run/],
-    [await ask('sleep 300', 300), /^the BMC has not answered within 0.3 s: run 'ipmitool mc reset cold'/],
+    [await ask('exit 1'), /^the BMC does not report its address \(no output from ipmitool\): run/],
+    [await ask('sleep 300', 300), /^the BMC did not answer within 0.3 s: run 'ipmitool mc reset cold'/],
     [await ownBmc({ device, ipmitool: fake.path('none') }), /none is not installed: run 'apt install ipmitool'$/],
-    [await ownBmc({ device: fake.path('none') }), /none does not exist: if this machine has a BMC, run 'modprobe/],
+    [await ownBmc({ device: fake.path('none') }), /none does not exist: if this node has a BMC, run 'modprobe/],
   ] as const;
   for (const [problem, expected] of rows) t.match(problem, { problem: expected });
 });

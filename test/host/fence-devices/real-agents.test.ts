@@ -33,9 +33,9 @@ t.test('fence_ipmilan', needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ip
     t.equal(bmc.power, action);
     t.same(await ask('status'), { power: action });
   }
-  t.match(await ask('status', { password: 'wrong' }), { problem: /^refuses the password: / });
-  t.match(await ask('off', { username: 'nobody' }), { problem: /^refuses the user name or the password: / });
-  t.match(await ask('status', { cipher: '17' }), { problem: /^does not know the cipher suite: / });
+  t.match(await ask('status', { password: 'wrong' }), { problem: /^rejects the password: / });
+  t.match(await ask('off', { username: 'nobody' }), { problem: /^rejects the user name or the password: / });
+  t.match(await ask('status', { cipher: '17' }), { problem: /^does not support the cipher suite: / });
   t.match(await ask('off', { help: '1', version: '1' }), { power: 'off' }, 'what would prevent it is left out');
   t.equal(bmc.power, 'off');
 });
@@ -45,7 +45,7 @@ const recording = (fake: FakeFenceAgents, name: string) =>
   fake.program(name, `cat /proc/$$/cmdline /proc/$PPID/cmdline >>"$HERE/args"; exec /usr/bin/${name} "$@"`);
 
 t.test(
-  'the password of a BMC is in no list of arguments',
+  'the password of a BMC is in no argument list',
   needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ipmiSimulator),
   async (t) => {
     const password = "s3cret'$HOME#";
@@ -79,7 +79,7 @@ t.test(
 );
 
 t.test(
-  'the community of a PDU is in no list of arguments',
+  'the community of a PDU is in no argument list',
   needs('/usr/sbin/fence_apc_snmp', '/usr/bin/snmpget'),
   async (t) => {
     const community = ` s3cret "it's" \\ #$HOME `;
@@ -147,15 +147,15 @@ t.test('fence_redfish', needs('/usr/sbin/fence_redfish'), async (t) => {
   t.match(await ask('status', { ssl_insecure: '0' }), {
     problem: /^has a certificate that this node does not trust: /,
   });
-  t.match(await ask('status', { password: 'wrong' }), { problem: /^refuses the user name or the password: / });
-  t.match(await ask('status', { systems_uri: `${machineUri}7` }), { problem: /^does not know this machine: / });
+  t.match(await ask('status', { password: 'wrong' }), { problem: /^rejects the user name or the password: / });
+  t.match(await ask('status', { systems_uri: `${machineUri}7` }), { problem: /^does not know this system: / });
   bmc.isReadOnly = true;
-  t.match(await ask('off', { power_timeout: '1' }), { problem: /^does not let its user do that: / });
+  t.match(await ask('off', { power_timeout: '1' }), { problem: /^does not permit its user to do that: / });
   t.equal(bmc.power, 'On');
   bmc.isSilent = true;
   const startMs = performance.now();
-  t.match(await ask('status', {}, 3_000), { problem: /^has not answered within 3 s: / });
-  // By itself, the agent would never end. A timer of a busy machine may be late.
+  t.match(await ask('status', {}, 3_000), { problem: /^did not answer within 3 s: / });
+  // By itself, the agent would never exit. A timer on a busy host may be late.
   t.ok(performance.now() - startMs < 30_000);
 });
 

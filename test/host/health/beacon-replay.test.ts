@@ -18,8 +18,8 @@ async function twoNodes(t: Test) {
   const one = await GuestNode.start(t, 1, hub, 'office', 'secret');
   const two = await GuestNode.start(t, 2, hub, 'office', 'secret');
   const heardMs = (network = 'br0'): number => {
-    two.look();
-    one.look();
+    two.poll();
+    one.poll();
     return (
       one.networks
         .conditions()
@@ -36,7 +36,7 @@ async function twoNodes(t: Test) {
       const sinceMs = bootMs();
       return until(() => heardMs(network) > sinceMs);
     },
-    /** Returns whether node 1 hears node 2 while something goes on. */
+    /** Returns whether node 1 hears node 2 while an action runs. */
     async hearsDuring(action: () => Promise<unknown>, network?: string): Promise<boolean> {
       heardMs();
       await sleep(1_500);
@@ -48,7 +48,7 @@ async function twoNodes(t: Test) {
   };
 }
 
-t.test('a beacon that is repeated, forged or sent by a local guest proves nothing', needsRoot, async (t) => {
+t.test('a beacon that is replayed, forged or sent by a local guest proves nothing', needsRoot, async (t) => {
   const { hub, one, hears, hearsDuring } = await twoNodes(t);
   t.ok(await hears());
   const old = await hub.capture(2, 2);
@@ -89,7 +89,7 @@ t.test(
   },
 );
 
-t.test('each VLAN of a bridge has beacons of its own', needsRoot, async (t) => {
+t.test('each VLAN of a bridge has its own beacons', needsRoot, async (t) => {
   const { one, two, hears, hearsDuring } = await twoNodes(t);
   const native = { vlan: 1, flags: ['PVID', 'Egress Untagged'] };
   for (const node of [one, two]) {

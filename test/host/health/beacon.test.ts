@@ -28,19 +28,19 @@ async function threeNodes(t: Test) {
 function hearEachOther(nodes: readonly GuestNode[]): Promise<boolean> {
   const sinceMs = bootMs();
   return until(() => {
-    const heard = nodes.map((node) => [...(node.look()?.heardMs.values() ?? [])].filter((ms) => ms > sinceMs));
+    const heard = nodes.map((node) => [...(node.poll()?.heardMs.values() ?? [])].filter((ms) => ms > sinceMs));
     return heard.every(({ length }) => length === nodes.length - 1);
   });
 }
 
 /** Returns the pairs `LISTENER<SENDER` of which something is heard during three intervals. */
 async function heardPairs(nodes: readonly GuestNode[]): Promise<string[]> {
-  // What was sent before may still be on its way.
+  // What was sent before may still be in flight.
   await sleep(1_000);
   const sinceMs = bootMs();
   await sleep(3_500);
   return nodes.flatMap((node) =>
-    [...(node.look()?.heardMs ?? [])].flatMap(([id, heardMs]) => (heardMs > sinceMs ? [`${node.nodeId}<${id}`] : [])),
+    [...(node.poll()?.heardMs ?? [])].flatMap(([id, heardMs]) => (heardMs > sinceMs ? [`${node.nodeId}<${id}`] : [])),
   );
 }
 
@@ -49,11 +49,11 @@ t.test('nodes hear each other until a cable or the switch fails', needsRoot, asy
   const [one, two, three] = nodes as [GuestNode, GuestNode, GuestNode];
   const uplinks = (hasCarrier: boolean) => [{ name: 'uplink', hasCarrier }];
   t.ok(await hearEachOther(nodes));
-  t.match(one.look(), { bridge: 'br0', exists: true, uplinks: uplinks(true) });
-  t.strictSame([...(one.look()?.heardMs.keys() ?? [])].sort(), [2, 3], 'a node does not hear itself');
+  t.match(one.poll(), { bridge: 'br0', exists: true, uplinks: uplinks(true) });
+  t.strictSame([...(one.poll()?.heardMs.keys() ?? [])].sort(), [2, 3], 'a node does not hear itself');
 
   hub.run('ip link set port1 down');
-  t.ok(await until(() => one.look()?.uplinks[0]?.hasCarrier === false));
+  t.ok(await until(() => one.poll()?.uplinks[0]?.hasCarrier === false));
   t.equal(one.bridgeCarrier, '1', 'the guest keeps the bridge up');
   t.strictSame(await heardPairs(nodes), ['2<3', '3<2']);
   hub.run('ip link set port1 up');
@@ -63,15 +63,15 @@ t.test('nodes hear each other until a cable or the switch fails', needsRoot, asy
   t.strictSame(await heardPairs(nodes), ['2<3', '3<2'], 'the switch forwards nothing from and to one port');
   hub.run('ip link set port1 master br0 && for i in 1 2 3; do ip link set port$i type bridge_slave isolated on; done');
   t.strictSame(await heardPairs(nodes), [], 'the switch forwards nothing at all');
-  for (const node of nodes) t.match(node.look()?.uplinks, uplinks(true), 'but all carriers are up');
+  for (const node of nodes) t.match(node.poll()?.uplinks, uplinks(true), 'but all carriers are up');
   hub.run('for i in 1 2 3; do ip link set port$i type bridge_slave isolated off; done');
   t.ok(await hearEachOther(nodes));
 
   one.run('ip link del br0');
   one.makeBridge();
-  t.ok(await hearEachOther(nodes), 'a bridge that was made again between two looks');
+  t.ok(await hearEachOther(nodes), 'a bridge that was re-created between two polls');
   two.run('ip link del br0');
-  t.ok(await until(() => two.look()?.exists === false));
+  t.ok(await until(() => two.poll()?.exists === false));
   t.strictSame(await heardPairs([one, three]), ['1<3', '3<1']);
   two.makeBridge();
   t.ok(await hearEachOther(nodes), 'a bridge that was away for some time');
@@ -90,7 +90,7 @@ interface Packet {
   readonly tag?: string;
 }
 
-/** The name as the agent tells it to the program, without a key. */
+/** The name as the agent passes it to the program, without a key. */
 function hashOf(clusterName: string): string {
   return createHash('sha256').update(`${clusterName}\0`).digest('hex').slice(0, 32);
 }
@@ -109,8 +109,8 @@ t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN 
   const one = await GuestNode.start(t, 1, hub);
   const stranger = await GuestNode.start(t, 2, hub, 'home');
   one.unsignedNodeIds = stranger.unsignedNodeIds = [1, 11, 12, 13, 14, 15, 16, 17, 18, 99];
-  one.look();
-  stranger.look();
+  one.poll();
+  stranger.poll();
   const packets = [
     packetOf({ nodeId: 1 }),
     packetOf({ nodeId: 11, clusterName: 'home' }),
@@ -125,7 +125,7 @@ t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN 
     packetOf({ nodeId: 19 }),
     packetOf({ nodeId: 99 }),
   ];
-  const heardBy = (node: GuestNode) => [...(node.look()?.heardMs.keys() ?? [])].sort();
+  const heardBy = (node: GuestNode) => [...(node.poll()?.heardMs.keys() ?? [])].sort();
   // The first packets may come before the programs listen.
   await hub.send(packets, 5);
   t.ok(await until(() => heardBy(one).includes(99) && heardBy(stranger).includes(11)));
@@ -140,7 +140,7 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
   t.ok(await hearEachOther([one, two]));
   const lines: number[] = [];
   const times = new Set<number>();
-  // The node gets another client in the place of its own, which shows each line.
+  // The node's client is replaced by one that shows each line.
   two.networks.close();
   const client = new BeaconClient(
     two.socket,
@@ -158,7 +158,7 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
   const lane = { bridge: 'br0', vlan: null, port: 'uplink', source: two.addressOf('uplink'), sentTag: 0 };
   client.watch([{ ...lane, heardTags: [0, 0] }], ids);
   one.unsignedNodeIds = ids;
-  one.look();
+  one.poll();
   t.ok(await until(() => times.size > 0));
   const crowd = Array.from({ length: 50 }, (_, i) => packetOf({ nodeId: 100 + i }));
   await hub.send(crowd, 2);
@@ -177,7 +177,7 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
 
 // ---- the connection ----
 
-t.test('the program ends with the connection that systemd gives it', needsRoot, async (t) => {
+t.test('the program exits with the connection that systemd gives it', needsRoot, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-beacon-'));
   const server = createServer().listen(join(directory, 'socket'));
   t.teardown(() => {

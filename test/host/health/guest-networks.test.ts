@@ -1,4 +1,4 @@
-/** The agent's side of the beacons, with a server in the place of holdfast-beacon. */
+/** The agent's side of the beacons, with a fake server in place of holdfast-beacon. */
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -71,7 +71,7 @@ class World {
     this.#server?.close();
   }
 
-  /** Lets the agent look at its bridges again and again, and returns whether something holds before long. */
+  /** Has the agent poll its bridges repeatedly, and returns whether a condition soon holds. */
   async watchUntil(bridges: readonly string[], isTrue: () => boolean): Promise<boolean> {
     return until(() => {
       this.networks.watch(bridges);
@@ -80,7 +80,7 @@ class World {
   }
 }
 
-t.test('the program is told who this node is, and then each change of the bridges', async (t) => {
+t.test("the program receives this node's identity, and then each change of the bridges", async (t) => {
   const world = new World(t);
   const { networks, received } = world;
   world.serve();
@@ -108,7 +108,7 @@ t.test('the program is told who this node is, and then each change of the bridge
     t.ok(await world.watchUntil(bridges, () => networks.conditions().length === bridges.length));
   }
   t.ok(await until(() => received[0] !== before));
-  t.equal(received[0], `${before}unsigned\nlanes ${lane0}\n`, 'the same bridges are not told again');
+  t.equal(received[0], `${before}unsigned\nlanes ${lane0}\n`, 'the same bridges are not sent again');
 
   networks.configure({ localNodeId: 7, clusterName: 'office' });
   await sleep(100);
@@ -119,7 +119,7 @@ t.test('the program is told who this node is, and then each change of the bridge
   t.strictSame(world.problems, []);
 });
 
-t.test('the last beacon of each node is remembered, but not those of any number of nodes', async (t) => {
+t.test('the last beacon of each node is remembered, up to a limited number of nodes', async (t) => {
   const world = new World(t);
   world.addBridge('br0', 'eno1');
   const crowd = (firstId: number) => Array.from({ length: 100 }, (_, i) => `br0 0 ${firstId + i} 500\n`).join('');
@@ -131,16 +131,16 @@ t.test('the last beacon of each node is remembered, but not those of any number 
   t.equal(heard().size, 128);
 });
 
-t.test('a program that cannot be reached is reported once, and tried again', async (t) => {
+t.test('an unreachable program is reported once, and retried', async (t) => {
   const world = new World(t);
   const { networks, problems, received } = world;
   world.addBridge('br0', 'eno1');
   networks.configure({ localNodeId: 1, clusterName: 'office' });
-  const beginning = /^only the carrier of the guests' networks is monitored, because holdfast-beacon /;
+  const beginning = /^only the carrier of the VM networks is monitored, because holdfast-beacon /;
   t.ok(await world.watchUntil(['br0'], () => problems.length > 0));
   t.match(problems[0], beginning);
-  t.match(problems[0], / does not run: run 'systemctl enable --now holdfast-beacon\.socket'$/);
-  t.match(networks.conditions(), [{ isCarrierOnly: true }], 'that it hears nobody is no fault of the network');
+  t.match(problems[0], / is not running: run 'systemctl enable --now holdfast-beacon\.socket'$/);
+  t.match(networks.conditions(), [{ isCarrierOnly: true }], 'hearing no beacons is not a network fault');
   await sleep(6_000); // one more attempt
   t.equal(problems.length, 1);
   world.serve();
@@ -153,7 +153,7 @@ t.test('a program that cannot be reached is reported once, and tried again', asy
   world.hangUp();
   t.ok(await until(() => problems.length === 3));
   t.match(problems[2], beginning);
-  t.match(problems[2], / has ended: see 'journalctl --unit=holdfast-beacon@\*'$/);
+  t.match(problems[2], / has exited: see 'journalctl --unit=holdfast-beacon@\*'$/);
   world.serve();
   t.ok(await until(() => received[1] === received[0]), 'the next process learns the same');
   t.equal(problems.length, 4);

@@ -23,7 +23,7 @@ function watchOf(t: Test, options: Pick<StorageWatchOptions, 'socket' | 'root'> 
   return {
     watch,
     of: (path: string) => watch.conditions().get(path),
-    /** Returns whether the storage answers a question that it gets from now on. */
+    /** Returns whether the storage answers a read that is issued from now on. */
     answers(path: string): Promise<boolean> {
       const nowMs = clock.bootMs();
       return until(() => (watch.conditions().get(path)?.answeredMs ?? 0) > nowMs);
@@ -51,7 +51,7 @@ t.test('a file and a directory with one show that their storage answers', async 
   t.match(
     ask(place('empty'), place('empty/file'), place('hole')),
     [/^cached \d+$/, /^cached \d+$/, /^cached \d+$/],
-    'nobody has to read a disk for this',
+    'this needs no read from a disk',
   );
 });
 
@@ -75,7 +75,7 @@ t.test('a path with a zero byte is refused', async (t) => {
   t.strictSame(ask(`${directory}\0x`), ['EINVAL']);
 });
 
-t.test('where root is refused, the disk is read as its owner', needsRoot, async (t) => {
+t.test('where root is denied access, the disk is read as its owner', needsRoot, async (t) => {
   const directory = diskDirectory(t);
   const script = 'chmod 755 .; mkdir -m 700 qemu; echo data >qemu/disk; chmod 600 qemu/disk; chown -R 4711 qemu';
   execFileSync('sh', ['-ec', script], { cwd: directory });
@@ -108,7 +108,7 @@ t.test('a file system without direct I/O proves less', needsRoot, async (t) => {
   t.match(execFileSync('unshare', args, { encoding: 'utf8' }), /^ready\ncached \d+\n$/);
 });
 
-t.test('storage that hangs holds up nothing, and is seen as soon as it answers again', needsFuse, async (t) => {
+t.test('hung storage blocks nothing, and its recovery is seen at once', needsFuse, async (t) => {
   const storage = new HangingStorage(t);
   const program = new ProbeProgram(t, storage);
   const [sick, well] = [join(program.hanging, 'disk.img'), join(diskDirectory(t), 'disk.img')];
@@ -128,7 +128,7 @@ t.test('storage that hangs holds up nothing, and is seen as soon as it answers a
   t.ok(await until(() => first.of(sick) !== undefined));
   t.ok(await first.answers(well));
   t.match(first.of(sick), { answeredMs, watchedMs: Number, error: null });
-  t.equal(storage.waiting, 1, 'nobody else is sent after the one who hangs');
+  t.equal(storage.waiting, 1, 'no second process follows the hung one');
 
   first.watch.close();
   const next = watchOf(t, program);
@@ -143,14 +143,14 @@ t.test('storage that hangs holds up nothing, and is seen as soon as it answers a
   t.ok(await until(() => program.processes === 2), 'the process of the earlier agent ends');
 });
 
-// ---- which storage is asked
+// ---- which storage is read
 
 const mountinfo = `26 1 254:0 / / rw - ext4 /dev/vda rw
 60 26 0:50 / /srv/disks rw - nfs4 nas:/disks rw
 61 60 0:51 / /srv/disks/the\\040fast\\040ones rw - nfs4 nas:/fast rw
 `;
 
-/** Takes the place of holdfast-probe, on a machine with these mounts. */
+/** A fake holdfast-probe, on a node with these mounts. */
 class FakeProgram {
   readonly socket: string;
   readonly root: string;
@@ -240,7 +240,7 @@ t.test('paths on the same mount share a process, and each device has its own', a
   t.ok(await until(() => program.connections === 1), 'who is not needed any more ends');
 });
 
-t.test('a path with a link counts as where the link leads, also when that changes', async (t) => {
+t.test('a path with a link belongs to the storage of its target, also when that changes', async (t) => {
   const program = new FakeProgram(t);
   const { watch, of } = watchOf(t, program);
   let place = '/srv/disks/a';
@@ -309,7 +309,7 @@ t.test('storage that fails, refuses this node or is read-only does not count as 
   }
 });
 
-t.test('a refusal from the start may be the fault of the probe', async (t) => {
+t.test("a refusal from the start may be the storage monitor's own fault", async (t) => {
   const program = new FakeProgram(t);
   const { watch, of } = watchOf(t, program);
   program.answer = () => 'EACCES';
@@ -374,7 +374,7 @@ t.test('an RBD image with an exclusive lock, and DRBD, are read only where their
   t.equal(of('/dev/drbd0')?.isAbsent, undefined, 'a read that hangs still counts while the VM is being stopped');
 });
 
-t.test('disks on a network are opened by qemu-io, one at a time for each pool', async (t) => {
+t.test('network disks are opened by qemu-io, one at a time for each pool', async (t) => {
   const program = new FakeProgram(t);
   const output = { stdout: '', stderr: 'qemu-io: no way\n', truncated: false };
   let end: ProcessEnd = { kind: 'exit', status: 1 };
@@ -398,10 +398,10 @@ t.test('disks on a network are opened by qemu-io, one at a time for each pool', 
   t.ok(await until(() => of(disk)?.error === null));
   t.ok((of(disk)?.answeredMs ?? 0) < clock.bootMs() - intervalMs / 2, 'it hangs');
   end = { kind: 'exit', status: 127 };
-  t.ok(await until(() => of(disk)?.watchedMs === null), 'without qemu-io, nobody can tell');
+  t.ok(await until(() => of(disk)?.watchedMs === null), 'without qemu-io, it is unknown');
 });
 
-t.test('a connection that has ended is made again after a pause', async (t) => {
+t.test('a closed connection is reopened after a delay', async (t) => {
   const program = new FakeProgram(t);
   const { watch, of, answers } = watchOf(t, program);
   watch.watch(['/var/a']);
@@ -414,7 +414,7 @@ t.test('a connection that has ended is made again after a pause', async (t) => {
   program.disconnect();
   const nowMs = clock.bootMs();
   t.ok(await answers('/var/a'));
-  t.ok((of('/var/a')?.watchedMs ?? 0) >= nowMs, 'nobody has watched in between');
+  t.ok((of('/var/a')?.watchedMs ?? 0) >= nowMs, 'it was not monitored in between');
   t.equal(of('/var/a')?.error, null);
 
   const lost = watchOf(t, { socket: join(program.root, 'missing'), root: program.root });
@@ -423,7 +423,7 @@ t.test('a connection that has ended is made again after a pause', async (t) => {
   t.equal(lost.of('/var/a')?.watchedMs, null);
 });
 
-t.test('storage that was replaced is asked, although the old one hangs', async (t) => {
+t.test('storage that was replaced is read, although the old one hangs', async (t) => {
   const program = new FakeProgram(t);
   const { watch, of, answers } = watchOf(t, program);
   program.answer = () => '';
@@ -436,7 +436,7 @@ t.test('storage that was replaced is asked, although the old one hangs', async (
   t.equal(of('/srv/disks/a')?.error, null);
 });
 
-t.test('there is a limit, and what is beyond it is told', async (t) => {
+t.test('there is a limit, and storage beyond it is reported', async (t) => {
   const program = new FakeProgram(t);
   const { watch, answers } = watchOf(t, program);
   const paths = Array.from({ length: 70 }, (_, i) => `/dev/sd${i}`);
@@ -451,7 +451,7 @@ t.test('there is a limit, and what is beyond it is told', async (t) => {
   t.strictSame(watch.leftOut, []);
 });
 
-t.test('while the machine stands still, nobody watches', async (t) => {
+t.test('time in which the node is stalled does not count as monitored', async (t) => {
   const program = new FakeProgram(t);
   program.answer = () => '';
   let sleptMs = 0;
@@ -462,6 +462,6 @@ t.test('while the machine stands still, nobody watches', async (t) => {
   sleptMs = 3_600_000;
   t.ok(silentMs() < 60_000);
   await sleep(4 * intervalMs);
-  t.ok(silentMs() < 60_000, 'also after it has looked around');
+  t.ok(silentMs() < 60_000, 'also after it has polled');
   t.strictSame(program.asked, [['/var/a']], 'one question is enough');
 });

@@ -43,7 +43,7 @@ function pulseOf(number: number): DiskPulse {
   return { ...common, number, seq: number };
 }
 
-/** A node with its agent's side of the disk. `heard` has what it was told, as `NODE NUMBER`. */
+/** A node with its agent's side of the disk. `heard` has what it has received, as `NODE NUMBER`. */
 class DiskNode {
   readonly heard: string[] = [];
   readonly disk: HostHeartbeatDisk;
@@ -88,12 +88,12 @@ t.test('two nodes exchange pulses, through the death of a program and of an agen
   t.equal(one.disk.condition.id, two.disk.condition.id);
 
   await programs[0].kill();
-  t.ok(await one.has(/holdfast-disk does not run: run 'systemctl/));
+  t.ok(await one.has(/holdfast-disk is not running: run 'systemctl/));
   programs[0].restart();
   one.disk.write(pulseOf(2));
   t.ok(await until(() => two.heard.includes('1 2')));
   t.ok(await one.has(null));
-  t.strictSame(one.heard, ['2 7'], 'what was heard before is not told again');
+  t.strictSame(one.heard, ['2 7'], 'what was received before is not delivered again');
 
   const next = new DiskNode(t, path, programs[0].socket);
   next.disk.configure(configurationOf(1));
@@ -107,7 +107,7 @@ t.test('of many pulses, the newest one is written', async (t) => {
   t.ok(nodes[1].heard.length <= 3, `${nodes[1].heard}`);
 });
 
-t.test('a disk that hangs holds up nothing, and is reported', async (t) => {
+t.test('a hung disk blocks nothing, and is reported', async (t) => {
   const { programs, nodes } = await pair(t);
   const [one, two] = nodes;
   one.disk.write(pulseOf(1));
@@ -130,7 +130,7 @@ t.test('a disk that hangs holds up nothing, and is reported', async (t) => {
   t.ok(await one.has(null));
 });
 
-t.test('if a program hangs so that it cannot be killed, the next one takes its place', needsLoop, async (t) => {
+t.test('if a program hangs so that it cannot be killed, the next one takes over', needsLoop, async (t) => {
   const storage = freezableDirectory(t);
   t.equal(prepare(storage.path), 'prepared');
   const stuck = new DiskProgram(t);
@@ -144,7 +144,7 @@ t.test('if a program hangs so that it cannot be killed, the next one takes its p
   await sleep(500);
   t.equal(stuck.hasEnded, false);
   new DiskProgram(t, stuck.socket);
-  // A frozen file system can be read. The agent connects again after 10 s of silence.
+  // A frozen file system can be read. The agent reconnects after 10 s of silence.
   t.ok(await node.has(null), `${node.disk.condition.problem}`);
   t.equal(stuck.hasEnded, false);
   storage.thaw();
@@ -179,7 +179,9 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   const { disk } = node;
   disk.configure(configurationOf(1));
   t.ok(
-    await node.has(/^is missing on this node: .* 'holdfast disk prepare \/var\/tmp\/\S+' if no node has done that$/),
+    await node.has(
+      /^is missing on this node: .* 'holdfast disk prepare \/var\/tmp\/\S+' if that has not been done on any node$/,
+    ),
   );
   const file = join(path, 'holdfast-c.pulses');
   writeFileSync(file, Buffer.alloc(4 * 1_024 * 1_024));
@@ -195,7 +197,7 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   const before = readFileSync(file);
   disk.write(pulseOf(2));
   await sleep(2_500); // two rounds
-  t.ok(readFileSync(file).equals(before), 'nothing is written to a disk of somebody else');
+  t.ok(readFileSync(file).equals(before), 'nothing is written to a foreign disk');
   writeFileSync(file, header, { flag: 'r+' });
   t.ok(await node.has(null));
 
@@ -204,7 +206,7 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   disk.configure(configurationOf(1_024));
   t.ok(await node.has(/^has slots for node ids up to 1023, but this node has 1024: .*nodeid/));
   disk.configure(configurationOf(1, { network: { nodes: [], keyFile: '/missing', key: '' } }));
-  t.ok(await node.has(/^cannot be used, because the key of corosync, \/missing, cannot be read \(ENOENT\): /));
+  t.ok(await node.has(/^cannot be used, because the corosync key \/missing cannot be read \(ENOENT\): /));
 });
 
 /** Keeps the nodes writing until the test ends. */
@@ -216,7 +218,7 @@ function keepWriting(t: Test, ...nodes: readonly DiskNode[]): void {
   t.teardown(() => clearInterval(timer));
 }
 
-t.test('a second cluster on the disk is noticed, whatever its key', async (t) => {
+t.test('a second cluster on the disk is detected, whatever its key', async (t) => {
   const keys = { 'different keys': ['a', 'b'], 'the same key': ['a', 'a'], 'no key': ['', ''] };
   for (const [name, both] of Object.entries(keys)) {
     await t.test(name, async (t) => {
@@ -233,7 +235,7 @@ t.test('a second cluster on the disk is noticed, whatever its key', async (t) =>
   }
 });
 
-t.test('a node does not take its own writes, or those of its last agent, for another cluster', async (t) => {
+t.test('a node does not mistake its own writes, or those of its last agent, for another cluster', async (t) => {
   const { programs, nodes } = await pair(t);
   const [one, two] = nodes;
   keepWriting(t, one, two);
@@ -270,7 +272,7 @@ t.test('writing stops when the disk is put to another use, even if the header su
       use(file);
       const before = readFileSync(file);
       keepWriting(t, nodes[0]);
-      t.ok(await nodes[0].has(/^contains other data, such as a partition table, .*: name another disk/));
+      t.ok(await nodes[0].has(/^contains other data, such as a partition table, .*: choose another disk/));
       await sleep(300);
       t.ok(readFileSync(file).equals(before), 'not a byte has changed');
       t.equal(prepare(file), 'foreign');
@@ -278,13 +280,13 @@ t.test('writing stops when the disk is put to another use, even if the header su
   }
 });
 
-t.test('a file of another cluster, and what is no disk, is refused', async (t) => {
+t.test('a file of another cluster, and anything that is not a disk, is refused', async (t) => {
   const program = new DiskProgram(t);
   const path = diskDirectory(t);
   t.equal(prepare(path), 'prepared');
   const cases: [string, RegExp][] = [
     [join(path, 'holdfast-c.pulses'), /^belongs to the cluster c: /],
-    ['/dev/null', /^is neither a block device nor a file nor a directory: /],
+    ['/dev/null', /^is not a block device, a file or a directory: /],
   ];
   for (const [file, problem] of cases) {
     const node = new DiskNode(t, file, program.socket);
@@ -294,7 +296,7 @@ t.test('a file of another cluster, and what is no disk, is refused', async (t) =
   }
 });
 
-t.test('the last view is there for the next agent', async (t) => {
+t.test('the last view is kept for the next agent', async (t) => {
   const { disk, stateDir } = new DiskNode(t, '/missing', '/missing');
   t.equal(await loadLastView(stateDir), null);
   const viewOf = (epoch: number) => ({ epoch, members: [{ nodeId: 1, incarnation: 'i' }] });

@@ -17,7 +17,7 @@ const mountinfo = `26 1 254:0 / / ro,relatime shared:1 - ext4 /dev/vda rw,discar
 68 26 8:48 / /srv/data rw,relatime - ext4 /dev/sdd rw
 `;
 
-t.test('mounts from servers are found, each once, with a name that is the same on all nodes', async (t) => {
+t.test('network mounts are found, each once, with a name that is the same on all nodes', async (t) => {
   const found = sharedMounts(parseMounts(mountinfo));
   t.strictSame(Object.fromEntries(found.map(({ path, id }) => [path, id])), {
     '/mnt/shared': '192.0.2.5:/export/ha',
@@ -30,12 +30,12 @@ t.test('mounts from servers are found, each once, with a name that is the same o
   const against = Object.fromEntries(found.map((each) => [each.path, each.against]));
   t.equal(against['/mnt/shared'], null, 'the sandbox of the agent makes no storage read-only');
   t.match(against['/mnt/iso'], /read-only/);
-  t.match(against['/mnt/gfs'], /GFS2, whose locks need the network/);
+  t.match(against['/mnt/gfs'], /GFS2, whose locking depends on the cluster network/);
 });
 
 const scsi = 'platform/host3/session1/target3:0:0';
 
-/** Makes the files of a machine with these devices: each has its place, its files, and its names in /dev/disk/by-id. */
+/** Creates the files of a node with these devices: each has its place, its files, and its names in /dev/disk/by-id. */
 function machine(
   t: Test,
   devices: Readonly<
@@ -69,7 +69,7 @@ async function disksOf(root: string) {
   return Object.fromEntries(found.map(({ id, ...rest }) => [id, rest]));
 }
 
-t.test('disks are found by the way they are attached', async (t) => {
+t.test('disks are found by how they are attached', async (t) => {
   const root = machine(t, {
     sda: ['pci0000:00/0000:00:1f.2/ata1/host0/target0:0:0/0:0:0:0/block', { dev: '8:0' }, ['wwn-0x500a', 'ata-SSD']],
     nvme0n1: ['pci0000:00/0000:01:00.0/nvme/nvme0', { dev: '259:0' }, ['nvme-eui.0025']],
@@ -84,7 +84,7 @@ t.test('disks are found by the way they are attached', async (t) => {
     'wwn-0x6001405bb': {
       path: '/dev/sdc',
       mayBeLocal: false,
-      against: 'its name /dev/sdc may change with the next boot',
+      against: 'its name /dev/sdc may change at the next boot',
     },
     'wwn-0x6001405cc': {
       path: '/dev/disk/by-id/wwn-0x6001405cc',
@@ -95,7 +95,7 @@ t.test('disks are found by the way they are attached', async (t) => {
   });
 });
 
-t.test('a disk that is used here is no candidate, but a free partition on it is', async (t) => {
+t.test('a disk that is in use here is not a candidate, but a free partition on it is', async (t) => {
   const disk = `${scsi}/3:0:0:0/block`;
   const root = machine(t, {
     sdb: [disk, { dev: '8:16', '/run/udev/data/b8:16': 'E:ID_PART_TABLE_TYPE=gpt' }, ['wwn-0x1']],
@@ -135,7 +135,7 @@ t.test('the paths of a multipath device are one disk', async (t) => {
   });
 });
 
-t.test('an image of RBD must have no exclusive lock', async (t) => {
+t.test('an RBD image must not have an exclusive lock', async (t) => {
   const image = (number: number, name: string, features: string) => ({
     dev: `252:${number}`,
     [`/sys/bus/rbd/devices/${number}/pool`]: 'ha',
@@ -151,6 +151,6 @@ t.test('an image of RBD must have no exclusive lock', async (t) => {
   t.match(disks['ha/shared'], { path: '/dev/rbd/ha/shared', against: null });
 });
 
-t.test('a machine without these files has no shared storage', async (t) => {
+t.test('a node without these files has no shared storage', async (t) => {
   t.strictSame(await disksOf(machine(t, {})), {});
 });

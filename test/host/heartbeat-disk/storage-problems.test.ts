@@ -1,4 +1,4 @@
-/** Asks for routes only towards the loopback interface. */
+/** Looks up routes only towards the loopback interface. */
 
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,11 +33,11 @@ t.test('the servers of a path are those of its mount', async (t) => {
   t.strictSame(servers('/mnt/new'), ['192.0.2.1', '192.0.2.2']);
 });
 
-t.test('storage behind a link of corosync fails together with the network', async (t) => {
+t.test('storage behind a corosync link fails together with the network', async (t) => {
   const [problem, ...more] = await storageProblems('/mnt/shared', ['127.0.0.1'], root);
   t.match(
     problem?.text,
-    /^\/mnt\/shared does not help if all links fail, .* 127\.0\.0\.1 is a link of corosync \(lo\): connect/,
+    /^\/mnt\/shared does not help if all links fail, .* 127\.0\.0\.1 uses a corosync link \(lo\): connect/,
   );
   t.strictSame(more, []);
   t.strictSame(await storageProblems('/mnt/shared', ['192.0.2.77'], root), [], 'another network does not');
@@ -52,7 +52,7 @@ t.test('the same holds for iSCSI', async (t) => {
   mkdirSync(join(root, 'dev/disk/by-id'), { recursive: true });
   symlinkSync('../../sdb', join(root, 'dev/disk/by-id/wwn-0x1'));
   t.match(textsOf(await storageProblems('/dev/disk/by-id/wwn-0x1', ['127.0.0.1'], root)), [
-    /its server 127\.0\.0\.1 is a link/,
+    /its server 127\.0\.0\.1 uses a corosync link/,
   ]);
   t.strictSame(await storageProblems('/dev/disk/by-id/wwn-0x1', [], root), []);
 });
@@ -61,10 +61,12 @@ t.test('the same holds for RBD, whose monitors are known', async (t) => {
   write('sys/devices/rbd/0/block/rbd0/dev', '252:0');
   write('sys/bus/rbd/devices/0/config_info', '127.0.0.1:6789,127.0.0.1:6790 name=ha ha pulses -');
   symlinkSync('../../devices/rbd/0/block/rbd0', join(root, 'sys/class/block/rbd0'));
-  t.match(textsOf(await storageProblems('/dev/rbd0', ['127.0.0.1'], root)), [/its server 127\.0\.0\.1 is a link/]);
+  t.match(textsOf(await storageProblems('/dev/rbd0', ['127.0.0.1'], root)), [
+    /its server 127\.0\.0\.1 uses a corosync link/,
+  ]);
 });
 
-t.test('multipath that queues keeps writes waiting', async (t) => {
+t.test('multipath that queues blocks writes', async (t) => {
   write('sys/devices/virtual/block/dm-0/dm/uuid', 'mpath-36001405dd');
   write('sys/devices/virtual/block/dm-0/dm/name', 'mpatha');
   symlinkSync('../../devices/virtual/block/dm-0', join(root, 'sys/class/block/dm-0'));
@@ -75,7 +77,7 @@ t.test('multipath that queues keeps writes waiting', async (t) => {
     process.env.PATH = PATH;
   });
   for (const [features, found] of [
-    ['1 queue_if_no_path', [/^writes to \/dev\/dm-0 wait while no path works .*: set no_path_retry/]],
+    ['1 queue_if_no_path', [/^writes to \/dev\/dm-0 block while all paths are down .*: set no_path_retry/]],
     ['0', []],
   ] as const) {
     const table = `0 2097152 multipath ${features} 1 alua 1 1 service-time 0 1 2 8:16 1 1`;
@@ -88,13 +90,13 @@ t.test('multipath that queues keeps writes waiting', async (t) => {
 });
 
 t.test('a local file system is not shared, and GFS2 needs the network', async (t) => {
-  t.match(textsOf(await storageProblems('/srv/pulses', [], root)), [
-    /on a disk of this machine \(ext4\).*: mount the shared/,
+  t.match(textsOf(await storageProblems('/srv/pulses', [], root)), [/on a local disk \(ext4\).*: mount the shared/]);
+  t.match(textsOf(await storageProblems('/mnt/gfs', [], root)), [
+    /because it is GFS2, whose locking depends on the cluster network/,
   ]);
-  t.match(textsOf(await storageProblems('/mnt/gfs', [], root)), [/because it is GFS2, whose locks need the network/]);
 });
 
-t.test('the time of a write is measured, and nothing is left', async (t) => {
+t.test('the duration of a write is measured, and nothing is left behind', async (t) => {
   const directory = t.testdir({});
   const tookMs = await measureWrite(directory);
   t.ok(typeof tookMs === 'number' && tookMs > 0, `${tookMs} ms`);

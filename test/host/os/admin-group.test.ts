@@ -28,14 +28,14 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await sleep(5);
 }
 
-t.test('a group of this machine is known at once', async (t) => {
+t.test('a local group is known at once', async (t) => {
   const { log, lines } = logged();
   t.equal(new AdminGroup('root', { log }).gid, 0);
   t.equal(new AdminGroup(null, { log }).gid, undefined);
   t.same(lines, []);
 });
 
-t.test('a group of a directory is found as soon as that answers, and is asked for only until then', async (t) => {
+t.test('a group in a directory is found as soon as that answers, and is not looked up again', async (t) => {
   const members = 'u'.repeat(200_000);
   const path = directory(t, `[ $(wc -l <asked) -lt 3 ] && exit 2; echo 'EXAMPLE\\admins:*:10005:${members}'`);
   const { log, lines } = logged();
@@ -52,7 +52,7 @@ t.test('a group of a directory is found as soon as that answers, and is asked fo
   ]);
 });
 
-t.test('an answer that names no number gives nobody rights, least of all group 0', async (t) => {
+t.test('an answer without a number grants no rights, least of all to group 0', async (t) => {
   const path = directory(t, "[ -e fixed ] && echo 'ops:*:7:' && exit; echo 'ops:*::'; echo 'ops:*:x1:'");
   const group = new AdminGroup('no-such-group', { ...logged(), pauseMs: 1 });
   await until(() => readFileSync(join(path, 'asked'), { encoding: 'utf8', flag: 'a+' }).split('\n').length > 2);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { publish } from '../../../src/host/os/files.js';
 
-t.test('a published file can be read by everybody, whatever the umask is', async (t) => {
+t.test('a published file is world-readable, whatever the umask is', async (t) => {
   const path = join(t.testdir(), 'a.prom');
   const before = process.umask(0o077);
   t.teardown(() => process.umask(before));
@@ -14,7 +14,7 @@ t.test('a published file can be read by everybody, whatever the umask is', async
   }
 });
 
-t.test('a link in the place of the temporary file is not followed', async (t) => {
+t.test('a link at the path of the temporary file is not followed', async (t) => {
   const directory = t.testdir({ precious: 'text' });
   symlinkSync(join(directory, 'precious'), join(directory, 'a.prom.new'));
   await publish(join(directory, 'a.prom'), 'new');

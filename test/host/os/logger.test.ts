@@ -22,8 +22,8 @@ function logging(kind: string, count: number) {
 }
 
 /**
- * Logs into a pipe that nobody reads until `done` says that all lines were written. Unlike a socket, a pipe accepts
- * part of a line that does not fit.
+ * Logs into a pipe that is not read until `done` says that all lines were written. Unlike a socket, a pipe accepts part
+ * of a line that does not fit.
  */
 function loggingIntoPipe(count: number, done: string) {
   const logger = new URL('../../../src/host/os/logger.js', import.meta.url).href;
@@ -50,10 +50,10 @@ async function linesUntilLast(child: ReturnType<typeof logging>): Promise<string
   return all.trim().split('\n');
 }
 
-/** Enough to start Node on a loaded machine. A logger that waits for its reader would never finish. */
+/** Enough to start Node on a loaded host. A logger that waits for its reader would never finish. */
 const promptMs = 10_000;
 
-t.test('a reader that hangs loses lines but does not hold up the agent', async (t) => {
+t.test('a hung reader loses lines but does not block the agent', async (t) => {
   const child = logging('plain', flood);
   t.teardown(() => child.kill('SIGKILL'));
   const done = await Promise.race([once(child.stderr, 'data'), sleep(promptMs, ['blocked'], { ref: false })]);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { endingIn, endingUnderWay, hypervisorOf, shutdownIn } from '../../../src/host/os/machine.js';
 
-t.test('a reboot or power-off is found among the jobs of systemd', (t) => {
+t.test("a reboot or power-off is found among systemd's jobs", (t) => {
   t.equal(shutdownIn('  77 holdfast.service stop  running\n  80 reboot.target    start waiting\n'), 'reboot');
   t.equal(shutdownIn('80 kexec.target start waiting'), 'reboot');
   t.equal(shutdownIn('80 poweroff.target start waiting\n81 holdfast.service stop waiting'), 'poweroff');
@@ -15,7 +15,7 @@ t.test('a reboot or power-off is found among the jobs of systemd', (t) => {
   t.end();
 });
 
-t.test('a stop is told from a restart and from a shutdown', (t) => {
+t.test('a stop is distinguished from a restart and from a shutdown', (t) => {
   t.equal(endingIn(' 77 holdfast.service stop running\n'), 'stop');
   t.equal(endingIn('77 holdfast.service stop running\n80 poweroff.target start waiting'), 'poweroff');
   t.equal(endingIn('77 holdfast.service restart running'), null, 'a restart or an upgrade');
@@ -44,7 +44,7 @@ t.test('endingUnderWay answers in time whatever systemctl does, and reports fail
   t.ok(performance.now() - startMs < 6_000);
 });
 
-t.test('a virtual machine is recognised', (t) => {
+t.test('a VM is recognised', (t) => {
   const machine = (flags: string, vendor: string, product: string, xen = '') =>
     hypervisorOf(
       t.testdir({
@@ -55,7 +55,7 @@ t.test('a virtual machine is recognised', (t) => {
   t.equal(machine('hypervisor', 'QEMU', 'Standard PC'), 'QEMU Standard PC');
   t.equal(machine('hypervisor', '', ''), 'unknown hypervisor');
   t.equal(machine('', 'QEMU', 'KVM Virtual Machine'), 'QEMU KVM Virtual Machine', 'only x86 has the flag');
-  t.equal(machine('vmx', 'Supermicro', 'SYS-510P'), null, 'a host that can run virtual machines');
+  t.equal(machine('vmx', 'Supermicro', 'SYS-510P'), null, 'a host that can run VMs');
   t.equal(machine('hypervisor', 'Dell Inc.', 'PowerEdge', 'control_d'), null, 'the first domain of Xen');
   t.equal(hypervisorOf(t.testdir({})), null);
   t.end();

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { mountOf, parseMounts } from '../../../src/host/os/mounts.js';
 
-t.test('a path is on the mount that is seen there', async (t) => {
+t.test('a path is on the mount that is visible there', async (t) => {
   const mounts = parseMounts(`26 1 254:0 / / ro,relatime shared:1 - ext4 /dev/vda rw
 60 26 0:50 / /srv/disks rw shared:2 master:1 - nfs4 nas:/disks rw
 61 60 0:51 / /srv/disks/fast rw - nfs4 nas:/fast rw

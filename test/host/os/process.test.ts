@@ -8,7 +8,7 @@ import { needsRoot } from '../../fixtures/needs-root.js';
 
 const limits = { environment: { PATH: '/usr/bin:/bin' }, timeoutMs: 10_000, killGraceMs: 1_000, keepBytes: 100 };
 
-t.test('a service does not inherit the high priority of the agent', needsRoot, async (t) => {
+t.test('a child process does not inherit a raised priority from the agent', needsRoot, async (t) => {
   setPriority(-5);
   t.teardown(() => setPriority(0));
   const { stdout } = await runProcess({ file: 'nice', args: [], ...limits });
@@ -19,7 +19,7 @@ t.test('a service does not inherit the high priority of the agent', needsRoot, a
   t.equal(getPriority(), -5);
 });
 
-t.test('an agent that may not raise its priority again still follows what it has started', needsRoot, async (t) => {
+t.test('an agent that may not raise its priority again still tracks what it has started', needsRoot, async (t) => {
   const program = `
     import { readLiving, runProcess } from ${JSON.stringify(new URL('../../../src/host/os/process.js', import.meta.url).href)};
     const end = await runProcess({ file: 'nice', args: [], ...${JSON.stringify(limits)} });
@@ -29,16 +29,16 @@ t.test('an agent that may not raise its priority again still follows what it has
   t.equal(execFileSync('nice', args, { encoding: 'utf8' }), 'exit 0\n');
 });
 
-t.test('a program that prints a lot is read slowly, works to its end, and keeps its last words', async (t) => {
+t.test('a program that prints a lot is throttled, runs to completion, and the end of its output is kept', async (t) => {
   const script = 'head -c 9000000 /dev/zero; echo the end; echo why >&2; exit 3';
   const startMs = performance.now();
   const end = await runProcess({ file: 'sh', args: ['-c', script], ...limits, timeoutMs: 60_000 });
   t.match(end, { kind: 'exit', status: 3, stdout: /the end\n$/, stderr: 'why\n', truncated: true });
-  // The pauses alone take 1.4 s, however fast the machine is.
+  // The pauses alone take 1.4 s, however fast the host is.
   t.ok(performance.now() - startMs > 1_000, 'the agent has time for other things');
 });
 
-t.test('a killed process with a thread that hangs in the kernel has not ended', async (t) => {
+t.test('a killed process with a thread that hangs in the kernel has not exited', async (t) => {
   const root = t.testdir();
   const write = (pid: number, state: string, threads: number): void => {
     mkdirSync(join(root, `proc/${pid}`), { recursive: true });

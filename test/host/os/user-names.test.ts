@@ -21,7 +21,7 @@ t.test('names come from the file, or later from the directory', async (t) => {
   };
   const names = new UserNames(run, file);
   t.strictSame([names.nameOf(0), names.nameOf(1_000)], ['root', 'alice']);
-  t.equal(names.nameOf(2_000), 'uid 2000', 'nobody waits for the directory');
+  t.equal(names.nameOf(2_000), 'uid 2000', 'the caller does not wait for the directory');
   names.nameOf(2_000);
   await new Promise(setImmediate);
   t.equal(names.nameOf(2_000), 'bob@example.org');

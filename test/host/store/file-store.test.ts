@@ -97,7 +97,7 @@ t.test('a store that was restored from a backup is not used until an operator tr
   await store.save(recordOf(2, 5));
   await cp(path, backup, { recursive: true });
   await store.save(recordOf(3, 5));
-  await t.rejects(new FileStore(path).trustUnusable(), { code: 'HF_STORE', message: /is complete/ });
+  await t.rejects(new FileStore(path).trustUnusable(), { code: 'HF_STORE', message: /is intact/ });
   await rm(path, { recursive: true });
   await cp(backup, path, { recursive: true, preserveTimestamps: true });
 
@@ -112,7 +112,7 @@ t.test('a store that was restored from a backup is not used until an operator tr
   t.match(await new FileStore(path).load(), { outcome: 'damaged' }, 'interrupted while the files were set aside');
 });
 
-t.test('a backup that is copied into the directory is noticed each time', async (t) => {
+t.test('a backup that is copied into the directory is detected each time', async (t) => {
   const path = fresh();
   const backup = fresh();
   for (let round = 1; round <= 6; round++) {
@@ -120,7 +120,7 @@ t.test('a backup that is copied into the directory is noticed each time', async 
     await store.save(recordOf(round));
     await rm(backup, { recursive: true, force: true });
     execFileSync('cp', ['-a', path, backup]);
-    // A file system gives the number of a deleted file to one of the next, so the log often has the same as some time ago.
+    // A file system soon reuses the inode of a deleted file, so the log often has the same one as some time ago.
     for (let saves = 0; saves < round; saves++) await store.save(recordOf(saves));
     for (const attempt of ['first', 'second']) {
       execFileSync('cp', ['-a', `${backup}/.`, path]);
@@ -147,7 +147,7 @@ t.test('the error for an unusable path names the remedy', async (t) => {
   await writeFile(file, '');
   await t.rejects(new FileStore(join(file, 'state')).load(), { code: 'HF_STORE', message: /cannot read .*ENOTDIR/ });
   await t.rejects(new FileStore(join(directory, 'missing', 'state')).load(), {
-    message: /ENOENT: create the directory that is missing from this path/,
+    message: /ENOENT: create the missing directory in this path/,
   });
 });
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { IncidentFile } from '../../../src/host/store/incident-file.js';
 
-t.test('lines are kept in order, and a write that was cut off harms only itself', async (t) => {
+t.test('lines are kept in order, and an interrupted write damages only itself', async (t) => {
   const directory = join(t.testdir(), 'state');
   const file = new IncidentFile(directory);
   t.strictSame(await file.load(), []);

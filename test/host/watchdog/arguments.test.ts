@@ -82,7 +82,7 @@ t.test('a keeper that accepts no more commands leaves no caller waiting', async 
   takes = false;
   commands.done({ error: 0 } as NativeResult);
   const late = commands.run('describe');
-  await t.rejects(late, { code: 'HF_WATCHDOG', message: /this thread of Node is ending/ });
+  await t.rejects(late, { code: 'HF_WATCHDOG', message: /this Node thread is exiting/ });
   const none = new Promise((resolve) => setTimeout(resolve, 1_000, 'a caller waits for ever'));
   const rejected = { status: 'rejected', reason: { code: 'HF_WATCHDOG' } };
   t.match(await Promise.race([outcomes, none]), [{ status: 'fulfilled' }, rejected, rejected]);

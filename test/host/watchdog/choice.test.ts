@@ -121,7 +121,7 @@ t.test('hardware is preferred to softdog, whatever the numbers', async (t) => {
   t.match(chooseWatchdog(validated), { device: '/dev/watchdog1' }, 'even if only softdog is validated');
   t.match(chooseWatchdog(watchdogs.slice(0, 1)), {
     device: '/dev/watchdog0',
-    reason: /there is no other.*kernel that hangs/,
+    reason: /there is no other.*hung kernel/,
   });
 });
 
@@ -153,7 +153,7 @@ t.test('a legacy driver has only /dev/watchdog', async (t) => {
   ]);
   ipmi.write('sys/module/ipmi_watchdog/parameters/action', 'none\n');
   t.match((await findWatchdogs(ipmi.root)).watchdogs, [
-    { problem: /cannot reset this machine: ipmi_watchdog is configured to do nothing/ },
+    { problem: /cannot reset this node: ipmi_watchdog is configured to do nothing/ },
   ]);
   t.match(chooseWatchdog((await knownWatchdogs('/nowhere', ipmi.root)).watchdogs), {
     device: null,
@@ -257,7 +257,7 @@ t.test('/dev/watchdog is another name for watchdog0', async (t) => {
   t.equal(await watchdogAt(watchdogs, '/dev/watchdog1', root.root), null);
 });
 
-t.test('a verdict counts only for the same device, driver, machine and firmware', async (t) => {
+t.test('a verdict counts only for the same device, driver, host and firmware', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
   root.board(here);
@@ -268,7 +268,7 @@ t.test('a verdict counts only for the same device, driver, machine and firmware'
   t.match(await trust(remember(root)), {
     validated: false,
     kappa: null,
-    problem: { text: /never seen to reset this machine.*watchdog validate/ },
+    problem: { text: /never been seen to reset this node.*watchdog validate/ },
   });
   t.match(await trust(remember(root), 1, true), {
     validated: false,
@@ -288,9 +288,9 @@ t.test('a verdict counts only for the same device, driver, machine and firmware'
     [{ driver: null }, /^it was done with the driver unknown$/],
     [{ identity: 'another dog' }, /^it was done with the identity another dog$/],
     [{ board: 'Another board' }, /^it was done with the board Another board$/],
-    [{ machine: '4c4c4544-0002, SN 2' }, /^it was done on another machine of the same model/],
-    [{ machine: null }, /^it was done on another machine of the same model/],
-    [{ firmware: '1.1' }, /^it was done with the firmware 1\.1, but this machine now has 1\.2, 01\/02\/2025$/],
+    [{ machine: '4c4c4544-0002, SN 2' }, /^it was done on another host of the same model/],
+    [{ machine: null }, /^it was done on another host of the same model/],
+    [{ firmware: '1.1' }, /^it was done with the firmware 1\.1, but this node now has 1\.2, 01\/02\/2025$/],
   ] as const) {
     const stateDir = remember(root, { ...verdict, ...other });
     t.match(await trust(stateDir), {
@@ -320,7 +320,7 @@ t.test('softdog protects less than hardware', async (t) => {
   );
 });
 
-t.test('a watchdog that did not reset the machine is refused, whatever the configuration allows', async (t) => {
+t.test('a watchdog that did not reset the node is refused, whatever the configuration allows', async (t) => {
   const root = fakeRoot(t);
   root.core(0, itco, 'iTCO_wdt', 'platform');
   root.board(here);
@@ -333,7 +333,7 @@ t.test('a watchdog that did not reset the machine is refused, whatever the confi
   } as const;
   const stateDir = remember(root, failed);
   const { watchdogs } = await knownWatchdogs(stateDir, root.root);
-  t.match(chooseWatchdog(watchdogs), { device: null, reason: /did not reset this machine when it was validated/ });
+  t.match(chooseWatchdog(watchdogs), { device: null, reason: /did not reset this node when it was validated/ });
   const known = await watchdogAt(watchdogs, '/dev/watchdog0', root.root);
   t.match(known && knownProblem(known), /did not reset/);
   t.match(trustIn('/dev/watchdog0', known, { kappa: null, allowUnvalidated: true }), {
@@ -349,7 +349,7 @@ t.test('a watchdog that did not reset the machine is refused, whatever the confi
   );
 });
 
-t.test('a watchdog that did not reset the machine is refused under its other names too', async (t) => {
+t.test('a watchdog that did not reset the node is refused under its other names too', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
   root.board(here);
@@ -468,7 +468,7 @@ t.test('impossible numbers and times count as damage', async (t) => {
   );
 });
 
-t.test('a name that is too long for a record is cut', async (t) => {
+t.test('a name that is too long for a record is truncated', async (t) => {
   const root = fakeRoot(t);
   root.write('proc/device-tree/model', 'x'.repeat(3_000));
   t.equal((await readBoard(root.root)).board.length, 1_000);

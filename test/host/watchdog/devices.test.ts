@@ -84,7 +84,7 @@ t.test('a watchdog that the death of the agent would stop is not armed', async (
   }
 });
 
-t.test('the same driver is recognised once its device is open, if sysfs does not tell its options', async (t) => {
+t.test('the same driver is recognised once its device is open, if sysfs does not show its options', async (t) => {
   const { root, device, watchdog } = fakeRoot(t);
   device('watchdog0', 511, 0);
   const refusal = async (options: number, changes: Partial<typeof i6300esb> = {}) => {
@@ -94,7 +94,11 @@ t.test('the same driver is recognised once its device is open, if sysfs does not
   t.match(await refusal(0x8080), /its driver stops it when the agent dies/);
   t.equal(await refusal(0x8180), null);
   t.equal(await refusal(0x8080, { nowayout: '1' }), null);
-  t.equal(await refusal(0x8080, { state: 'active' }), null, 'services may run that an earlier agent has started');
+  t.equal(
+    await refusal(0x8080, { state: 'active' }),
+    null,
+    'resources that an earlier agent has started may be running',
+  );
 });
 
 t.test("the shortest timeout is the driver's, even if it states none", (t) => {
@@ -150,14 +154,14 @@ t.test('the program that has a device open is named', async (t) => {
   t.same(await findHolder('/dev/watchdog0', root), { pid: 812, program: 'watchdogd' }, 'opened under its other name');
   t.equal(
     await busyCause('/dev/watchdog0', root),
-    'held by pid 812 (watchdogd): stop that program, or name another device',
+    'held by pid 812 (watchdogd): stop that program, or choose another device',
   );
   opens(1, 'systemd', 'dev/watchdog0');
   t.match(await findHolder('/dev/watchdog0', root), { pid: 812 }, 'systemd may keep it for that program');
   rmSync(join(root, 'proc/812'), { recursive: true });
   t.equal(
     await busyCause('/dev/watchdog', root),
-    'held by pid 1 (systemd, RuntimeWatchdogSec=30): set RuntimeWatchdogSec=0 in system.conf, or name another device',
+    'held by pid 1 (systemd, RuntimeWatchdogSec=30): set RuntimeWatchdogSec=0 in system.conf, or choose another device',
   );
 });
 
@@ -167,7 +171,7 @@ t.test('files outside /dev are not examined, because their file system may hang'
   device('watchdog1', 511, 1);
   mkdirSync(join(root, 'mnt/nfs'), { recursive: true });
   opens(50, 'innocent', 'mnt/nfs/file');
-  // If it were examined, it would be taken for the device.
+  // If it were examined, it would be mistaken for the device.
   symlinkSync('../../dev/watchdog1', join(root, 'mnt/nfs/file'));
   t.equal(await findHolder('/dev/watchdog1', root), undefined);
 });
@@ -222,7 +226,7 @@ t.test('without a watchdog neither sysrq nor reboot(2) is used', async (t) => {
   t.equal(execFileSync('cat', [trap], { encoding: 'utf8' }), '', 'sysrq was not written');
 });
 
-t.test('the credentials of the other end of a socket', async (t) => {
+t.test('the peer credentials of a socket', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-peer-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'socket');

@@ -9,7 +9,7 @@ import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/kee
 import type { ArmOptions } from '../../../src/ports/watchdog.js';
 import { EmulatedMachine, emulatorProgram } from '../../fixtures/watchdog/emulated-machine.js';
 
-/** Reserve for a loaded test machine on which the emulator may not run in real time. */
+/** Slack for a loaded test host on which the emulator may not run in real time. */
 const promptMs = 250;
 
 const { boottimeMs } = loadNative();
@@ -78,7 +78,7 @@ t.test('a watchdog that is handed over has a longer timeout and is not petted', 
   t.match(await lab.control('status'), { state: 'active', timeoutS: 1 }, 'the next agent arms it as usual');
   await watchdog.handOver(2);
   await lab.died();
-  t.notOk(lab.alive, 'without another agent, it resets the machine');
+  t.notOk(lab.alive, 'without another agent, it resets the node');
 });
 
 t.test('a watchdog that cannot be stopped is petted without a lease, and can be armed again', async (t) => {
@@ -96,7 +96,7 @@ t.test('a watchdog that cannot be stopped is petted without a lease, and can be 
   t.ok(lab.alive, 'the lease has ended, but nothing runs here');
   await watchdog.arm(short());
   t.match(await lab.control('status'), { timeoutS: 1 });
-  t.match(await lab.waitFor('machine-gone'), { cause: 'requested' }, 'now the end of the lease resets the machine');
+  t.match(await lab.waitFor('machine-gone'), { cause: 'requested' }, 'now the end of the lease resets the node');
 });
 
 t.test('without magic close every close stops the watchdog', async (t) => {
@@ -171,7 +171,7 @@ t.test('a power-off stops the watchdog', async (t) => {
   await lab.boot();
   await sleep(1_300);
   t.same(lab.events('expired'), []);
-  t.ok(lab.alive, 'the next machine is not reset');
+  t.ok(lab.alive, 'the next boot is not reset');
   const next = createWatchdog({ emulator: lab.socket });
   await next.arm(lease(1, 300));
   await lab.waitFor('killed');
@@ -203,7 +203,7 @@ t.test('with no-reboot the watchdog expires without effect', async (t) => {
   agent.kill('SIGSTOP');
   await lab.waitFor('no-reboot');
   t.ok(lab.alive);
-  t.match(await lab.control('status'), { noReboot: true, state: 'active' }, 'the counter wraps and goes on');
+  t.match(await lab.control('status'), { noReboot: true, state: 'active' }, 'the counter wraps and continues');
   t.match(await lab.control('no-reboot', 'off'), { noReboot: false });
   await lab.waitFor('machine-gone');
   t.ok(lab.events('expired').length >= 2);

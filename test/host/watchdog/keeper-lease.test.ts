@@ -7,7 +7,7 @@ import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
 /**
  * Limit for the time from a deadline to its effect in the emulator's log. A real-time thread needs far less than a
- * millisecond. The rest is reserve for a loaded test machine without real-time scheduling.
+ * millisecond. The rest is slack for a loaded test host without real-time scheduling.
  */
 const promptMs = 250;
 
@@ -94,7 +94,7 @@ t.test('arming requires a lease', async (t) => {
   await t.rejects(watchdog.arm({ ...arm, leaseDeadlineMs: boottimeMs() - 1 }), { code: 'HF_ARGUMENT' });
   await t.rejects(watchdog.arm({ ...arm, leaseDeadlineMs: boottimeMs() + 6_000 }), { code: 'HF_ARGUMENT' });
   t.same(lab.events('open'), [], 'nothing was opened');
-  // This skips the check in TypeScript, as if JavaScript had been held up after it. The keeper checks again.
+  // This skips the check in TypeScript, as if JavaScript had stalled after it. The keeper checks again.
   const raw = await new Promise((resolve) => {
     const keeper = new (loadNative().Keeper)(true, lab.socket, (_, result) => result && resolve(result));
     keeper.post(2, 10, 1_000, boottimeMs() - 1, 5_000, 10_000);
@@ -168,7 +168,7 @@ t.test('after a reset request the keeper never pets, and requests the reset ever
   await t.rejects(watchdog.arm({ ...arm, leaseDeadlineMs: boottimeMs() + 5_000 }), { code: 'HF_WATCHDOG' });
   await t.rejects(watchdog.adopt(), { code: 'HF_WATCHDOG' });
   await t.rejects(watchdog.release(), { code: 'HF_WATCHDOG' });
-  t.ok(lab.alive, 'no-reboot keeps the machine alive');
+  t.ok(lab.alive, 'no-reboot keeps the node alive');
   await lab.control('no-reboot', 'off');
   await lab.waitFor('machine-gone');
   await lab.died();
@@ -181,7 +181,7 @@ t.test('a reset works without an open device', async (t) => {
   t.same(lab.petInstants(), []);
 });
 
-t.test('an emulator that hangs holds up the keeper but not JavaScript', async (t) => {
+t.test('a hung emulator blocks the keeper but not JavaScript', async (t) => {
   const lab = await EmulatedMachine.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const events: KeeperEvent[] = [];
@@ -212,7 +212,7 @@ t.test('an emulator that hangs holds up the keeper but not JavaScript', async (t
   await sleep(350);
   t.equal(watchdog.stats().lastPetMs, lastPetMs, 'late answers do not count as new pets');
   lab.emulator?.kill('SIGCONT');
-  // On a loaded machine the second stop may last long enough for another pet to fail.
+  // On a loaded host the second stop may last long enough for another pet to fail.
   t.same(events.slice(0, 2), [{ type: 'pet-failed', error: 'ETIMEDOUT' }, { type: 'pet-works' }]);
   await watchdog.release();
 });
@@ -244,7 +244,7 @@ t.test('if the emulator is dead, pets and reset requests fail', async (t) => {
   t.same(events.map((event) => event.type).sort(), ['expired', 'pet-failed', 'reset-failed']);
 });
 
-t.test('a device that has gone is noticed, and can be armed again once it is back', async (t) => {
+t.test('a vanished device is detected, and can be armed again once it is back', async (t) => {
   const lab = await EmulatedMachine.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket, kappa: 1 });
   const lease = () => ({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, leaseDeadlineMs: boottimeMs() + 50_000 });
@@ -252,7 +252,7 @@ t.test('a device that has gone is noticed, and can be armed again once it is bac
   await t.rejects(watchdog.arm(lease()), { message: /already armed/ });
   await lab.endEmulator();
   await sleep(1_500);
-  t.equal(watchdog.stats().state, 'failed', 'a watchdog that works may still reset the machine');
+  t.equal(watchdog.stats().state, 'failed', 'a watchdog that works may still reset the node');
   await sleep(2_000);
   t.equal(watchdog.stats().state, 'gone', 'after its timeout and 2 s more for the reset');
   await t.rejects(watchdog.arm(lease()), { code: 'HF_WATCHDOG' });
@@ -268,7 +268,7 @@ t.test('a device that has gone is noticed, and can be armed again once it is bac
   await watchdog.release();
 });
 
-t.test('after the release of a device that has gone, no lease can reset the machine', async (t) => {
+t.test('after the release of a vanished device, no lease can reset the node', async (t) => {
   const lab = await EmulatedMachine.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.arm({ timeoutS: 30, petIntervalMs: 100, leaseMs: 1_500, leaseDeadlineMs: boottimeMs() + 1_500 });

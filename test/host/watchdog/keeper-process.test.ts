@@ -4,7 +4,7 @@ import t from 'tap';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
 import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
 
-/** Reserve for a loaded test machine. Everything here should take less than a millisecond. */
+/** Slack for a loaded test host. Everything here should take less than a millisecond. */
 const promptMs = 250;
 
 t.jobs = 4;
@@ -68,7 +68,7 @@ t.test('process.exit while armed does not disarm', async (t) => {
   t.same(lab.events('magic-close'), []);
 });
 
-t.test('Node can end while the keeper has a notice for it', async (t) => {
+t.test('Node can exit while the keeper has a notice for it', async (t) => {
   const lab = await EmulatedMachine.start(t, '--no-reboot');
   const agent = await lab.agent({ behave: 'end' });
   t.same(await once(agent, 'exit'), [0, null]);

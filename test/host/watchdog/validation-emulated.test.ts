@@ -91,7 +91,7 @@ t.test('an emulated watchdog', { jobs: 3 }, async (t) => {
   });
 });
 
-/** Returns the pid of the validation, which runs in the machine's namespace. */
+/** Returns the pid of the validation, which runs in the node's namespace. */
 function innerOf({ pid }: ChildProcess): number {
   const inner = Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ')[0]);
   // Killing pid 0 would kill this test's own process group.
@@ -227,7 +227,7 @@ const begin: Begin = {
   ...{ bootMs: 0, wallMs: 1_700_000_000_000, timeoutAskedS: 10 },
 };
 
-/** A machine that has been up for ten seconds, with the record of a validation. */
+/** A node that has been up for ten seconds, with the record of a validation. */
 function machineAfter(t: Test, bootId: string, steps: readonly Step[]) {
   const root = fakeRoot(t);
   root.write('proc/uptime', '10.00 5.00\n');
@@ -264,7 +264,7 @@ t.test('a validation gets its verdict once', async (t) => {
   const first = await completeValidation(files, nowMs, root.root);
   t.match(first, { outcome: 'verdict', validation: { verdict: 'resets', kappa: 1 } });
   t.same(await completeValidation(files, nowMs, root.root), { outcome: 'none' });
-  // The command died after it had written the verdict. Then the machine was off for an hour.
+  // The command died after it had written the verdict. Then the node was off for an hour.
   root.write(
     'state/watchdog/run',
     wholeRun()
@@ -283,9 +283,9 @@ t.test('the agent and the command may give the verdict at the same time', async 
   }
 });
 
-t.test('a file in the place of the directory is not taken for another validation', async (t) => {
+t.test('a file in place of the directory is not mistaken for another validation', async (t) => {
   const stateDir = t.testdir({ watchdog: 'a file' });
-  const message = /EEXIST: remove the file that is in the place of a directory/;
+  const message = /EEXIST: remove the file that stands where a directory should be/;
   await t.rejects(new ValidationFiles(stateDir).begin(begin), { code: 'HF_STORE', message });
 });
 
@@ -302,7 +302,7 @@ t.test('a running validation gets no verdict yet', async (t) => {
   await t.rejects(files.begin(begin), { code: 'HF_CONFLICT', message: /another validation is running/ });
   root.write('proc/4711/stat', stat('78'));
   t.match(await completeValidation(files, 1_700_000_000_000, root.root), {
-    validation: { verdict: 'unfinished', sentence: /its command died, and this machine was not reset/ },
+    validation: { verdict: 'unfinished', sentence: /its command died, and this node was not reset/ },
   });
 });
 
@@ -340,7 +340,7 @@ t.test('an unfinished validation does not replace did-not-reset', async (t) => {
   await files.writeResult(failed);
   const told = await completeValidation(files, nowMs, root.root);
   const since =
-    /^this verdict remains, because the validation of 2023-11-1\d \d\d:13:20 \S+ is unfinished: ended by Ctrl-C/;
+    /^this verdict stands, because the validation of 2023-11-1\d \d\d:13:20 \S+ is unfinished: ended by Ctrl-C/;
   const expected = { ...failed, run: begin.run, bootBefore: 'before', bootAfter: 'after' };
   t.match(told, { outcome: 'verdict', validation: { ...expected, evidence: [since] } });
   t.same(await files.results(), told.outcome === 'verdict' ? [told.validation] : []);

@@ -56,7 +56,7 @@ t.test('a watchdog that does not reset, or resets at another time, is never call
     validation: {
       verdict: 'did-not-reset',
       kappa: null,
-      sentence: /did not reset this machine, which was still running 40\.\d s/,
+      sentence: /did not reset this node, which was still running 40\.\d s/,
     },
   });
   t.match(await verdictIn({ kappa: 1.5 }), {
@@ -75,7 +75,7 @@ t.test('the power fails at any moment', async (t) => {
   const judgement = checkRun(early.steps, early.facts);
   t.match(judgement, {
     outcome: 'untried',
-    sentence: /because the machine went down while the watchdog was still being petted/,
+    sentence: /because the node went down while the watchdog was still being petted/,
   });
   t.match(checkRun([], early.facts), { outcome: 'untried', sentence: /before it had begun/ });
   for (const [moment, sentence] of [
@@ -127,7 +127,7 @@ t.test('a slow disk makes the measured time less exact', async (t) => {
     (step): Step => (step.step === 'alive' ? { ...step, untilMs: step.bootMs + 3_500 } : step),
   );
   t.match(checkRun(record, slow.facts), {
-    validation: { verdict: 'unfinished', sentence: /disk is too slow, or the machine too busy/ },
+    validation: { verdict: 'unfinished', sentence: /disk is too slow, or the node too busy/ },
   });
 });
 
@@ -139,24 +139,24 @@ t.test('a disk that hangs when the reset is due does not look like a reset', asy
         stalledMs,
         kappa,
       });
-      t.match(error, { code: 'HF_STORE', message: /confirmed no write in time after the last pet/ });
+      t.match(error, { code: 'HF_STORE', message: /not confirmed a write in time after the last pet/ });
       t.match({ end, resetMs }, { end: 'failed', resetMs: null });
       t.ok(
         (disarmedMs ?? never) - petMs < 9_500 + 1_000,
         `disarmed ${(disarmedMs ?? never) - petMs} ms after the last pet`,
       );
-      t.match(validation, { verdict: 'unfinished', sentence: /confirmed no write in time/ });
+      t.match(validation, { verdict: 'unfinished', sentence: /not confirmed a write in time/ });
     }
   }
   const held = await verdictIn({ stallMs: petMs + 9_500, stalledMs: 60_000, kappa: 2, nowayout: true });
   t.match(held, { end: 'failed', disarmedMs: null, validation: { verdict: 'unfinished' } });
   t.ok((held.resetMs ?? 0) > petMs + 69_500, 'a watchdog that cannot be disarmed is petted until the end is on disk');
-  t.match(held.said.join('\n'), /nowayout set: the watchdog will reset this machine/);
+  t.match(held.said.join('\n'), /nowayout set: the watchdog will reset this node/);
   const soon = await verdictIn({ stallMs: petMs + 9_500, stalledMs: 400, kappa: 2 });
   t.match(soon, { end: 'down', validation: { verdict: 'resets', kappa: 2 } }, 'a short delay does not matter');
 });
 
-t.test('a blocked terminal holds up neither the signs of life nor the end of a validation', async (t) => {
+t.test('a blocked terminal delays neither the signs of life nor the end of a validation', async (t) => {
   for (const mutedForMs of [5_000, never]) {
     const muted = await verdictIn({ mutedMs: petMs + 9_500, mutedForMs, kappa: 2 });
     t.match(muted, { end: 'down', validation: { verdict: 'resets', kappa: 2 } });
@@ -182,7 +182,7 @@ t.test('if any step cannot be stored, the watchdog is disarmed and gets no good 
   }
 });
 
-t.test('a reason that is too long for a step is cut', async (t) => {
+t.test('a reason that is too long for a step is truncated', async (t) => {
   const reason = `cannot disarm ${'a very long path/'.repeat(100)}`;
   const { steps, end } = await new World({ failAt: 30, failingMs: 0, fault: reason }).validate();
   t.equal(end, 'failed');
@@ -202,14 +202,14 @@ t.test('a timeout of ten minutes gets a verdict from a record of limited length'
 });
 
 t.test(
-  'while the end cannot be stored, the machine is kept alive until a reset comes too late for a verdict',
+  'while the end cannot be stored, the node is kept alive until a reset comes too late for a verdict',
   async (t) => {
     for (const nowayout of [false, true]) {
       const broken = { failAt: 41, failingMs: never, nowayout, kappa: 2, offMs: 10 };
       const { validation, silentMs, said } = await verdictIn(broken);
       t.ok(silentMs - petMs > 610_000);
       t.match(validation, { verdict: 'unfinished' });
-      t.equal(said.filter((text) => /do not reset this machine/.test(text)).length, 1);
+      t.equal(said.filter((text) => /do not reset this node/.test(text)).length, 1);
     }
   },
 );
@@ -252,7 +252,7 @@ t.test('if the command is killed after the last pet, a later reset proves nothin
   t.match(checkRun(unwitnessed, facts), { validation: { bootAfter: facts.bootId } });
   t.match(checkRun(unwitnessed, { ...facts, bootId: 'before' }), { validation: { bootAfter: null } });
   t.match(checkRun(unwitnessed, { ...facts, bootId: 'before' }), {
-    validation: { verdict: 'unfinished', sentence: /its command died, and this machine was not reset/ },
+    validation: { verdict: 'unfinished', sentence: /its command died, and this node was not reset/ },
   });
   const before = await verdictIn({ killMs: 50 });
   t.match(checkRun(before.steps, { ...before.facts, bootId: 'before' }), {
@@ -377,7 +377,7 @@ function isTrue(nature: Nature, course: Awaited<ReturnType<typeof verdictIn>>): 
   if (validation.verdict === 'did-not-reset') return isWaitOver && resetMs === null;
   const { kappa, measuredMs, uncertaintyMs } = validation;
   if (kappa === null || measuredMs === null || uncertaintyMs === null || lastPetMs === null) return false;
-  // The machine must have gone down at the time that the verdict states, whatever the cause.
+  // The node must have gone down at the time that the verdict states, whatever the cause.
   const inTime = Math.abs(sincePetMs - measuredMs) <= uncertaintyMs + 1 && sincePetMs < kappa * 10_000 + 2_000;
   const byWatchdog = resetMs !== null && resetMs === silentMs;
   return end === 'down' && inTime && (!byWatchdog || kappa === nature.kappa);

@@ -1,8 +1,8 @@
 /**
- * A message bus, such as the system bus, over which Holdfast talks to systemd and to those who run machines.
+ * A message bus, such as the system bus, over which Holdfast talks to systemd, machined and libvirt.
  *
- * Every call ends: with its answer, at its deadline, or when the connection is lost. A service that hangs holds up only
- * the calls to itself.
+ * Every call settles: with its reply, at its deadline, or when the connection is lost. A hung D-Bus service blocks only
+ * its own calls.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,9 +12,9 @@ import { busErrors, DBusError, type Message, type Method, theBus } from './messa
 export interface BusOptions {
   /** Default `/run/dbus/system_bus_socket`. */
   readonly socketPath?: string;
-  /** Time to connect and log in, milliseconds. Default 5 000. */
+  /** Timeout for connecting and authenticating, milliseconds. Default 5 000. */
   readonly connectMs?: number;
-  /** Pause between two attempts to connect, milliseconds. Default 1 000. */
+  /** Delay between connection attempts, milliseconds. Default 1 000. */
   readonly pauseMs?: number;
 }
 
@@ -23,29 +23,29 @@ export interface Call extends Method {
   readonly timeoutMs: number;
 }
 
-/** Listens to the signals of one interface of a service. */
+/** A subscription to the signals of one interface of a service. */
 export interface Watch {
   /** The name of the service, such as `org.freedesktop.systemd1`. */
   readonly sender: string;
   readonly interface: string;
   /** Default: all signals of the interface. */
   readonly member?: string;
-  /** Only signals with this text as their first value. */
+  /** Only signals with this string as their first argument. */
   readonly about?: string;
   readonly onSignal: (member: string, body: readonly unknown[], path: string) => void;
   /**
-   * Signals may have been missed, because the connection is new or the service has started: the listener has to look
+   * Signals may have been missed, because the connection is new or the service has just started. The listener must poll
    * again.
    */
   readonly onRenewed: () => void;
 }
 
 /**
- * Calls that a service may leave unanswered at a time. libvirt-dbus answers nobody any more after twelve; the bus
- * accepts 128 from one client, for all services together.
+ * The limit on outstanding calls per service. libvirt-dbus stops answering all clients after twelve; the bus accepts
+ * 128 per client, across all services.
  */
 const maxUnanswered = 8;
-/** Calls to one service that may wait to be sent. */
+/** The limit on queued calls per service. */
 const maxWaiting = 10_000;
 const maxTimeoutMs = 2 ** 31 - 1;
 
@@ -57,9 +57,11 @@ interface PendingCall {
 
 /** The calls to one service. */
 interface Lane {
-  /** In the order in which they will be sent. */
+  /** In send order. */
   readonly waiting: Set<PendingCall>;
-  /** Calls that were sent and not answered. Those that were given up count, too: the service may still work on them. */
+  /**
+   * Calls that were sent and not answered. Abandoned calls count too, because the service may still be working on them.
+   */
   unanswered: number;
 }
 
@@ -68,18 +70,18 @@ export class Bus {
   readonly #connectMs: number;
   readonly #pauseMs: number;
   readonly #watches = new Set<Watch>();
-  /** By the name of the service. */
+  /** Keyed by service name. */
   readonly #lanes = new Map<string, Lane>();
-  /** Calls without an answer, by serial number. */
+  /** Unanswered calls, by serial number. */
   readonly #sent = new Map<number, PendingCall>();
-  /** The unique names of the services that are watched. Signals come from these. */
+  /** The unique names of the watched services. Signals carry these as their sender. */
   readonly #owners = new Map<string, string>();
   #connection: Connection | null = null;
   #isConnecting = false;
   #isClosed = false;
   /** There has been a connection. */
   #wasConnected = false;
-  /** The reason why there is no connection. */
+  /** Why there is no connection. */
   #problem = '';
 
   constructor({ socketPath, connectMs, pauseMs }: BusOptions = {}) {
@@ -89,17 +91,17 @@ export class Bus {
   }
 
   /**
-   * Calls a method, and resolves with the values of its answer, without variants. Rejects with a DBusError.
+   * Calls a method, and resolves with the values of its reply, with variants unwrapped. Rejects with a DBusError.
    *
-   * The first call connects to the bus. If there is none, it fails at once with `busErrors.noServer`. If there was one,
-   * calls wait for it until their deadline. A call that was under way when the connection was lost fails with
-   * `busErrors.disconnected`: it may have had its effect.
+   * The first call connects to the bus. If there is no bus, it fails at once with `busErrors.noServer`. If there has
+   * been one, calls wait for it until their deadline. A call that was in flight when the connection was lost fails with
+   * `busErrors.disconnected`, and may have taken effect.
    */
   call(call: Call): Promise<readonly unknown[]> {
     return new Promise((resolve, reject) => {
       const lane = this.#laneOf(call.destination);
       if (this.#isClosed || lane.waiting.size >= maxWaiting) {
-        const reason = this.#isClosed ? 'the connection was closed' : `${maxWaiting} calls wait already`;
+        const reason = this.#isClosed ? 'the connection was closed' : `${maxWaiting} calls are already queued`;
         reject(new DBusError(busErrors.limitsExceeded, reason, call));
         return;
       }
@@ -124,23 +126,23 @@ export class Bus {
     });
   }
 
-  /** Connects to the bus if there is none yet, and listens from now on. */
+  /** Connects to the bus if necessary, and subscribes. */
   watch(watch: Watch): void {
     this.#watches.add(watch);
     if (this.#connection === null) this.#connect();
     else this.#listen(this.#connection, watch);
   }
 
-  /** Ends the connection. All calls fail. */
+  /** Closes the connection. All calls fail. */
   close(): void {
     this.#isClosed = true;
-    this.#connection?.close('this process has closed it');
+    this.#connection?.close('closed by this process');
     this.#rejectWaiting(busErrors.disconnected, 'the connection was closed');
   }
 
   // ---- the connection ----
 
-  /** Keeps up a connection. Gives up only if there has never been one, and nobody listens for signals. */
+  /** Maintains a connection. Gives up only if there has never been one, and there are no signal subscriptions. */
   async #connect(): Promise<void> {
     if (this.#isConnecting) return;
     this.#isConnecting = true;
@@ -150,7 +152,7 @@ export class Bus {
       } catch (error) {
         this.#problem = `${this.#socketPath}: ${(error as Error).message}`;
         if (!this.#wasConnected) {
-          this.#rejectWaiting(busErrors.noServer, `there is no D-Bus (${this.#problem}): install and start dbus`);
+          this.#rejectWaiting(busErrors.noServer, `D-Bus is not available (${this.#problem}): install and start dbus`);
         }
       }
       if (!this.#wasConnected && this.#watches.size === 0) break;
@@ -177,7 +179,7 @@ export class Bus {
   }
 
   #take(message: Message): void {
-    if (message.type === 'signal') this.#tell(message);
+    if (message.type === 'signal') this.#dispatchSignal(message);
     else if (message.type === 'reply' || message.type === 'error') this.#settle(message);
   }
 
@@ -218,7 +220,7 @@ export class Bus {
       if (message.type === 'reply') pending.resolve(values);
       else pending.reject(new DBusError(message.errorName, String(values[0] ?? ''), call));
     } catch (error) {
-      const reason = `its answer cannot be read: ${(error as Error).message}`;
+      const reason = `its reply cannot be decoded: ${(error as Error).message}`;
       pending.reject(new DBusError(busErrors.limitsExceeded, reason, call));
     }
     const lane = this.#laneOf(call.destination);
@@ -230,7 +232,7 @@ export class Bus {
     const { call } = pending;
     const wasSent = !lane.waiting.has(pending);
     if (this.#connection === null && !wasSent) {
-      const reason = `the bus cannot be reached (${this.#problem})`;
+      const reason = `the bus is unreachable (${this.#problem})`;
       pending.reject(new DBusError(busErrors.disconnected, reason, call));
     } else {
       const reason = wasSent ? '' : `, because it has not answered ${maxUnanswered} earlier calls`;
@@ -246,7 +248,7 @@ export class Bus {
 
   // ---- signals ----
 
-  /** Has the bus send the signals that a listener wants, and the changes of the service that they come from. */
+  /** Subscribes to the signals that a listener wants, and to owner changes of the service that sends them. */
   async #listen(connection: Connection, watch: Watch): Promise<void> {
     const ask = (member: string, argument: string) =>
       this.call({ ...theBus, member, signature: 's', body: [argument], timeoutMs: this.#connectMs });
@@ -257,9 +259,9 @@ export class Bus {
       const [, , [owner]] = await Promise.all([
         ask('AddMatch', `type='signal',${changes}`),
         ask('AddMatch', `type='signal',sender='${watch.sender}',interface='${watch.interface}'${member}${about}`),
-        ask('GetNameOwner', watch.sender).catch(nobody),
+        ask('GetNameOwner', watch.sender).catch(noOwner),
       ]);
-      // A change that has come meanwhile is newer than the answer.
+      // An owner change that arrived in the meantime is newer than this reply.
       if (!this.#owners.has(watch.sender)) this.#owners.set(watch.sender, String(owner));
       if (this.#connection === connection) run(watch.onRenewed);
     } catch (error) {
@@ -268,12 +270,12 @@ export class Bus {
     }
   }
 
-  #tell(signal: Message): void {
+  #dispatchSignal(signal: Message): void {
     if (signal.sender === theBus.destination) {
       if (signal.member === 'NameOwnerChanged') this.#changeOwner(signal);
       return;
     }
-    // Anybody can send signals to this process, whatever it listens to.
+    // Any client can send signals to this process, regardless of its subscriptions.
     const watches = [...this.#watches].filter(
       (watch) =>
         this.#owners.get(watch.sender) === signal.sender &&
@@ -300,8 +302,8 @@ export class Bus {
   }
 }
 
-/** For a service that does not run. */
-function nobody(error: DBusError): [string] {
+/** For a service that is not running. */
+function noOwner(error: DBusError): [string] {
   if (error.errorName === busErrors.nameHasNoOwner) return [''];
   throw error;
 }

@@ -1,42 +1,42 @@
 /**
- * One connection to a bus. It reads with care: any local user can send messages to it, as many and as long as the bus
- * allows, and the heartbeat of the agent runs in the same event loop.
+ * One connection to a bus. It reads defensively: any local user can send it as many and as large messages as the bus
+ * allows, and the agent's heartbeat runs in the same event loop.
  */
 
 import { createConnection, type Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { decodeMessage, encodeCall, type Message, type Method, theBus } from './messages.js';
 
-/** After reading for this long, the connection waits for the next turn of the event loop. */
+/** After reading for this long, the connection yields to the event loop. */
 const sliceMs = 2;
 /** Only the path in a header can be long. The paths of our services are not. */
 const maxFieldsBytes = 16 * 1024;
-/** A list of 5000 units fits. To decode it takes about 50 ms. */
+/** A list of 5000 units fits, and takes about 50 ms to decode. */
 export const maxBodyBytes = 1024 * 1024;
 const skippedBytes = 16 * 1024;
 const maxLineBytes = 1024;
 
 export class Connection {
   readonly #socket: Socket;
-  /** The reason why the connection has ended. */
-  #reason = 'the bus has closed the connection';
+  /** Why the connection ended. */
+  #reason = 'the bus closed the connection';
   /** Called when there is more to read, or the connection has ended. */
   #wake: () => void = () => undefined;
-  /** The time at which this connection began to read in this turn of the event loop. */
+  /** When this connection began to read in the current turn of the event loop. */
   #sliceStartMs = 0;
   #serial = 0;
 
   private constructor(socketPath: string) {
     this.#socket = createConnection(socketPath);
     this.#socket.on('readable', () => this.#wake());
-    // Neither `end` nor `error` comes in every case. `close` does.
+    // Neither `end` nor `error` is always emitted, but `close` is.
     this.#socket.on('close', () => this.#wake());
     this.#socket.on('error', (error: NodeJS.ErrnoException) => {
       this.#reason = error.code ?? error.message;
     });
   }
 
-  /** Connects to the bus and logs in. Rejects with an Error that says why that is not possible. */
+  /** Connects to the bus and authenticates. Rejects with an Error that gives the reason. */
   static async open(socketPath: string, timeoutMs: number): Promise<Connection> {
     const connection = new Connection(socketPath);
     const timer = setTimeout(() => connection.close(`no answer within ${timeoutMs / 1000} s`), timeoutMs);
@@ -51,7 +51,7 @@ export class Connection {
     }
   }
 
-  /** Passes on all messages, one by one. Resolves when the connection has ended, with the reason. */
+  /** Delivers all messages, one by one. Resolves with the reason when the connection ends. */
   async receive(take: (message: Message) => void): Promise<string> {
     try {
       for (;;) take(await this.#next());
@@ -61,7 +61,9 @@ export class Connection {
     }
   }
 
-  /** Sends a call, and returns the serial number that the answer will name. @throws DBusError if an argument is wrong */
+  /**
+   * Sends a call, and returns the serial number that the reply will carry. @throws DBusError if an argument is invalid
+   */
   send(method: Method): number {
     const serial = (this.#serial % 0xffff_ffff) + 1;
     this.#socket.write(encodeCall(method, serial));
@@ -78,7 +80,7 @@ export class Connection {
     const userId = Buffer.from(String(process.getuid?.() ?? 0)).toString('hex');
     this.#socket.write(`\0AUTH EXTERNAL ${userId}\r\n`);
     const answer = await this.#readLine();
-    if (!answer.startsWith('OK')) throw new Error(`the bus refuses this user: ${answer}`);
+    if (!answer.startsWith('OK')) throw new Error(`the bus rejects this user: ${answer}`);
     this.#socket.write('BEGIN\r\n');
     const serial = this.send({ ...theBus, member: 'Hello' });
     for (;;) {
@@ -93,7 +95,7 @@ export class Connection {
   async #next(): Promise<Message> {
     for (;;) {
       if (performance.now() - this.#sliceStartMs > sliceMs) {
-        // Node itself would read on for megabytes before it turned to other events.
+        // Left to itself, Node would read megabytes before handling other events.
         await turn();
         this.#sliceStartMs = performance.now();
       }
@@ -142,5 +144,5 @@ export class Connection {
 }
 
 function refuseLongBody(): never {
-  throw new Error(`the answer is longer than ${maxBodyBytes} bytes`);
+  throw new Error(`the reply is longer than ${maxBodyBytes} bytes`);
 }

@@ -5,7 +5,7 @@ declare module 'dbus-next/lib/dbus-buffer.js' {
   export default class DBusBuffer {
     constructor(data: Buffer, start: number, endian: number, fileDescriptors: readonly never[], options: object);
     read(signature: string): unknown[];
-    /** Moves on to the next multiple of 2 ** `power` bytes. */
+    /** Advances to the next multiple of 2 ** `power` bytes. */
     align(power: number): void;
   }
 }

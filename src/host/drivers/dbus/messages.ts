@@ -1,6 +1,6 @@
 /**
- * The messages of D-Bus as bytes, and its errors. dbus-next does the marshalling. Its connection is not used: it has no
- * deadlines, some refusals of the bus end the process, and it decodes everything that anybody sends.
+ * D-Bus message encoding and errors. dbus-next does the marshalling, but its connection is not used: it has no
+ * deadlines, some refusals by the bus crash the process, and it decodes whatever any client sends.
  */
 
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
@@ -25,7 +25,7 @@ export interface Method {
   readonly body?: readonly unknown[];
 }
 
-/** The object through which the bus itself is called. */
+/** The object that represents the bus itself. */
 export const theBus = {
   destination: 'org.freedesktop.DBus',
   path: '/org/freedesktop/DBus',
@@ -36,13 +36,13 @@ export const theBus = {
 export const busErrors = {
   /** There has never been a connection to the bus. */
   noServer: 'org.freedesktop.DBus.Error.NoServer',
-  /** The connection to the bus was lost: before the answer came, or before the call was sent. */
+  /** The connection to the bus was lost before the reply arrived, or before the call was sent. */
   disconnected: 'org.freedesktop.DBus.Error.Disconnected',
   /** The service did not answer in time, or has left the bus. */
   noReply: 'org.freedesktop.DBus.Error.NoReply',
   limitsExceeded: 'org.freedesktop.DBus.Error.LimitsExceeded',
   invalidArguments: 'org.freedesktop.DBus.Error.InvalidArgs',
-  /** The service does not run, and the bus cannot start it. */
+  /** The service is not running, and the bus cannot start it. */
   serviceUnknown: 'org.freedesktop.DBus.Error.ServiceUnknown',
   nameHasNoOwner: 'org.freedesktop.DBus.Error.NameHasNoOwner',
 } as const;
@@ -52,12 +52,12 @@ const maxReasonLength = 500;
 export class DBusError extends HoldfastError {
   /** Such as `org.freedesktop.systemd1.NoSuchUnit`. */
   readonly errorName: string;
-  /** The words of the service or of the bus, without the name of the method. */
+  /** The error text from the service or the bus, without the method name. */
   readonly reason: string;
 
   constructor(errorName: string, reason: string, { destination, member }: Method) {
     const words = reason.replace(/\p{C}+/gu, ' ').slice(0, maxReasonLength);
-    super('HF_DBUS', `${member} of ${destination} has failed: ${words || errorName}`);
+    super('HF_DBUS', `${member} of ${destination} failed: ${words || errorName}`);
     this.name = 'DBusError';
     this.errorName = errorName;
     this.reason = words || errorName;
@@ -69,7 +69,7 @@ const messageTypes: readonly (MessageType | undefined)[] = [undefined, 'call', '
 
 export interface Message {
   readonly type: MessageType | undefined;
-  /** The unique name of the sender, such as `:1.7`. The bus writes it, so it is true. */
+  /** The unique name of the sender, such as `:1.7`. The bus sets it, so it cannot be forged. */
   readonly sender: string;
   readonly path: string;
   readonly interface: string;
@@ -81,16 +81,16 @@ export interface Message {
   body(): unknown[];
 }
 
-/** A member of an interface. The bus ends the connection of a client that sends a wrong name. */
+/** A member of an interface. The bus disconnects a client that sends an invalid name. */
 const memberRule = /^[A-Za-z_][A-Za-z0-9_]{0,254}$/;
 
-/** @throws DBusError if an argument is wrong */
+/** @throws DBusError if an argument is invalid */
 export function encodeCall(method: Method, serial: number): Buffer {
   const { destination, path, member, signature = '', body = [] } = method;
   try {
-    if (!isBusNameValid(destination)) throw new Error('the name of the service is malformed');
-    if (!isInterfaceNameValid(method.interface)) throw new Error('the name of the interface is malformed');
-    if (!memberRule.test(member)) throw new Error('the name of the method is malformed');
+    if (!isBusNameValid(destination)) throw new Error('the service name is malformed');
+    if (!isInterfaceNameValid(method.interface)) throw new Error('the interface name is malformed');
+    if (!memberRule.test(member)) throw new Error('the method name is malformed');
     const paths = [path, ...body.filter((_, index) => parseSignature(signature)[index]?.type === 'o')];
     if (!paths.every(isObjectPathValid)) throw new Error('a path is malformed');
     const fields = { destination, path, interface: method.interface, member, signature };
@@ -139,7 +139,7 @@ export function decodeMessage(data: Buffer): Message {
   };
 }
 
-/** Takes off variants, however deep: libvirt-dbus wraps twice. Integers of 64 bits become numbers if they fit. */
+/** Unwraps variants to any depth: libvirt-dbus wraps twice. 64-bit integers become numbers if they fit. */
 function plain(value: unknown): unknown {
   if (value instanceof Variant) return plain(value.value);
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;

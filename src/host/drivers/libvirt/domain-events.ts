@@ -1,9 +1,9 @@
 /**
- * Tells when something has happened to a VM on this node.
+ * Reports changes to the VMs on this node.
  *
- * libvirt has events for starts, stops and `virsh define`, but none for `attach-disk --config`, `setmaxmem`, a snapshot or the
- * autostart flag. All of these rewrite a file in its configuration directory, so that is watched too. Both sources may miss
- * something, which the periodic sync then finds.
+ * libvirt has events for starts, stops and `virsh define`, but none for `attach-disk --config`, `setmaxmem`, a snapshot
+ * or the autostart flag. All of these rewrite a file in its configuration directory, so that is watched too. Both
+ * sources may miss something, which the periodic sync then finds.
  */
 
 import { type FSWatcher, watch } from 'node:fs';

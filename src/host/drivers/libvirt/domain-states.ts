@@ -1,4 +1,4 @@
-/** Says what the state of a machine in libvirt proves, and puts it into words. */
+/** Maps the state of a VM in libvirt to a driver outcome and a message. */
 
 import type { DriverOutcome } from '../../../ports/resource-driver.js';
 import { running, stopped, unclear } from '../outcomes.js';
@@ -8,17 +8,17 @@ function broken(detail: string): DriverOutcome {
   return { outcome: 'failed', detail };
 }
 
-/** Judges what libvirt says of a machine. */
-export function judge({ state, reason }: DomainStatus): DriverOutcome {
+/** Classifies the state that libvirt reports for a VM. */
+export function classifyStatus({ state, reason }: DomainStatus): DriverOutcome {
   switch (state) {
     case 'paused':
-      return pauses.get(reason) ?? { ...paused, detail: "somebody has paused it: 'virsh resume' lets it go on" };
+      return pauses.get(reason) ?? { ...paused, detail: "it was paused manually: run 'virsh resume' to resume it" };
     case 'suspended':
-      return { ...paused, detail: 'it sleeps' };
+      return { ...paused, detail: 'it is suspended' };
     case 'off':
       return stopped(offWords.get(reason) ?? 'it is off');
     case 'crashed':
-      return broken('its system has crashed');
+      return broken('the guest has crashed');
     case 'unknown':
       return unclear('it is unknown');
     default:
@@ -26,7 +26,7 @@ export function judge({ state, reason }: DomainStatus): DriverOutcome {
   }
 }
 
-/** Says how a VM has vanished. @param status null if libvirt does not know the VM any more */
+/** Describes how a VM has vanished. @param status null if libvirt no longer knows the VM */
 export function vanished(status: DomainStatus | null): DriverOutcome {
   const how = status === null ? 'it is no longer defined here' : 'it is off, and libvirt does not know why';
   const detail = status?.reason === offBy.migration ? 'it was migrated away' : `${how}, so it may have been migrated`;
@@ -34,26 +34,26 @@ export function vanished(status: DomainStatus | null): DriverOutcome {
 }
 
 const paused: DriverOutcome = { ...running, paused: 'other' };
-export const isMoving = unclear('it is moving from one node to another');
-const diskFault = 'it is paused because one of its disks is full or cannot be written: make room there';
+export const isMoving = unclear('it is being live-migrated');
+const diskFault = 'it is paused because one of its disks is full or cannot be written: free up space there';
 
-/** A machine that is paused for another reason counts as running: somebody has paused it, and will resume it. */
+/** A VM that is paused for any other reason counts as running: whoever paused it will resume it. */
 const pauses: ReadonlyMap<number, DriverOutcome> = new Map([
   [pausedBy.diskError, { ...running, paused: 'storage', detail: diskFault }],
   [pausedBy.migration, isMoving],
   [pausedBy.postCopy, isMoving],
   [pausedBy.start, unclear('it is being started')],
-  [pausedBy.crash, broken('its system has crashed')],
-  [pausedBy.failedPostCopy, broken('its move to this node has failed half way')],
+  [pausedBy.crash, broken('the guest has crashed')],
+  [pausedBy.failedPostCopy, broken('its migration to this node failed halfway')],
 ]);
 
 const offWords: ReadonlyMap<number, string> = new Map([
   [offBy.shutdown, 'it has shut down'],
-  [offBy.destroy, 'its power was cut'],
-  [offBy.crash, 'its system has crashed, or QEMU was killed'],
-  [offBy.migration, 'it has moved to another node'],
+  [offBy.destroy, 'it was powered off'],
+  [offBy.crash, 'the guest has crashed, or QEMU was killed'],
+  [offBy.migration, 'it has migrated to another node'],
   [offBy.failure, 'it could not be started'],
 ]);
 
-/** The machine had written everything by then, or had not begun. */
+/** The VM had completed all its writes by then, or had not started. */
 export const orderlyEnds: ReadonlySet<number> = new Set([offBy.shutdown, offBy.migration, offBy.save, offBy.failure]);

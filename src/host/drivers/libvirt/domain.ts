@@ -1,4 +1,4 @@
-/** Reads the definition of a virtual machine, which libvirt calls a domain (formatdomain.html). */
+/** Parses the definition of a VM, which libvirt calls a domain (formatdomain.html). */
 
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
@@ -10,31 +10,31 @@ export interface Domain {
   readonly name: string;
   readonly cpus: number;
   readonly memoryMiB: number;
-  /** What it can write to, without removable media. */
+  /** Its writable disks, excluding removable media. */
   readonly disks: readonly Disk[];
-  /** All that QEMU opens as a disk or a medium, without backing files. */
+  /** Everything that QEMU opens as a disk or a medium, excluding backing files. */
   readonly images: readonly Image[];
   /** The backing files that the definition lists. */
   readonly backingFiles: readonly Disk[];
-  /** The secrets of libvirt that it uses, for instance for Ceph or for an encrypted disk. */
+  /** The libvirt secrets that it uses, for instance for Ceph or for an encrypted disk. */
   readonly secrets: readonly Secret[];
   /** The names of its network filters. */
   readonly filters: readonly string[];
   readonly tuning: Tuning;
   /** What a node must have to run it, besides its disks. */
   readonly needs: readonly Need[];
-  /** Devices of the host's USB that it uses, as `vendor:product` in hexadecimal digits. */
+  /** The host USB devices that it uses, as `vendor:product` in hexadecimal. */
   readonly usbDevices: readonly string[];
-  /** The file with the variables of its UEFI firmware, if libvirt keeps one on each node. */
+  /** The file with its UEFI variables, if libvirt keeps one on each node. */
   readonly variablesFile: string | null;
   /** Its TPM is emulated, and libvirt keeps the state on each node. */
   readonly hasLocalTpm: boolean;
-  /** Says as a clause what it uses that cannot move while it runs; null if it uses no such thing. */
+  /** A clause that names what prevents its live migration; null if nothing does. */
   readonly immovable: string | null;
   readonly hardware: Hardware;
 }
 
-/** A disk is a file, or the volume of a storage pool with that name, or something on the network that has no file. */
+/** A disk is a file, a named volume in a storage pool, or a network disk without a file. */
 export interface Disk {
   readonly file: string | null;
   readonly pool: string | null;
@@ -56,14 +56,14 @@ export interface Tuning {
   /** The sets of host CPUs and of host NUMA nodes that it is pinned to, such as `0-7,^3`. */
   readonly cpuSets: readonly string[];
   readonly numaSets: readonly string[];
-  /** Null if it uses none. Without sizes, it takes those of the host's default size. */
+  /** Null if it uses none. Without sizes, it uses the host's default size. */
   readonly hugePages: { readonly sizesKiB: readonly number[]; readonly isForAllMemory: boolean } | null;
 }
 
 export interface Need {
   /** One of these has to exist. */
   readonly files: readonly string[];
-  /** Says what is missing and, after the last colon, what to do. */
+  /** What is missing and, after the last colon, the remedy. */
   readonly problem: string;
 }
 
@@ -73,13 +73,13 @@ export interface Hardware {
   readonly type: string;
   readonly arch: string;
   readonly machine: string;
-  /** The path of QEMU; empty for the usual one. */
+  /** The path of QEMU; empty for the default. */
   readonly emulator: string;
   /** The CPU model that the host must support in full, with the XML that asks for it; null if libvirt adapts it. */
   readonly cpu: { readonly model: string; readonly xml: string } | null;
 }
 
-/** Bytes in the units that libvirt accepts for memory. Without a unit, it counts in KiB. */
+/** Bytes per unit, for the memory units that libvirt accepts. The default is KiB. */
 const unitBytes: Readonly<Record<string, number>> = {
   b: 1,
   bytes: 1,
@@ -97,16 +97,15 @@ const unitBytes: Readonly<Record<string, number>> = {
   TiB: 1024 ** 4,
 };
 
-/** Where libvirt keeps the variables of UEFI firmware, unless the definition names another place. */
+/** Where libvirt keeps UEFI variables, unless the definition names another place. */
 const variablesDirectory = '/var/lib/libvirt/qemu/nvram';
-/** Where libvirt notes which of its networks and storage pools are active. */
+/** Where libvirt records which of its networks and storage pools are active. */
 export const activeNetworks = '/run/libvirt/network';
 export const activePools = '/run/libvirt/storage';
 
-/** @throws HF_ARGUMENT if this is not the definition of a virtual machine, as libvirt writes it */
+/** @throws HF_ARGUMENT if this is not a VM definition as libvirt writes it */
 export function readDomain(definition: string): Domain {
-  const refuse = (what: string) =>
-    new HoldfastError('HF_ARGUMENT', `the definition of the virtual machine cannot be used: ${what}`);
+  const refuse = (what: string) => new HoldfastError('HF_ARGUMENT', `the VM definition cannot be used: ${what}`);
   if (definition.length > limits.definition) throw refuse(`it is longer than ${limits.definition} characters`);
   let root: XmlElement;
   try {
@@ -164,7 +163,7 @@ function attributeOf(element: XmlElement | undefined, name: string): string {
 
 // ---- disks and media ----
 
-/** True for a drive whose medium can be changed while the machine runs. */
+/** True for a drive whose medium can be changed while the VM runs. */
 function isRemovable(disk: XmlElement): boolean {
   return ['cdrom', 'floppy'].includes(attributeOf(disk, 'device'));
 }
@@ -175,8 +174,8 @@ export function isWritableDisk(device: XmlElement): boolean {
 }
 
 /**
- * Returns the file or device in a removable drive if libvirt would refuse to start the machine without it, though the
- * definition does not demand that. Nobody needs such a medium once the machine has a disk: most are left over from its
+ * Returns the file or device in a removable drive if libvirt would refuse to start the VM without it, although the
+ * definition does not ask for that. Such a medium is not needed once the VM has a disk: most are left over from its
  * installation.
  */
 export function forgottenMedium(device: XmlElement, devices: readonly XmlElement[]): XmlElement | null {
@@ -221,18 +220,18 @@ function backingChainOf(layer: XmlElement): XmlElement[] {
 
 function whyImmovable(device: XmlElement): string | null {
   const type = attributeOf(device, 'type');
-  // QEMU unplugs such a card for the time of the migration.
+  // QEMU unplugs such a NIC during the migration.
   const isUnplugged = attributeOf(childOf(device, 'teaming'), 'type') === 'transient';
   switch (device.name) {
     case 'hostdev':
-      return type === 'usb' || isUnplugged ? null : 'it uses a device of its host';
+      return type === 'usb' || isUnplugged ? null : 'it uses a host device';
     case 'interface':
-      return type === 'hostdev' && !isUnplugged ? 'it uses a network card of its host' : null;
+      return type === 'hostdev' && !isUnplugged ? 'it uses a host NIC' : null;
     case 'shmem':
       return attributeOf(device, 'role') === 'master' ? null : 'it shares memory with its host';
     case 'filesystem':
       return attributeOf(childOf(device, 'driver'), 'type') === 'virtiofs'
-        ? 'it shares a directory by virtiofs, which only recent versions of libvirt and virtiofsd can migrate'
+        ? 'it shares a directory through virtiofs, which only recent versions of libvirt and virtiofsd can migrate'
         : null;
     case 'disk':
       return childOf(device, 'transient') === undefined ? null : 'it has a transient disk';
@@ -254,7 +253,7 @@ function whyClockIsImmovable(root: XmlElement): string | null {
 // ---- what a node must have ----
 
 function secretsOf(element: XmlElement): Secret[] {
-  // That of an emulated TPM is an attribute of <encryption>.
+  // For an emulated TPM, it is an attribute of <encryption>.
   const uuid = attributeOf(element, element.name === 'secret' ? 'uuid' : 'secret');
   if (uuid !== '') return [{ uuid }];
   const usage = element.name === 'secret' ? attributeOf(element, 'usage') : '';
@@ -287,30 +286,30 @@ function readTuning(root: XmlElement): Tuning {
   };
 }
 
-function needsOf(device: XmlElement, machine: string, devices: readonly XmlElement[]): Need[] {
+function needsOf(device: XmlElement, vmName: string, devices: readonly XmlElement[]): Need[] {
   const source = childOf(device, 'source');
   const from = (name: string) => attributeOf(source, name);
   const need = (problem: string, ...files: string[]): Need[] => [{ files, problem }];
   const pci = childOf(source, 'address');
   if (pci !== undefined && (device.name !== 'hostdev' || attributeOf(device, 'type') === 'pci')) {
     const address = pciAddress(pci);
-    const problem = `there is no PCI device ${address}, which it uses: keep it off this node with a rule`;
+    const problem = `its PCI device ${address} is missing: keep the VM off this node with a rule`;
     return address === null ? [] : need(problem, `/sys/bus/pci/devices/${address}`);
   }
   switch (device.name) {
     case 'emulator':
       return need(`its emulator ${device.text} is missing: install QEMU`, device.text.trim());
     case 'disk':
-      return needsOfDisk(device, machine, devices);
+      return needsOfDisk(device, vmName, devices);
     case 'interface':
       return needsOfInterface(attributeOf(device, 'type'), from);
     case 'filesystem':
       if (from('dir') === '') return [];
-      return need(`the directory ${from('dir')} that it shares is missing: mount or create it`, from('dir'));
+      return need(`its shared directory ${from('dir')} is missing: mount or create it`, from('dir'));
     case 'tpm':
       return device.children.flatMap((backend) => {
         const path = attributeOf(childOf(backend, 'device'), 'path');
-        if (path !== '') return need(`its TPM ${path} is missing: keep it off this node with a rule`, path);
+        if (path !== '') return need(`its TPM ${path} is missing: keep the VM off this node with a rule`, path);
         const programs = ['/usr/bin/swtpm', '/usr/local/bin/swtpm'];
         return attributeOf(backend, 'type') === 'emulator'
           ? need('its TPM cannot be emulated: install the packages swtpm and swtpm-tools', ...programs)
@@ -318,7 +317,7 @@ function needsOf(device: XmlElement, machine: string, devices: readonly XmlEleme
       });
     case 'hostdev': {
       const uuid = attributeOf(pci, 'uuid');
-      const problem = `the mediated device ${uuid} is missing: create it, or keep the machine off this node with a rule`;
+      const problem = `the mediated device ${uuid} is missing: create it, or keep the VM off this node with a rule`;
       return attributeOf(device, 'type') === 'mdev' ? need(problem, `/sys/bus/mdev/devices/${uuid}`) : [];
     }
     default:
@@ -326,7 +325,7 @@ function needsOf(device: XmlElement, machine: string, devices: readonly XmlEleme
   }
 }
 
-function needsOfDisk(disk: XmlElement, machine: string, devices: readonly XmlElement[]): Need[] {
+function needsOfDisk(disk: XmlElement, vmName: string, devices: readonly XmlElement[]): Need[] {
   const { file, pool } = readDisk(disk);
   if (isOptional(disk, devices)) return [];
   if (pool !== null) {
@@ -336,18 +335,18 @@ function needsOfDisk(disk: XmlElement, machine: string, devices: readonly XmlEle
   if (file === null) return [];
   if (!isRemovable(disk)) return [{ files: [file], problem: `its disk ${file} is missing: mount or create it` }];
   const drive = attributeOf(childOf(disk, 'target'), 'dev');
-  const remedy = `copy it, or run 'virsh change-media ${machine} ${drive} --eject --config'`;
+  const remedy = `copy it, or run 'virsh change-media ${vmName} ${drive} --eject --config'`;
   return [{ files: [file], problem: `the medium ${file} in its drive is missing: ${remedy}` }];
 }
 
 function needsOfInterface(type: string, from: (name: string) => string): Need[] {
-  const card = (name: string) => `/sys/class/net/${name}`;
+  const nic = (name: string) => `/sys/class/net/${name}`;
   if (type === 'bridge' && from('bridge') !== '') {
-    return [{ files: [card(from('bridge'))], problem: `the network bridge ${from('bridge')} is missing: create it` }];
+    return [{ files: [nic(from('bridge'))], problem: `the network bridge ${from('bridge')} is missing: create it` }];
   }
   if (type === 'direct' && from('dev') !== '') {
-    const problem = `the network interface ${from('dev')} is missing: give that name to the right one`;
-    return [{ files: [card(from('dev'))], problem }];
+    const problem = `the network interface ${from('dev')} is missing: rename the right interface`;
+    return [{ files: [nic(from('dev'))], problem }];
   }
   const network = from('network');
   if (type !== 'network' || network === '') return [];
@@ -355,7 +354,7 @@ function needsOfInterface(type: string, from: (name: string) => string): Need[] 
   return [{ files: [`${activeNetworks}/${network}.xml`], problem }];
 }
 
-/** Returns an address as the kernel writes it, such as 0000:01:00.0; null if it is no address of PCI. */
+/** Returns an address in the kernel's notation, such as 0000:01:00.0; null if it is not a PCI address. */
 function pciAddress({ attributes }: XmlElement): string | null {
   const digits = (name: string, length: number) =>
     Number(attributes.get(name) ?? Number.NaN)
@@ -379,7 +378,7 @@ function keepsLocalState(backend: XmlElement): boolean {
 
 // ---- firmware and hardware ----
 
-function readFirmware(root: XmlElement, machine: string): { variablesFile: string | null; needs: Need[] } {
+function readFirmware(root: XmlElement, vmName: string): { variablesFile: string | null; needs: Need[] } {
   const os = childOf(root, 'os');
   const needs = ['loader', 'kernel', 'initrd'].flatMap((name): Need[] => {
     const file = textOf(os, name);
@@ -394,11 +393,11 @@ function readFirmware(root: XmlElement, machine: string): { variablesFile: strin
   const nvram = childOf(os, 'nvram');
   const source = childOf(nvram, 'source');
   const named = nvram?.text.trim() || attributeOf(source, 'file');
-  // Variables on the network are the same for all nodes.
+  // Variables on network storage are shared by all nodes.
   if (named === '' && source !== undefined) return { variablesFile: null, needs };
-  const file = named || `${variablesDirectory}/${machine}_VARS.fd`;
+  const file = named || `${variablesDirectory}/${vmName}_VARS.fd`;
   if (dirname(file) === variablesDirectory) return { variablesFile: file, needs };
-  // libvirt makes the file when the machine starts for the first time. In a directory that is not mounted, it would make another one.
+  // libvirt creates the file at the VM's first start. If the directory is not mounted, it would create a second one.
   const problem = `the directory ${dirname(file)} with its UEFI variables is missing: mount or create it`;
   return { variablesFile: null, needs: [...needs, { files: [dirname(file)], problem }] };
 }

@@ -13,7 +13,7 @@ import { activeNetworks, childOf, devicesOf } from './domain.js';
 
 const secretsDirectory = '/etc/libvirt/secrets';
 
-/** Either its names in `Supplies`, or why it has none, as a clause. */
+/** Either the names under which it is monitored, or a clause that says why it is not. */
 type Coverage = { readonly names: readonly string[] } | { readonly gap: string };
 
 /** @param root prefix of /etc, /run, /dev and /sys, for tests */
@@ -163,7 +163,7 @@ function iscsiAccess(source: XmlElement, user: string | undefined, uuid: string,
     portal,
     target,
     lun: Number(lun),
-    // The target may admit only the name that the VM's QEMU gives itself.
+    // The target may admit only the initiator name of the VM's QEMU.
     'initiator-name': attribute(childOf(source, 'initiator'), 'iqn', 'name') ?? `iqn.2008-11.org.linux-kvm:${uuid}`,
     ...(user !== undefined && { user, 'password-secret': secretId }),
   };
@@ -171,7 +171,7 @@ function iscsiAccess(source: XmlElement, user: string | undefined, uuid: string,
   return { place: `iscsi://${portal}/${target}`, options, mayRead: disk.attributes.get('device') !== 'lun' };
 }
 
-/** Reads libvirt's files, because libvirt hands out no private secret, and may hang with the storage. */
+/** Reads libvirt's files, because libvirt does not reveal private secrets, and may hang with the storage. */
 async function secretFileOf(reference: XmlElement | undefined, root: string): Promise<string | undefined> {
   const directory = join(root, secretsDirectory);
   const [uuid, usage, type] = ['uuid', 'usage', 'type'].map((name) => reference?.attributes.get(name));

@@ -1,9 +1,9 @@
 /**
- * The part of libvirt's D-Bus API that runs virtual machines. The package libvirt-dbus offers it.
+ * The part of libvirt's D-Bus API that runs VMs, provided by the libvirt-dbus package.
  *
- * libvirt has one name for all errors. Only the text tells them apart, in the language of its host, and the loss of its
- * daemon looks the same as a refusal. So an error proves nothing: a question that was refused counts as unanswered, and
- * after a command that was refused, the caller has to ask what has become of the machine.
+ * libvirt uses one name for all errors. Only the localised text distinguishes them, and the death of its daemon is
+ * indistinguishable from a refusal. So an error proves nothing: a refused query counts as unanswered, and after a
+ * refused command the caller must query the state of the VM.
  */
 
 import type { Bus } from '../dbus/bus.js';
@@ -33,7 +33,7 @@ export interface DomainStatus {
   readonly reason: number;
 }
 
-/** The memory of a machine that moves. What it changes meanwhile has to be copied again. */
+/** The memory of a migrating VM. Pages that it dirties in the meantime must be copied again. */
 export interface MoveProgress {
   readonly totalBytes: number;
   readonly leftBytes: number;
@@ -42,39 +42,39 @@ export interface MoveProgress {
 export interface LibvirtOptions {
   /** True if the start guard saw the VM with this UUID stop during a migration. Default: never. */
   readonly hasMigrated?: (uuid: string) => boolean;
-  /** The object of one driver of libvirt. Default `/org/libvirt/QEMU`. */
+  /** The object of one libvirt driver. Default `/org/libvirt/QEMU`. */
   readonly connection?: string;
-  /** libvirt has answered within 30 ms. When its daemon was restarted, it took up to 4 s. Default 20 000. */
+  /** libvirt was measured to answer within 30 ms, and within 4 s after a restart of its daemon. Default 20 000. */
   readonly answerMs?: number;
 }
 
 const service = 'org.libvirt';
 const refused = 'org.libvirt.Error';
-/** QEMU has to open its disks, which may lie on a network. */
+/** QEMU has to open its disks, which may be on network storage. */
 const startMs = 120_000;
-/** libvirt takes 40 s to find out that the process of a machine cannot be killed. */
+/** libvirt takes 40 s to find out that a VM's process cannot be killed. */
 const destroyMs = 60_000;
-/** The first question after its start makes libvirtd try each program of QEMU. */
+/** The first query after its start makes libvirtd probe each QEMU binary. */
 const capabilitiesMs = 60_000;
-/** Flags: the definition that holds from the next start on, with its passwords. */
+/** Flags: the definition that takes effect at the next start, including its passwords. */
 const inactive = 2;
 const secure = 1;
 /** VIR_DOMAIN_XML_MIGRATABLE leaves out what this libvirt has added by default, which an older one may refuse. */
 const migratable = 8;
 /** VIR_DOMAIN_UNDEFINE_: MANAGED_SAVE, SNAPSHOTS_METADATA, KEEP_NVRAM and CHECKPOINTS_METADATA. */
 const undefineFlags = 1 | 2 | 8 | 16;
-/** VIR_DOMAIN_UNDEFINE_KEEP_TPM, which libvirt knows since 8.9. */
+/** VIR_DOMAIN_UNDEFINE_KEEP_TPM, available since libvirt 8.9. */
 const keepTpm = 64;
 /** VIR_DOMAIN_SNAPSHOT_LIST_TOPOLOGICAL. */
 const parentsFirst = 1_024;
 /** VIR_DOMAIN_START_FORCE_BOOT. */
 const forceBoot = 8;
-/** VIR_DOMAIN_STATS_STATE, which asks QEMU nothing. */
+/** VIR_DOMAIN_STATS_STATE, which does not query QEMU. */
 const stateOnly = 1;
 const acpiPowerButton = 1;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
-/** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are changes of the state. */
+/** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are state changes. */
 const definitionEvents: readonly unknown[] = [0, 1];
 
 /** The numbers of virSecretUsageType, by the type that a definition gives a secret. */
@@ -94,7 +94,10 @@ export class Libvirt {
     this.#answerMs = answerMs ?? 20_000;
   }
 
-  /** Returns the same libvirt, but each call waits until this time of `performance.now()`, be that sooner or later than usual. */
+  /**
+   * Returns the same client, but with this `performance.now()` deadline for each call, whether sooner or later than
+   * usual.
+   */
   until(endMs: number): Libvirt {
     const limited = new Libvirt(this.#bus, { connection: this.#connection, hasMigrated: this.#hasMigrated });
     limited.#endMs = endMs;
@@ -112,7 +115,7 @@ export class Libvirt {
     });
   }
 
-  /** Returns the path of a machine, or null if libvirt does not know it here. */
+  /** Returns the path of a VM, or null if the local libvirt does not know it. */
   async findByUuid(uuid: string): Promise<string | null> {
     return this.#find('DomainLookupByUUID', uuid, async () => {
       const [paths] = await this.#ask(this.#connectMethod('ListDomains', 'u', 0));
@@ -148,23 +151,23 @@ export class Libvirt {
     return (await this.#ask(property(path, 'Persistent', 'Get', 'ss')))[0] === true;
   }
 
-  /** Returns the XML that says what can run here (formatcaps.html). */
+  /** Returns the host capabilities XML (formatcaps.html). */
   async capabilities(): Promise<string> {
     return String((await this.#ask(this.#connectMethod('GetCapabilities'), capabilitiesMs))[0]);
   }
 
-  /** Returns the XML that says what machines of this kind can have here (formatdomaincaps.html). */
+  /** Returns the domain capabilities XML for this kind of VM (formatdomaincaps.html). */
   async domainCapabilities(emulator: string, arch: string, machine: string, type: string): Promise<string> {
     const method = this.#connectMethod('GetDomainCapabilities', 'ssssu', emulator, arch, machine, type, 0);
     return String((await this.#ask(method, capabilitiesMs))[0]);
   }
 
-  /** True if the CPU of the host has all features of this one. */
+  /** True if the host CPU has all the features of this one. */
   async supportsCpu(xml: string): Promise<boolean> {
     return Number((await this.#ask(this.#connectMethod('CompareCPU', 'su', xml, 0)))[0]) > 0;
   }
 
-  /** True for a type of usage that is not known here, too. */
+  /** Also true for an unknown usage type. */
   async hasSecret(secret: Secret): Promise<boolean> {
     if ('uuid' in secret) return this.#has(this.#connectMethod('SecretLookupByUUID', 's', secret.uuid), 'ListSecrets');
     const type = secretUsages[secret.type];
@@ -196,12 +199,12 @@ export class Libvirt {
     return { state: states[state] ?? 'unknown', reason: isRefused ? offBy.migration : reason };
   }
 
-  /** Returns true while a machine that runs moves to another node, whoever has asked for that. */
+  /** Returns true while a running VM is migrating to another node, whoever requested that. */
   async isLeaving(path: string): Promise<boolean> {
     return (await this.#jobOf(path)).operation === migrationOut;
   }
 
-  /** Returns how far a machine is that moves to another node, or null if libvirt does not know it yet. */
+  /** Returns the progress of an outgoing migration, or null if libvirt does not know it yet. */
   async progressOf(path: string): Promise<MoveProgress | null> {
     const { memory_total: totalBytes, memory_remaining: leftBytes } = await this.#jobOf(path);
     return typeof totalBytes === 'number' && typeof leftBytes === 'number' && totalBytes > 0
@@ -215,7 +218,7 @@ export class Libvirt {
     return statistics;
   }
 
-  /** True if the memory of the machine was saved here. Its next start would go on from there. */
+  /** True if the VM's memory was saved here. Its next start would resume from that state. */
   async hasSavedState(path: string): Promise<boolean> {
     return (await this.#ask(domainMethod(path, 'HasManagedSaveImage', 'u', 0)))[0] === true;
   }
@@ -249,20 +252,25 @@ export class Libvirt {
   }
 
   /**
-   * Starts a machine that is off.
-   * @param keepsRunning it goes on from the memory that was saved here, if there is any; else that is discarded
-   * May be refused, see `isRefusal`.
+   * Starts a stopped VM. May be refused, see `isRefusal`.
+   * @param keepsRunning it resumes from the memory that was saved here, if there is any; otherwise that is discarded
    */
   async start(path: string, keepsRunning: boolean, timeoutMs?: number): Promise<void> {
     await this.#call(domainMethod(path, 'Create', 'u', keepsRunning ? 0 : forceBoot), this.#startMs(timeoutMs));
   }
 
-  /** Boots a VM that is off from this XML, which holds for this run only: its definition stays as it is. May be refused. */
+  /**
+   * Boots a stopped VM from this XML, which applies to this run only and leaves its definition unchanged. May be
+   * refused.
+   */
   async startWith(xml: string, timeoutMs?: number): Promise<void> {
     await this.#call(this.#connectMethod('DomainCreateXML', 'su', xml, 0), this.#startMs(timeoutMs));
   }
 
-  /** A start that is abandoned before libvirt has taken it up could begin after the stop that follows has found the VM off. */
+  /**
+   * A start that is abandoned before libvirt has picked it up could begin after the following stop has found the VM
+   * off.
+   */
   #startMs(timeoutMs = startMs): number {
     return Math.max(this.#answerMs, Math.ceil(timeoutMs));
   }
@@ -275,7 +283,7 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'Resume'));
   }
 
-  /** Ends the machine at once, as if its power had failed. */
+  /** Kills the VM at once, as if its power had failed. */
   async destroy(path: string): Promise<void> {
     await this.#call(domainMethod(path, 'Destroy', 'u', 0), destroyMs);
   }
@@ -284,7 +292,7 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'AbortJob'));
   }
 
-  /** A machine that cannot be looked up is unknown only if the list does not have it either. */
+  /** A VM whose lookup fails is unknown only if it is missing from the list too. */
   async #find(member: string, key: string, isListed: () => Promise<boolean>): Promise<string | null> {
     const method = this.#connectMethod(member, 's', key);
     try {
@@ -296,7 +304,7 @@ export class Libvirt {
     }
   }
 
-  /** Calls a method that changes nothing. If it is refused, it was not answered. */
+  /** Calls a read-only method. A refusal counts as no answer. */
   async #ask(method: Method, timeoutMs?: number): Promise<readonly unknown[]> {
     try {
       return await this.#call(method, timeoutMs);
@@ -341,7 +349,7 @@ function unanswered({ reason }: DBusError, method: Method): DBusError {
   return new DBusError(busErrors.noReply, reason, method);
 }
 
-/** True if the error is not an answer of libvirt. It may answer the next call. */
+/** True if the error did not come from libvirt, which may answer the next call. */
 export function isSilence(error: unknown): boolean {
   const silent: readonly string[] = [busErrors.noReply, busErrors.disconnected];
   return error instanceof DBusError && silent.includes(error.errorName);

@@ -1,9 +1,8 @@
 /**
- * Finds the processes of virtual machines by the files in which libvirt notes what it runs. This calls nobody, so a
- * libvirtd that hangs delays nothing.
+ * Finds the processes of VMs through libvirt's status files. This makes no calls, so a hung libvirtd delays nothing.
  *
- * The process itself says what a machine uses. Its control group may be that of libvirtd, and counts cached disks. But in a
- * sandbox, the agent does not see the processes of other users.
+ * A VM's usage is best read from the process itself: its cgroup may be libvirtd's, and includes the page cache. But in
+ * a sandbox, the agent cannot see the processes of other users.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -16,14 +15,14 @@ import type { Domain } from './domain.js';
 
 const stateDirectory = 'run/libvirt/qemu';
 
-/** Returns the control group of a process, as a path below that of the root; null if it cannot be found. */
+/** Returns the cgroup of a process, as a path below the root cgroup; null if it cannot be found. */
 export type FindControlGroup = (pid: number) => Promise<string | null>;
 
 /**
- * Returns the function that reads what a machine uses, or null if it does not run.
+ * Returns a function that reads a VM's usage, or null if the VM is not running.
  * @param root prefix of /run, /proc and /sys, for tests
  */
-export async function machineUsage(
+export async function vmUsage(
   { name, cpus, memoryMiB }: Domain,
   findControlGroup: FindControlGroup,
   root = '/',
@@ -51,26 +50,29 @@ export async function machineUsage(
         ...most,
       };
     } catch {
-      return null; // it has ended
+      return null; // it has exited
     }
   };
 }
 
-/** True if QEMU copies, merges or backs up a disk of the machine. This asks only libvirt's notes, because QEMU may hang. */
+/**
+ * True if QEMU is copying, merging or backing up a disk of the VM. Reads only libvirt's status file, because QEMU may
+ * hang.
+ */
 export async function hasBlockJob({ name }: Domain, root = '/'): Promise<boolean> {
   const notes = await readFile(join(root, stateDirectory, `${name}.xml`), 'utf8').catch(() => '');
   return /<blockjobs active='yes'/.test(notes);
 }
 
-/** False if libvirt's notes show that the running VM does not use this file or volume. */
+/** False if libvirt's status file shows that the running VM does not use this file or volume. */
 export async function mayUse({ name }: Domain, file: string, root = '/'): Promise<boolean> {
   const notes = await readFile(join(root, stateDirectory, `${name}.xml`), 'utf8').catch(() => null);
-  // The notes hold the live definition, and write some characters of a name as entities.
+  // The status file holds the live definition, and escapes some characters of a name as entities.
   return notes === null || /[&<>'"]/.test(file) || notes.includes(`'${file}'`);
 }
 
-/** Counts the machines that run. */
-export async function countMachines(root = '/'): Promise<number> {
+/** Counts the running VMs. */
+export async function countVms(root = '/'): Promise<number> {
   const files = await readdir(join(root, stateDirectory)).catch(() => []);
   return files.filter((file) => file.endsWith('.xml')).length;
 }

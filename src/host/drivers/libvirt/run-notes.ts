@@ -1,6 +1,6 @@
 /**
- * Remembers which VMs have run on this node and were not seen to end. If such a VM is gone, somebody may have migrated it,
- * perhaps while the agent was restarting.
+ * Remembers which VMs have run on this node and were not seen to stop. If such a VM is gone, it may have been migrated
+ * manually, perhaps while the agent was restarting.
  */
 
 import { existsSync } from 'node:fs';
@@ -13,7 +13,7 @@ export class RunNotes {
   readonly #directory: string | null;
   readonly #known = new Map<string, boolean>();
 
-  /** @param directory for the next agent of this boot; on a file system in memory. Null: only this agent remembers */
+  /** @param directory for the next agent of this boot; on an in-memory file system. Null: only this agent remembers */
   constructor(directory: string | null) {
     this.#directory = directory;
   }
@@ -27,7 +27,7 @@ export class RunNotes {
     return isUnexplained && (isHere === true || (isAssigned === true && this.#has(sid)));
   }
 
-  /** Takes in what an operation has seen. Returns true if the VM has vanished. */
+  /** Records what an operation has seen. Returns true if the VM has vanished. */
   async follow(resource: ResourceDefinition, status: DomainStatus | null): Promise<boolean> {
     if (this.hasVanished(resource, status)) return true;
     await this.set(resource.sid, status !== null && status.state !== 'off');

@@ -1,8 +1,8 @@
 /**
- * Runs the VMs of libvirt.
+ * The driver for libvirt VMs.
  *
- * The cluster keeps the definition of each VM, so every node can start it. definitions/ownership.ts keeps it defined on one node only, and
- * finds the edits that are made there with virsh.
+ * The cluster stores the definition of each VM, so every node can start it. definitions/ownership.ts keeps it defined
+ * on one node only, and detects the edits that are made there with virsh.
  */
 
 import { existsSync } from 'node:fs';
@@ -39,7 +39,7 @@ import { DiskReads } from './disks/disk-reads.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { LastWrites } from './disks/last-writes.js';
 import { type Domain, readDomain } from './domain.js';
-import { isMoving, judge, orderlyEnds, vanished } from './domain-states.js';
+import { classifyStatus, isMoving, orderlyEnds, vanished } from './domain-states.js';
 import { healthNeedsOf } from './health.js';
 import {
   type DomainStatus,
@@ -50,27 +50,30 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
-import { countMachines, type FindControlGroup, machineUsage } from './qemu-process.js';
+import { countVms, type FindControlGroup, vmUsage } from './qemu-process.js';
 import { RunNotes } from './run-notes.js';
 
 export interface VmDriverOptions {
-  /** The URI of libvirt on another node. `{node}` stands for the node's name. */
+  /** The libvirt URI of a migration target. `{node}` stands for the node's name. */
   readonly migrateUri: string;
   /** Default: none can be found. */
   readonly findControlGroup?: FindControlGroup;
-  /** Runs the programs that look at disks and at UEFI variables. */
+  /** Runs the programs that inspect disks and UEFI variables. */
   readonly run?: CommandRunner;
   /** For what this node remembers of definitions, and those that it has removed. Default: only this agent remembers. */
   readonly stateDirectory?: string;
-  /** Tells the operator what was done to a definition. */
+  /** Reports to the operator what was done to a definition. */
   readonly warn?: (text: string) => void;
-  /** Called just before a VM is launched, when libvirt has its right definition. */
+  /** Called just before a VM is launched, once libvirt has the correct definition. */
   readonly onPrepared?: (sid: string) => void;
-  /** For notes about VMs that have run or were killed; on a file system in memory. Default: only this agent knows of them. */
+  /**
+   * For records of VMs that have run or were killed; on an in-memory file system. Default: only this agent knows of
+   * them.
+   */
   readonly notesDirectory?: string;
   /** Times that tests shorten, milliseconds. */
   readonly times?: Partial<VmTimes>;
-  /** Runs virsh, and tells the time for `graceMs`. For tests. */
+  /** Runs virsh, and provides the clock for `graceMs`. For tests. */
   readonly runVirsh?: typeof runProcess;
   readonly nowMs?: () => number;
   /** Prefix of /etc, /run, /sys and /proc, for tests. */
@@ -78,11 +81,11 @@ export interface VmDriverOptions {
 }
 
 export interface VmTimes {
-  /** Time for a start that is under way already, unless the start has a timeout. */
+  /** How long to wait for a start that is already in progress, unless the start has a timeout. */
   readonly startMs: number;
-  /** A guest that has not shut down by then loses its power, unless the stop names another time. */
+  /** A guest that has not shut down by then is powered off, unless the stop has its own timeout. */
   readonly stopMs: number;
-  /** The power button is pressed again after this time: a guest that is still booting does not notice it. */
+  /** The power button is pressed again after this time, because a guest that is still booting ignores it. */
   readonly pressAgainMs: number;
   readonly pollMs: number;
   /** See definitions/ownership.ts. */
@@ -97,9 +100,11 @@ const defaultTimes: VmTimes = {
   graceMs: 10_000,
 };
 const monitorIntervalMs = 10_000;
-/** A machine whose power was cut disappears within this time, unless its process hangs in the kernel. */
+/** A VM that was powered off disappears within this time, unless its process hangs in the kernel. */
 const destroyedMs = 30_000;
-/** The UEFI variables of a machine that runs are read after this time. A guest changes them at most a few times per boot. */
+/**
+ * The interval at which the UEFI variables of a running VM are read. A guest changes them at most a few times per boot.
+ */
 const variablesMs = 300_000;
 /** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
 const migrationGraceMs = 60_000;
@@ -108,7 +113,7 @@ const migrationGraceMs = 60_000;
  * as is copied. Its defaults, 20 % and 10 %, take 18 passes to reach the maximum of 99 %. These take 10.
  */
 const autoConverge = ['--auto-converge', '--auto-converge-initial', '30', '--auto-converge-increment', '20'];
-/** A stop, or a start without a timeout, waits this long for a libvirt that does not answer. */
+/** A stop, or a start without a timeout, waits this long for an unresponsive libvirt. */
 const silentMs = 120_000;
 
 export class VmDriver implements ResourceDriver {
@@ -122,9 +127,9 @@ export class VmDriver implements ResourceDriver {
   readonly #runs: RunNotes;
   readonly #onPrepared: (sid: string) => void;
   readonly #warn: (text: string) => void;
-  /** When the UEFI variables of the machines were read that this agent has seen running since their last start. */
+  /** When the UEFI variables were last read, for each VM that this agent has seen running since its last start. */
   readonly #readMs = new Map<string, number>();
-  /** The UEFI variables that machines had when they were stopped here. */
+  /** The UEFI variables that VMs had when they were stopped here. */
   readonly #left = new Map<string, string | null>();
   #listener: (sid: string) => void = () => undefined;
   readonly #requirements: Requirements;
@@ -168,23 +173,23 @@ export class VmDriver implements ResourceDriver {
     const known = this.definitions.sidOf(readDomain(definition).uuid) ?? sid;
     if (known === sid) return;
     const remedy = `keep that name, or run 'holdfast remove ${known}' first`;
-    throw new HoldfastError('HF_EXISTS', `${sid} is already managed as ${known}, the name that it had then: ${remedy}`);
+    throw new HoldfastError('HF_EXISTS', `${sid} is already managed under its former name, as ${known}: ${remedy}`);
   }
 
   async find(sid: string): Promise<FoundResource> {
     const name = nameOf(sid);
-    // Its number in 'virsh list' changes with each start, and Proxmox VE may call another machine so.
+    // Its number in 'virsh list' changes with each start, and in Proxmox VE the same number may mean another VM.
     const path = await this.#libvirt.findByName(name).catch((error) => {
       throw isMissing(error) ? new HoldfastError('HF_DBUS', noLibvirt) : error;
     });
     if (path === null) {
       const remedy = "run this command on the node that has it, or define it here first with 'virsh define'";
-      throw new HoldfastError('HF_NOT_FOUND', `libvirt on this node has no virtual machine named ${name}: ${remedy}`);
+      throw new HoldfastError('HF_NOT_FOUND', `libvirt on this node has no VM named ${name}: ${remedy}`);
     }
     const definition = await this.#libvirt.definitionOf(path);
     const { cpus, memoryMiB, variablesFile } = readDomain(definition);
     const { xml } = splitDefinition(definition);
-    // A machine without them can start. `remarks` says what is lost.
+    // A VM can start without them. `remarks` reports what is lost.
     const variables = variablesFile && (await this.#variables.read(variablesFile).catch(() => null));
     return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
   }
@@ -203,11 +208,11 @@ export class VmDriver implements ResourceDriver {
     missing.push(...(await this.definitions.findings(sid, domain, path)));
     if (path === null) return missing;
     const { state } = await this.#libvirt.statusOf(path);
-    // While a machine is being added, nobody knows where it has run before.
+    // While a VM is being added, it is unknown where it has run before.
     if (isElsewhere === undefined && state === 'off' && (await this.#libvirt.hasSavedState(path))) {
-      const remedy = `run 'virsh start ${domain.name}' if it has run nowhere else since, or else 'virsh managedsave-remove ${domain.name}'`;
+      const remedy = `run 'virsh start ${domain.name}' if it has not run elsewhere since, and otherwise 'virsh managedsave-remove ${domain.name}'`;
       missing.push({
-        text: `its memory is saved on this node, and Holdfast would discard that: ${remedy}`,
+        text: `it has a saved memory state on this node, which Holdfast would discard: ${remedy}`,
         prevents: false,
       });
     }
@@ -242,24 +247,25 @@ export class VmDriver implements ResourceDriver {
   async run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
     const killFromMs = performance.now() + (operation === 'stop' ? (timeoutMs ?? this.#times.stopMs) : 0);
     const endMs = operation === 'stop' || timeoutMs === undefined ? null : performance.now() + timeoutMs;
-    // Only questions get the deadline of a monitor. A command that is abandoned early could take effect in the next operation.
+    // Only queries get the deadline of a monitor. A command that is abandoned early could take effect during the next
+    // operation.
     const asked = operation === 'monitor' && endMs !== null ? this.#libvirt.until(endMs) : this.#libvirt;
     let hasAnswered = false;
     const work = async (): Promise<DriverOutcome> => {
-      const machine = this.definitions.parse(resource);
-      const path = await this.definitions.find(machine.domain, asked);
+      const vm = this.definitions.parse(resource);
+      const path = await this.definitions.find(vm.domain, asked);
       hasAnswered = true;
-      if (operation === 'start') return this.#start(machine, path, endMs);
-      if (path === null) return this.#afterEnd(machine, null, 'libvirt on this node does not know it', false);
-      if (operation === 'monitor') return this.#monitor(machine, path, asked);
-      if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(machine.domain))) {
-        const { result } = await this.#look(path);
+      if (operation === 'start') return this.#start(vm, path, endMs);
+      if (path === null) return this.#afterEnd(vm, null, 'libvirt on this node does not know it', false);
+      if (operation === 'monitor') return this.#monitor(vm, path, asked);
+      if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(vm.domain))) {
+        const { result } = await this.#stateOf(path);
         if (result.outcome === 'running') return result;
       }
       // A forced stop has no time for anything else.
-      return timeoutMs === 0 ? this.#stop(machine, path, killFromMs) : this.#stopInOrder(machine, path, killFromMs);
+      return timeoutMs === 0 ? this.#stop(vm, path, killFromMs) : this.#stopCleanly(vm, path, killFromMs);
     };
-    // Starts and stops begin with a look at the machine, so they can be repeated. The next monitor operation comes anyway.
+    // Starts and stops begin by checking the VM's state, so they can be retried. A monitor is repeated anyway.
     const patiently = async (): Promise<DriverOutcome> => {
       for (;;) {
         try {
@@ -274,13 +280,13 @@ export class VmDriver implements ResourceDriver {
     };
     const unlessItRuns = async (error: unknown): Promise<DriverOutcome> => {
       if (!isMissing(error) || hasAnswered || !(await this.#hasProcess(readDomain(resource.definition)))) throw error;
-      return unclear('its process runs here, and only libvirt-dbus could manage it: install that package');
+      return unclear('its process is running here, but cannot be managed without libvirt-dbus: install that package');
     };
-    const looking = () => (operation === 'monitor' ? work : patiently)().catch(unlessItRuns);
-    // Once libvirt has answered, a start may have begun. That libvirt-dbus has gone since then does not undo it.
+    const attempt = () => (operation === 'monitor' ? work : patiently)().catch(unlessItRuns);
+    // Once libvirt has answered, a start may have begun, even if libvirt-dbus has disappeared since.
     const classifyError = (error: unknown): DriverOutcome =>
       hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-    return carryOut(operation, resource.sid, looking, classifyError);
+    return carryOut(operation, resource.sid, attempt, classifyError);
   }
 
   async migrate(resource: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
@@ -289,14 +295,14 @@ export class VmDriver implements ResourceDriver {
       const { uuid } = domain;
       const path = await this.#libvirt.findByUuid(uuid);
       if (path === null) return vanished(null);
-      // Its last writes would never end, and the machine would stand still until they do.
+      // Its last writes would never complete, and the VM would be frozen until they do.
       const hanging = await this.#preflight.hangingDisk(domain);
-      const { result: before } = await this.#look(path);
-      if (hanging !== null) return { ...before, detail: `a move would freeze it, because ${hanging}` };
+      const { result: before } = await this.#stateOf(path);
+      if (hanging !== null) return { ...before, detail: `a live migration would freeze it, because ${hanging}` };
       await this.#makePersistent(this.definitions.parse(resource), path);
       if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
       const uri = this.#migrateUri.replace('{node}', targetNode);
-      // While the call over D-Bus runs, libvirt-dbus answers nearly all others late.
+      // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
       const virsh = this.#runVirsh({
         file: 'virsh',
         args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge],
@@ -307,17 +313,17 @@ export class VmDriver implements ResourceDriver {
       });
       if (watch !== undefined) await this.#follow(path, watch, virsh);
       const end = await virsh;
-      // The end of virsh does not end the migration.
+      // Killing virsh does not abort the migration.
       if (end.kind !== 'exit') await this.#libvirt.abortJob(path).catch(() => undefined);
       // A transient VM leaves nothing behind.
-      const after = (await this.#libvirt.findByUuid(uuid)) === null ? null : await this.#look(path);
+      const after = (await this.#libvirt.findByUuid(uuid)) === null ? null : await this.#stateOf(path);
       if (after === null || (after.status.state === 'off' && after.status.reason === offBy.migration)) {
         this.#readMs.delete(resource.sid);
-        const halted = before.paused === 'storage' ? ({ paused: 'storage' } as const) : {};
+        const pause = before.paused === 'storage' ? ({ paused: 'storage' } as const) : {};
         // Another migration may have come first.
-        if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...halted };
+        if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...pause };
         await this.#runs.set(resource.sid, false);
-        return { ...stopped(`it runs on ${targetNode} now`), ...halted };
+        return { ...stopped(`it is now running on ${targetNode}`), ...pause };
       }
       const { result } = after;
       const why = end.kind === 'exit' ? end.stderr.trim() : `virsh ended with ${end.kind}`;
@@ -327,7 +333,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   async findUsage({ definition }: ResourceDefinition): Promise<UsageReader | null> {
-    return machineUsage(readDomain(definition), this.#findControlGroup, this.#root);
+    return vmUsage(readDomain(definition), this.#findControlGroup, this.#root);
   }
 
   async healthNeedsOf({ definition }: ResourceDefinition): Promise<Supplies> {
@@ -335,16 +341,17 @@ export class VmDriver implements ResourceDriver {
   }
 
   async countGuests(): Promise<number> {
-    return countMachines(this.#root);
+    return countVms(this.#root);
   }
 
   // ---- the operations ----
 
   /**
-   * Returns what a machine does. One that is moving does not count as running, although it still runs here: the move goes
-   * on without the agent that began it. If this node kept the machine, it would start it again when it has left.
+   * Returns the state of a VM. A migrating VM does not count as running, although it still runs here, because the
+   * migration continues without the agent that began it. If this node kept the VM, it would restart it after it has
+   * left.
    */
-  async #look(
+  async #stateOf(
     path: string,
     libvirt = this.#libvirt,
   ): Promise<{ readonly status: DomainStatus; readonly result: DriverOutcome }> {
@@ -353,14 +360,14 @@ export class VmDriver implements ResourceDriver {
       unanswered = error;
       return false;
     });
-    // The status comes second, so that it shows the end of a move that ends between the two questions.
+    // The status is read second, so that it reflects a migration that completes between the two queries.
     const status = await libvirt.statusOf(path);
-    // libvirt refuses the first question if the VM is off, or arriving.
-    if (unanswered !== null && status.state !== 'off' && judge(status) !== isMoving) throw unanswered;
-    return { status, result: isLeaving && status.state !== 'off' ? isMoving : judge(status) };
+    // libvirt refuses the first query if the VM is off, or migrating in.
+    if (unanswered !== null && status.state !== 'off' && classifyStatus(status) !== isMoving) throw unanswered;
+    return { status, result: isLeaving && status.state !== 'off' ? isMoving : classifyStatus(status) };
   }
 
-  /** Tells how far the move is, and cancels it if that is asked. Resolves when virsh has ended. */
+  /** Reports the progress of the migration, and cancels it on request. Resolves when virsh has exited. */
   async #follow(path: string, { cancelled, onProgress }: MoveWatch, virsh: Promise<unknown>): Promise<void> {
     let isOver = false;
     const end = virsh.then(() => {
@@ -369,7 +376,7 @@ export class VmDriver implements ResourceDriver {
     let last = '';
     while (!isOver) {
       await Promise.race([end, sleep(this.#times.pollMs)]);
-      // libvirt refuses it as long as it has not begun the move, so this is repeated.
+      // libvirt refuses this until it has begun the migration, so it is repeated.
       if (cancelled.aborted) await this.#libvirt.abortJob(path).catch(() => undefined);
       const progress = await this.#libvirt.progressOf(path).catch(() => null);
       const detail = progress === null || isOver ? last : wordsFor(progress);
@@ -378,31 +385,31 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #monitor(machine: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
-    const { sid, isHere, isElsewhere, isCalledBack, isToResume } = machine.resource;
-    // This question comes first: memory that was saved before the machine ran is older than its disks.
+  async #monitor(given: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
+    const { sid, isHere, isElsewhere, isCalledBack, isToResume } = given.resource;
+    // This check comes first: memory that was saved before the VM last ran is older than its disks.
     const isStale = !this.#readMs.has(sid) && (await asked.hasSavedState(path));
-    const { status, result } = await this.#look(path, asked);
-    // An earlier agent has begun the move.
+    const { status, result } = await this.#stateOf(path, asked);
+    // An earlier agent began the migration.
     if (result === isMoving && isCalledBack) await this.#libvirt.abortJob(path).catch(unlessRefused);
     if (result.outcome === 'stopped') {
-      return this.#afterEnd(machine, status, result.detail, isHere === true && !orderlyEnds.has(status.reason));
+      return this.#afterEnd(given, status, result.detail, isHere === true && !orderlyEnds.has(status.reason));
     }
-    await this.#runs.follow(machine.resource, status);
-    // The operator migrates it. It runs here until it vanishes.
+    await this.#runs.follow(given.resource, status);
+    // The operator is migrating it. It runs here until it vanishes.
     if (result === isMoving && isHere && status.state === 'running') return running;
-    // What may be a second copy is only observed: resumed, it would write to the shared disk.
+    // A possible duplicate is only observed. If it were resumed, it would write to the shared disk.
     if (result.outcome !== 'running' || isElsewhere) return result;
     if (isStale && status.state === 'running') await this.#libvirt.removeSavedState(path).catch(unlessRefused);
     const isArrival = isToResume === true && status.state === 'paused' && status.reason === pausedBy.user;
     if (status.state === 'paused') {
-      // The guest repeats what has failed. If its disk is still full or out of reach, it is paused again.
+      // The guest retries the failed I/O. If its disk is still full or unreachable, it is paused again.
       if (isArrival || status.reason === pausedBy.diskError) await this.#libvirt.resume(path).catch(unlessRefused);
       if (isArrival && (await this.#libvirt.statusOf(path)).state === 'paused') {
-        return unclear('it has arrived, and cannot go on yet');
+        return unclear('it has arrived, but cannot be resumed yet');
       }
     }
-    const { vm, xml } = await this.#trackIfPossible(machine, 'follow');
+    const { vm, xml } = await this.#trackIfPossible(given, 'follow');
     return {
       ...(isArrival ? running : result),
       ...changeOf(vm.cluster, { xml, variables: await this.#newerVariables(vm) }),
@@ -414,15 +421,15 @@ export class VmDriver implements ResourceDriver {
     return this.definitions.track(vm, purpose).catch(() => ({ vm, xml: vm.cluster.xml }));
   }
 
-  /** @param endMs the end of its timeout; null if it has none */
+  /** @param endMs its deadline; null if it has none */
   async #start(given: Vm, known: string | null, endMs: number | null): Promise<DriverOutcome> {
     const status = known === null ? null : await this.#libvirt.statusOf(known);
     if (await this.#runs.follow(given.resource, status)) return vanished(status);
     if (known !== null) {
       const before = await this.#afterStart(known, endMs);
-      // If it is unclear, the machine may be arriving from another node just now.
+      // If the state is unclear, the VM may be migrating in right now.
       if (before.outcome === 'running' || before.outcome === 'unclear') return before;
-      const end = before.outcome === 'failed' ? await this.#cutPower(given, known) : before;
+      const end = before.outcome === 'failed' ? await this.#powerOff(given, known) : before;
       if (end.outcome !== 'stopped') return end;
     }
     const { vm, xml, path } = await this.definitions.track(given, 'start');
@@ -430,41 +437,41 @@ export class VmDriver implements ResourceDriver {
     const domain = xml === vm.cluster.xml ? vm.domain : readDomain(xml);
     // A re-created VM does not inherit UEFI variables.
     const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
-    const machine = { resource: given.resource, domain, cluster };
-    const plan = await this.#preflight.planStart(machine.resource, machine.domain);
+    const target = { resource: given.resource, domain, cluster };
+    const plan = await this.#preflight.planStart(target.resource, target.domain);
     if ('refusal' in plan) return unable(plan.refusal);
     const { emptyDrives } = plan;
     if (emptyDrives.length > 0) {
       this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
     }
-    const variables = await this.#placeVariables(machine);
-    this.#readMs.delete(machine.resource.sid);
-    await this.#lastWrites.forget(machine.domain.uuid);
-    this.#onPrepared(machine.resource.sid);
+    const variables = await this.#placeVariables(target);
+    this.#readMs.delete(target.resource.sid);
+    await this.#lastWrites.forget(target.domain.uuid);
+    this.#onPrepared(target.resource.sid);
     const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
-    const refusal = await this.#launch(machine, path, liveXml, endMs);
+    const refusal = await this.#launch(target, path, liveXml, endMs);
     if (refusal !== null) return refusal;
-    await this.#runs.set(machine.resource.sid, true);
+    await this.#runs.set(target.resource.sid, true);
     return { ...(await this.#afterStart(path, endMs)), ...changeOf(vm.cluster, { xml, variables }) };
   }
 
   /**
-   * Returns what a machine does once libvirt has started it. A start can be under way because the answer to it was lost, or
-   * because an earlier agent has asked for it. It must not seem that nothing has begun.
+   * Returns the state of a VM once libvirt has started it. A start can be in progress because its reply was lost, or
+   * because an earlier agent requested it. The result must not suggest that nothing has begun.
    */
   async #afterStart(path: string, endMs: number | null): Promise<DriverOutcome> {
     for (const giveUpMs = endMs ?? performance.now() + this.#times.startMs; ; await sleep(this.#times.pollMs)) {
       const status = await this.#libvirt.statusOf(path);
-      const judged = judge(status);
-      if (status.state !== 'paused' || status.reason !== pausedBy.start) return judged;
-      if (performance.now() >= giveUpMs) return { outcome: 'error', detail: judged.detail };
+      const classified = classifyStatus(status);
+      if (status.state !== 'paused' || status.reason !== pausedBy.start) return classified;
+      if (performance.now() >= giveUpMs) return { outcome: 'error', detail: classified.detail };
     }
   }
 
   /**
-   * Starts a machine that is off. Returns why that has failed, or null.
+   * Starts a stopped VM. Returns the reason for a failure, or null.
    *
-   * Saved memory fits the disks only if the machine has run nowhere else since. That is certain only if it is being
+   * Saved memory matches the disks only if the VM has not run elsewhere since. That is certain only if it is being
    * restarted on its node.
    * @param liveXml replaces its definition for this run
    */
@@ -485,7 +492,7 @@ export class VmDriver implements ResourceDriver {
         if (!isRefusal(error)) throw error;
         const { state, reason } = await this.#libvirt.statusOf(path);
         if (state !== 'off') return null;
-        // Perhaps libvirtd has ended in the middle. A second refusal comes from one that answers.
+        // libvirtd may have died during the call. A second refusal comes from a daemon that answers.
         if (!isRepeated && reason !== offBy.failure) continue;
         const why = await this.#preflight.hindranceOf(domain).catch(() => null);
         return why === null ? { outcome: 'error', detail: error.message } : unable(`${why} (${error.reason})`);
@@ -498,29 +505,29 @@ export class VmDriver implements ResourceDriver {
     if (!(await this.#libvirt.isPersistent(path))) await this.#trackIfPossible(vm, 'leave');
   }
 
-  /** Another node may start it as soon as the result is known, so that carries the last edits. */
-  async #stopInOrder(machine: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
-    if (machine.resource.isElsewhere) return this.#stop(machine, path, killFromMs);
-    await this.#makePersistent(machine, path);
-    const result = await this.#stop(machine, path, killFromMs);
+  /** Another node may start it as soon as the result is known, so the result carries the last edits. */
+  async #stopCleanly(given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
+    if (given.resource.isElsewhere) return this.#stop(given, path, killFromMs);
+    await this.#makePersistent(given, path);
+    const result = await this.#stop(given, path, killFromMs);
     if (result.outcome !== 'stopped' || result.hasVanished) return result;
-    const { vm, xml } = await this.#trackIfPossible(machine, 'leave');
+    const { vm, xml } = await this.#trackIfPossible(given, 'leave');
     const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
     return { ...stopped(result.detail), ...changeOf(vm.cluster, { xml, variables }) };
   }
 
-  async #stop(machine: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
+  async #stop(vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
     let pressedMs = Number.NEGATIVE_INFINITY;
     for (;;) {
       const status = await this.#libvirt.statusOf(path);
       const { state, reason } = status;
       if (state === 'off') {
-        return this.#afterEnd(machine, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
+        return this.#afterEnd(vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
       }
-      const { sid } = machine.resource;
+      const { sid } = vm.resource;
       if (!this.#readMs.has(sid)) this.#readMs.set(sid, Number.NEGATIVE_INFINITY);
       const nowMs = performance.now();
-      if (nowMs >= killFromMs || state === 'crashed') return this.#cutPower(machine, path);
+      if (nowMs >= killFromMs || state === 'crashed') return this.#powerOff(vm, path);
       if (nowMs - pressedMs >= this.#times.pressAgainMs) {
         pressedMs = nowMs;
         if (state === 'paused') await this.#libvirt.resume(path).catch(unlessRefused);
@@ -530,51 +537,46 @@ export class VmDriver implements ResourceDriver {
     }
   }
 
-  async #cutPower(machine: Vm, path: string): Promise<DriverOutcome> {
-    await this.#lastWrites.expect(machine.domain.uuid);
+  async #powerOff(vm: Vm, path: string): Promise<DriverOutcome> {
+    await this.#lastWrites.expect(vm.domain.uuid);
     for (const giveUpMs = performance.now() + destroyedMs; performance.now() < giveUpMs; ) {
       await this.#libvirt.destroy(path).catch(unlessRefused);
       const status = await this.#libvirt.statusOf(path);
       if (status.state === 'off') {
-        return this.#afterEnd(machine, status, 'it did not shut down in time, so its power was cut', true);
+        return this.#afterEnd(vm, status, 'it did not shut down in time, so it was powered off', true);
       }
       await sleep(this.#times.pollMs);
     }
-    return { outcome: 'error', detail: 'it does not end although its power was cut' };
+    return { outcome: 'error', detail: 'it was powered off, but its process has not exited' };
   }
 
-  /** Judges a VM that does not run here. @param status null if libvirt does not know it */
-  async #afterEnd(
-    machine: Vm,
-    status: DomainStatus | null,
-    detail: string,
-    wasKilled: boolean,
-  ): Promise<DriverOutcome> {
-    const hasVanished = await this.#runs.follow(machine.resource, status);
-    const end = await this.#classifyEnd(machine, detail, wasKilled);
+  /** Classifies a VM that is not running here. @param status null if libvirt does not know it */
+  async #afterEnd(vm: Vm, status: DomainStatus | null, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
+    const hasVanished = await this.#runs.follow(vm.resource, status);
+    const end = await this.#classifyEnd(vm, detail, wasKilled);
     return hasVanished && end.outcome === 'stopped' ? vanished(status) : end;
   }
 
   /**
-   * Judges a machine that is off, by what libvirt says.
-   * @param wasKilled it may have ended in the middle of a write, and not long ago
+   * Classifies a VM that libvirt reports as off.
+   * @param wasKilled it may have died recently, in the middle of a write
    */
-  async #classifyEnd(machine: Vm, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
-    const { resource, domain, cluster } = machine;
-    // libvirtd forgets a machine that runs if it cannot read its own notes after a restart.
+  async #classifyEnd(vm: Vm, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
+    const { resource, domain, cluster } = vm;
+    // libvirtd forgets a running VM if it cannot read its own status file after a restart.
     if (await this.#hasProcess(domain)) {
-      return unclear('libvirt says that it is off, but its process runs: restart libvirtd, or kill that process');
+      return unclear('libvirt reports it as off, but its process is running: restart libvirtd, or kill that process');
     }
     const wasForced = await this.#lastWrites.areExpected(domain.uuid);
     if (wasKilled || wasForced) {
       const files = await Promise.all(domain.disks.map((disk) => this.#requirements.fileOf(disk)));
-      // Nobody can ask a disk without a file. A guest that did not shut down in time may have waited for it; one that has
-      // crashed was at work.
+      // A disk without a file cannot be probed. A guest that did not shut down in time may have been waiting for it;
+      // one that crashed was working.
       const asked = files.filter((file) => file !== null || wasForced);
-      const judged = await this.#lastWrites.judge(domain.uuid, asked, detail);
-      if (judged.outcome !== 'stopped') return judged;
+      const classified = await this.#lastWrites.check(domain.uuid, asked, detail);
+      if (classified.outcome !== 'stopped') return classified;
     }
-    // Only a machine that has run here has newer variables than the cluster.
+    // Only a VM that has run here has newer variables than the cluster.
     if (domain.variablesFile === null || !this.#readMs.delete(resource.sid)) return stopped(detail);
     const variables = await this.#variables.read(domain.variablesFile).catch(() => cluster.variables);
     this.#left.set(resource.sid, variables);
@@ -582,18 +584,18 @@ export class VmDriver implements ResourceDriver {
   }
 
   async #hasProcess(domain: Domain): Promise<boolean> {
-    return (await machineUsage(domain, this.#findControlGroup, this.#root)) !== null;
+    return (await vmUsage(domain, this.#findControlGroup, this.#root)) !== null;
   }
 
   /** Returns why libvirt cannot answer here, or null if it may answer later. */
   #withoutDaemon(): string | null {
     const sockets = ['libvirt-sock', 'virtqemud-sock'].map((name) => join(this.#root, 'run/libvirt', name));
-    return sockets.some((socket) => existsSync(socket)) ? null : 'libvirt does not run: install or start it';
+    return sockets.some((socket) => existsSync(socket)) ? null : 'libvirt is not running: install or start it';
   }
 
   // ---- UEFI variables ----
 
-  /** Returns the variables of a machine that runs here, as far as they are known. */
+  /** Returns the variables of a VM that runs here, as far as they are known. */
   async #newerVariables({ resource: { sid }, domain, cluster }: Vm): Promise<string | null> {
     const nowMs = performance.now();
     if (nowMs - (this.#readMs.get(sid) ?? Number.NEGATIVE_INFINITY) < variablesMs) return cluster.variables;
@@ -603,8 +605,8 @@ export class VmDriver implements ResourceDriver {
   }
 
   /**
-   * Gives a machine that is off the variables that it had when it last ran, and returns them. They are in the cluster, or
-   * here if it has run here last, or if somebody has changed them since it was stopped here.
+   * Gives a stopped VM the variables that it had when it last ran, and returns them. They come from the cluster, or
+   * from this node if the VM last ran here or they were changed after it was stopped here.
    */
   async #placeVariables({ resource: { sid, isHere }, domain, cluster }: Vm): Promise<string | null> {
     if (domain.variablesFile === null || cluster.variables === null) return cluster.variables;
@@ -618,11 +620,11 @@ export class VmDriver implements ResourceDriver {
   }
 }
 
-// ---- what libvirt says ----
+// ---- messages and errors ----
 
 function wordsFor({ totalBytes, leftBytes }: MoveProgress): string {
   const percent = Math.floor(100 * (1 - leftBytes / totalBytes));
-  return `${percent} % of its memory is copied, ${Math.ceil(leftBytes / 2 ** 20)} MiB are left`;
+  return `${percent} % of its memory is copied, ${Math.ceil(leftBytes / 2 ** 20)} MiB left`;
 }
 
 const noLibvirt = 'this node has no libvirt-dbus: install the package';
@@ -631,10 +633,10 @@ function isMissing(error: unknown): error is DBusError {
   return error instanceof DBusError && error.errorName === busErrors.serviceUnknown;
 }
 
-/** A wrong definition fails on every attempt. A call that was not answered may succeed later. */
+/** An invalid definition fails on every attempt. An unanswered call may succeed later. */
 function failure(error: unknown): DriverOutcome {
-  // Machines go on running without libvirt-dbus.
-  if (isMissing(error)) return unable(`${noLibvirt}, or keep virtual machines off it with a rule`);
+  // VMs keep running without libvirt-dbus.
+  if (isMissing(error)) return unable(`${noLibvirt}, or keep VMs off this node with a rule`);
   if (isSilence(error)) return unclear((error as DBusError).message);
   if (!(error instanceof DBusError)) {
     const detail = error instanceof Error ? error.message : String(error);
@@ -643,7 +645,9 @@ function failure(error: unknown): DriverOutcome {
   return { outcome: 'error', detail: error.message };
 }
 
-/** For a command that libvirt refuses, for instance because the machine has ended a moment ago. The next look shows that. */
+/**
+ * For a command that libvirt refuses, for instance because the VM has just stopped. The next state check shows that.
+ */
 function unlessRefused(error: unknown): void {
   if (!isRefusal(error)) throw error;
 }

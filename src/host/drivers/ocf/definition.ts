@@ -13,7 +13,7 @@ export interface AgentName {
 }
 
 const sidRule = /^ocf:[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
-/** Excludes slashes and leading dots, so that no name leads out of its directory. */
+/** Excludes slashes and leading dots, so that no name can escape its directory. */
 export const componentRule = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/;
 /** Parameters are environment variables, and agents are mostly shell scripts: only these names work there. */
 const parameterRule = /^[A-Za-z_][A-Za-z0-9_]{0,63}$/;
@@ -35,9 +35,7 @@ export function checkDefinition(definition: ResourceDefinition): AgentName {
   }
   for (const [parameter, value] of parameters) {
     if (!parameterRule.test(parameter)) {
-      throw malformed(
-        `${quote(parameter)} is not a valid name for a parameter: use letters, digits and '_', at most 64`,
-      );
+      throw malformed(`${quote(parameter)} is not a valid parameter name: use up to 64 letters, digits and '_'`);
     }
     if (value.includes('\0')) throw malformed(`the value of ${parameter} contains a NUL character: remove it`);
     const bytes = Buffer.byteLength(value);
@@ -88,8 +86,8 @@ interface ContentType {
 }
 
 /**
- * The values that ocf_is_true and ocf_is_decimal accept, which most agents use. They silently take any other value,
- * such as `Yes`, for false.
+ * The values that ocf_is_true and ocf_is_decimal accept, which most agents use. They silently treat any other value,
+ * such as `Yes`, as false.
  */
 const contentTypes: ReadonlyMap<string, ContentType> = new Map([
   ['integer', { pattern: /^[+-]?\d{1,19}$/, rule: 'an integer' }],
@@ -112,8 +110,8 @@ function checkType(definition: ResourceDefinition, name: string, value: string, 
 }
 
 /**
- * Some agents declare a wrong type, such as `boolean` for a path. The agent's own default shows that. Without a default,
- * a summary such as "Optional device name" does, unless it describes a switch, such as "Use the host name".
+ * Some agents declare the wrong type, such as `boolean` for a path. The agent's own default gives that away. Without a
+ * default, so does a summary such as "Optional device name", unless it describes a flag, such as "Use the host name".
  */
 function isMistyped({ default: preset = '', summary, description }: AgentParameter, type: ContentType): boolean {
   if (preset !== '') return !type.pattern.test(preset);
@@ -125,8 +123,8 @@ function isMistyped({ default: preset = '', summary, description }: AgentParamet
 const quotedWord = /["'`]([\w.%+-]{1,32})["'`]/g;
 
 /**
- * Returns the words that the description offers as values: `"safe" : …`, `set to "auto"`, `false or "auto"`. Other quoted
- * words name commands or parameters, and an agent would silently take them for false.
+ * Returns the words that the description offers as values: `"safe" : …`, `set to "auto"`, `false or "auto"`. Other
+ * quoted words name commands or parameters, and an agent would silently treat them as false.
  */
 function documentedValues({ description }: AgentParameter): string[] {
   const values = [...description.matchAll(quotedWord)].filter(({ 0: quoted, index }) => {

@@ -1,6 +1,6 @@
 /**
- * Starts, stops and monitors resources by means of OCF resource agents. In this folder, an agent is always a resource
- * agent. The agent of Holdfast is called holdfastd here.
+ * Starts, stops and monitors resources through OCF resource agents. In this folder, "agent" always means a resource
+ * agent, and Holdfast's own agent is called holdfastd.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -53,7 +53,7 @@ export interface OcfDriverOptions {
   readonly killGraceMs?: number;
   /** Default: child processes. */
   readonly operations?: Operations;
-  /** Receives a sentence about each child process of an earlier holdfastd that is still running. */
+  /** Receives a message about each child process of an earlier holdfastd that is still running. */
   readonly onLeftover?: (text: string) => void;
 }
 
@@ -79,8 +79,8 @@ export class OcfDriver implements ResourceDriver {
     };
     this.#metaDataTimeoutMs = options.metaDataTimeoutMs ?? 10_000;
     this.#killGraceMs = options.killGraceMs ?? 5000;
-    const tell = options.onLeftover ?? (() => undefined);
-    this.#operations = options.operations ?? new ChildOperations(this.#directories.ocfRoot, this.#killGraceMs, tell);
+    const report = options.onLeftover ?? (() => undefined);
+    this.#operations = options.operations ?? new ChildOperations(this.#directories.ocfRoot, this.#killGraceMs, report);
   }
 
   /**
@@ -162,7 +162,7 @@ export class OcfDriver implements ResourceDriver {
     const refuse = (what: string) =>
       new HoldfastError(
         'HF_AGENT',
-        `the meta-data of ${name.full} cannot be used: ${what}; repair or replace ${file.path}`,
+        `the meta-data of ${name.full} cannot be used (${what}): fix or replace ${file.path}`,
       );
     const end = await runProcess({
       file: file.path,
@@ -196,18 +196,17 @@ export class OcfDriver implements ResourceDriver {
     const name = checkDefinition(definition);
     const survivors = await this.#operations.settle(definition.sid);
     if (survivors.length > 0) {
-      const why = `even SIGKILL did not end ${survivors.join(', ')}, which an earlier operation has left`;
+      const why = `${survivors.join(', ')}, left by an earlier operation, survived SIGKILL`;
       const detail = `${operation} of ${name.full}: not run, because ${why}; this may require a reboot of the node`;
       return { outcome: 'unclear', detail };
     }
     const file = await findAgent(this.#directories.ocfRoot, name);
     const action = await this.#action(operation, name);
-    // A timeout of 0 asks for a stop by force. OCF has no such action, and an agent that is killed at once stops
-    // nothing.
+    // A timeout of 0 requests a forced stop. OCF has no such action, and an agent that is killed at once stops nothing.
     const limitMs = givenMs || (definition[timeoutSettings[operation]] ?? 0) * 1_000 || undefined;
     const timeoutMs = Math.min(maxTimeoutMs, limitMs ?? action?.timeoutMs ?? defaultTimeoutMs);
     const recurring = operation === 'monitor' && this.#running.has(definition.sid);
-    // systemd-tmpfiles creates this directory, but not every machine runs it. Without the directory, agents fail
+    // systemd-tmpfiles creates this directory, but not every host runs it. Without the directory, agents fail
     // obscurely.
     await mkdir(this.#directories.runtimeDirectory, { recursive: true, mode: 0o1755 }).catch(() => undefined);
     const request: ProcessRequest = {
@@ -227,18 +226,20 @@ export class OcfDriver implements ResourceDriver {
       killGraceMs: this.#killGraceMs,
       keepBytes,
     };
-    const judged = await this.#operations.run(definition.sid, request, operation === 'monitor').then(
-      (end) => judge(operation, name, end, timeoutMs, definition.parameters),
+    const classified = await this.#operations.run(definition.sid, request, operation === 'monitor').then(
+      (end) => classify(operation, name, end, timeoutMs, definition.parameters),
       (error: unknown) => lost(operation, error),
     );
-    if (operation !== 'start' || judged.outcome !== 'unable') return judged;
-    // Some resource agents refuse in the middle of a start, and leave running what they have begun.
+    if (operation !== 'start' || classified.outcome !== 'unable') return classified;
+    // Some resource agents bail out in the middle of a start, and leave running what they have already started.
     const { outcome } = await this.run('monitor', definition);
-    return outcome === 'stopped' || outcome === 'unable' ? judged : { outcome: 'failed', detail: judged.detail };
+    return outcome === 'stopped' || outcome === 'unable'
+      ? classified
+      : { outcome: 'failed', detail: classified.detail };
   }
 }
 
-function judge(
+function classify(
   operation: ResourceOperation,
   name: AgentName,
   end: ProcessEnd & ProcessOutput,
@@ -277,12 +278,12 @@ function describeEnd(
 }
 
 function describeLeft(survivors: readonly GroupMember[]): string {
-  return survivors.length === 0 ? '' : `; even SIGKILL did not end ${survivors.map(({ text }) => text).join(', ')}`;
+  return survivors.length === 0 ? '' : `; ${survivors.map(({ text }) => text).join(', ')} survived SIGKILL`;
 }
 
 /**
- * The operation has not begun. Either the definition or the resource agent is at fault, or something that may be over soon,
- * for instance that systemd does not answer.
+ * The operation never began. The cause is the definition, the resource agent, or a transient fault such as an
+ * unresponsive systemd.
  */
 function failure(error: unknown): DriverOutcome {
   const detail = error instanceof Error ? error.message : String(error);
@@ -290,8 +291,8 @@ function failure(error: unknown): DriverOutcome {
   return { outcome: isLasting ? 'unable' : 'unclear', detail };
 }
 
-/** Nobody can tell what has come of an operation. A look and a stop can be repeated, but a start may have begun. */
+/** The outcome of an operation is unknown. A monitor and a stop can be retried, but a start may have begun. */
 function lost(operation: ResourceOperation, error: unknown): DriverOutcome {
-  const judged = failure(error);
-  return operation === 'start' ? { outcome: 'error', detail: judged.detail } : judged;
+  const classified = failure(error);
+  return operation === 'start' ? { outcome: 'error', detail: classified.detail } : classified;
 }

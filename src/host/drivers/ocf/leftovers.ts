@@ -1,9 +1,9 @@
 /**
- * Finds and ends operations that an earlier holdfastd has left running.
+ * Finds and kills operations that an earlier holdfastd left running.
  *
- * Each operation runs in a session of its own, so it outlives a holdfastd that is killed. A start that goes on could
- * bring up the resource after the next holdfastd has found it stopped. The resource might run twice in the cluster.
- * Therefore each operation carries a mark in its environment, by which the next holdfastd finds it.
+ * Each operation runs in its own session, so it outlives a holdfastd that is killed. A start that keeps running could
+ * bring up the resource after the next holdfastd has found it stopped, and the resource might then run twice in the
+ * cluster. So each operation carries a marker in its environment, by which the next holdfastd finds it.
  */
 
 import { open, readFile, readlink, stat } from 'node:fs/promises';
@@ -27,12 +27,12 @@ import {
 
 const markName = 'HOLDFAST_OPERATION';
 const markRule = new RegExp(`^${markName}=(?<sid>ocf:\\S{1,64}) (?<driver>\\d{1,10}) (?<timeoutMs>\\d{1,9})$`);
-/** Part of the environment that is read. The mark comes first there, so that no parameters can push it out. */
+/** How much of the environment is read. The marker comes first, so that parameters cannot push it out. */
 const maxEnvironmentBytes = 64 * 1024;
 /** Enough for the path and option of an interpreter, the path of the agent and the operation. */
 const maxCommandBytes = 16 * 1024;
 const operations: ReadonlySet<string> = new Set(['start', 'stop', 'monitor']);
-/** The longest timeout of an operation. Nothing can hold up the next operation for longer. */
+/** The longest timeout of an operation. Nothing can delay the next operation for longer. */
 export const maxTimeoutMs = 24 * 3_600_000;
 /** The mode bits of a program that runs as its owner, whoever starts it. */
 const setIdBits = 0o6000;
@@ -42,8 +42,8 @@ const scanLimitMs = 10_000;
 /** Runs the operations on resources. */
 export interface Operations {
   /**
-   * Waits until the earlier operations on a resource have ended or exceeded their own timeouts, then ends them. Returns
-   * descriptions of the processes that even SIGKILL did not end. While there are any, no operation on the resource may
+   * Waits until the earlier operations on a resource have finished or exceeded their own timeouts, then kills them.
+   * Returns descriptions of the processes that survived SIGKILL. While there are any, no operation on the resource may
    * begin.
    */
   settle(sid: string): Promise<string[]>;
@@ -55,26 +55,26 @@ export interface Operations {
 export class ChildOperations implements Operations {
   readonly #resources: string;
   readonly #killGraceMs: number;
-  readonly #tell: (text: string) => void;
+  readonly #report: (text: string) => void;
   /** Leftovers by resource. */
   #found: Promise<Map<string, (Leftover | Survivors)[]>> | undefined;
 
-  /** @param tell receives a sentence about each operation that is found */
-  constructor(ocfRoot: string, killGraceMs: number, tell: (text: string) => void) {
+  /** @param report receives a message about each operation that is found */
+  constructor(ocfRoot: string, killGraceMs: number, report: (text: string) => void) {
     this.#resources = join(ocfRoot, 'resource.d', '/');
     this.#killGraceMs = killGraceMs;
-    this.#tell = tell;
+    this.#report = report;
   }
 
-  /** Rejects if /proc cannot be read, and tries again when it is called again. */
+  /** Rejects if /proc cannot be read; the next call retries. */
   async settle(sid: string): Promise<string[]> {
     // The scan runs once, before the first operation of this driver, so it finds none of the driver's own.
-    this.#found ??= scan(this.#resources, this.#tell);
+    this.#found ??= scan(this.#resources, this.#report);
     const found = await this.#found.catch((error: unknown) => {
       this.#found = undefined;
-      throw new Error(`cannot look for operations of an earlier holdfastd: /proc cannot be read (${errorCode(error)})`);
+      throw new Error(`cannot scan for operations of an earlier holdfastd: /proc cannot be read (${errorCode(error)})`);
     });
-    // All at once, so that many take no longer than one.
+    // In parallel, so that many take no longer than one.
     const ends = (found.get(sid) ?? []).map((leftover) => leftover.end(this.#killGraceMs));
     const survivors = (await Promise.all(ends)).flat();
     if (survivors.length === 0) found.delete(sid);
@@ -82,8 +82,8 @@ export class ChildOperations implements Operations {
   }
 
   async run(sid: string, request: ProcessRequest): Promise<ProcessEnd & ProcessOutput> {
-    // The mark has to come first. Daemons that the operation starts inherit it, and every user can write one, so the mark
-    // alone does not identify an operation.
+    // The marker must come first. Daemons that the operation starts inherit it, and any user can forge one, so the
+    // marker alone does not identify an operation.
     const mark = { [markName]: `${sid} ${process.pid} ${Math.ceil(request.timeoutMs)}` };
     const end = await runProcess({ ...request, environment: { ...mark, ...request.environment } });
     // A process that hangs in the kernel may still finish its work there. Until it is gone, the resource is not stopped.
@@ -115,7 +115,7 @@ class Survivors {
 export class Leftover {
   readonly #leader: { readonly pid: number; readonly startTicks: number };
   readonly #deadlineMs: number;
-  /** Processes that were left after SIGKILL; undefined until the operation has been killed. */
+  /** Processes that survived SIGKILL; undefined until the operation has been killed. */
   #survivors: Survivors | undefined;
 
   /** @param remainingMs the rest of the operation's own timeout */
@@ -124,7 +124,7 @@ export class Leftover {
     this.#deadlineMs = performance.now() + remainingMs;
   }
 
-  /** Returns descriptions of the processes that even SIGKILL did not end. Rejects if /proc cannot be read. */
+  /** Returns descriptions of the processes that survived SIGKILL. Rejects if /proc cannot be read. */
   async end(killGraceMs: number): Promise<string[]> {
     if (this.#survivors === undefined) {
       if (await this.#endsInTime()) return [];
@@ -143,13 +143,13 @@ export class Leftover {
   }
 }
 
-async function scan(resources: string, tell: (text: string) => void): Promise<Map<string, Leftover[]>> {
+async function scan(resources: string, report: (text: string) => void): Promise<Map<string, Leftover[]>> {
   const limit = new AbortController();
   const late = sleep(scanLimitMs, undefined, { signal: limit.signal }).then(() => {
     throw Object.assign(new Error(`no answer in ${scanLimitMs} ms`), { code: 'ETIMEDOUT' });
   });
   try {
-    return await Promise.race([findLeftovers(resources, limit.signal, tell), late]);
+    return await Promise.race([findLeftovers(resources, limit.signal, report), late]);
   } finally {
     late.catch(() => undefined);
     limit.abort();
@@ -159,21 +159,21 @@ async function scan(resources: string, tell: (text: string) => void): Promise<Ma
 async function findLeftovers(
   resources: string,
   limit: AbortSignal,
-  tell: (text: string) => void,
+  report: (text: string) => void,
 ): Promise<Map<string, Leftover[]>> {
   const found = new Map<string, Leftover[]>();
   const namespace = await readlink('/proc/self/ns/pid');
   for (const pid of await listPids()) {
     limit.throwIfAborted();
     const mark = await readMark(pid, resources, namespace).catch((error: unknown) => {
-      // The process has ended, or belongs to another user and therefore is not an operation.
+      // The process has exited, or belongs to another user and so is not an operation.
       if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(errorCode(error))) return undefined;
       throw error;
     });
     if (mark === undefined) continue;
     const { sid, text, remainingMs, leftover } = mark;
-    const next = `operations on ${sid} wait for it, and it is killed after ${Math.ceil(remainingMs / 1_000)} s`;
-    tell(`an earlier holdfastd left ${text} running: ${next}`);
+    const next = `operations on ${sid} will wait for it, and it will be killed after ${Math.ceil(remainingMs / 1_000)} s`;
+    report(`an earlier holdfastd left ${text} running: ${next}`);
     found.set(sid, [...(found.get(sid) ?? []), leftover]);
   }
   return found;
@@ -183,15 +183,15 @@ async function findLeftovers(
 async function readMark(pid: number, resources: string, namespace: string) {
   const leader = await readLiving(pid);
   if (leader === undefined || leader.session !== pid) return undefined;
-  // Before anything that a process controls is read: reading the memory of a hostile one may never end.
+  // Checked before anything that the process controls, because reading the memory of a hostile one may never return.
   if (!(await isOwn(pid)) || (await readlink(`/proc/${pid}/ns/pid`)) !== namespace) return undefined;
   const command = await readStart(`/proc/${pid}/cmdline`, maxCommandBytes);
-  // A daemon with a session of its own has inherited the mark from its agent, but has another command line.
+  // A daemon in its own session has inherited the marker from its agent, but has a different command line.
   const [agent = '', operation = ''] = command.slice(-2);
   if (!agent.startsWith(resources) || !operations.has(operation)) return undefined;
   const environment = await readStart(`/proc/${pid}/environ`, maxEnvironmentBytes);
   const { sid, driver, timeoutMs } = environment.map((entry) => markRule.exec(entry)?.groups).find(Boolean) ?? {};
-  // An operation whose parent is still its driver is no leftover. In a lab, several drivers share one machine.
+  // An operation whose parent is still its driver is not a leftover. In a lab, several drivers share one host.
   if (sid === undefined || leader.parent === Number(driver)) return undefined;
   const ageMs = uptime() * 1000 - leader.startTicks * tickMs;
   const limitMs = Math.min(Number(timeoutMs), maxTimeoutMs);
@@ -201,8 +201,8 @@ async function readMark(pid: number, resources: string, namespace: string) {
 }
 
 /**
- * Returns whether a process was started by the user of this holdfastd. Its real, effective and saved user ids tell,
- * unless its program has the set-user-id bit: anybody may start such a program, and it can then change all three.
+ * Returns whether a process was started by the same user as this holdfastd. Its real, effective and saved user ids show
+ * that, unless its program is setuid: any user may start such a program, and it can then change all three.
  */
 async function isOwn(pid: number): Promise<boolean> {
   const uids =

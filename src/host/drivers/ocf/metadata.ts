@@ -63,8 +63,8 @@ function textOf(element: XmlElement, name: string): string {
 }
 
 /**
- * Returns the entry for an action that fits a resource without roles. An agent may have several: those of depth 0 come
- * before deeper ones, and those for any role or the role `Started` before those for other roles.
+ * Returns the entry for an action that applies to a resource without roles. An agent may have several: depth 0 is
+ * preferred to deeper ones, and any role or the role `Started` to other roles.
  */
 export function findAction(metaData: AgentMetaData, name: string): AgentAction | undefined {
   const rank = (action: AgentAction) =>
@@ -82,7 +82,7 @@ export function parseTimeMs(text: string | undefined): number | undefined {
   return Math.min(maxTimeMs, Math.max(minTimeMs, Number(digits) * unitMs));
 }
 
-/** The units of Pacemaker. */
+/** Pacemaker's units. */
 const unitsMs: ReadonlyMap<string, number> = new Map([
   ['', 1000],
   ['s', 1000],

@@ -1,8 +1,9 @@
 /**
- * Finds out what a resource agent expects of Pacemaker that Holdfast does not offer: promotion, clones and Pacemaker's tools.
+ * Detects Pacemaker features that a resource agent expects and Holdfast does not offer: promotion, clones and
+ * Pacemaker's tools.
  *
- * The meta-data declares only promotion. The rest is read from the agent's description and source, which is a heuristic.
- * So it leads to remarks, and never to a refusal.
+ * The meta-data declares only promotion. The rest is inferred heuristically from the agent's description and source, so
+ * it leads to remarks, and never to a refusal.
  */
 
 import { open } from 'node:fs/promises';
@@ -64,7 +65,7 @@ function codeOf(source: string): string[] {
   });
 }
 
-/** True if the agent returns an error when it is no clone, whatever its parameters are. */
+/** True if the agent returns an error when it is not a clone, whatever its parameters are. */
 function refusesSingleInstance(lines: readonly string[]): boolean {
   return lines.some((line, at) => {
     if (!/^\s*if ! ocf_is_(?:ms|clone) *(?:; *then)?\s*$/.test(line)) return false;
@@ -77,7 +78,7 @@ function refusesSingleInstance(lines: readonly string[]): boolean {
   });
 }
 
-/** True if the line is inside an `if`, judged by indentation. The depth of the validation is no choice of the operator. */
+/** True if the line is inside an `if`, as its indentation shows. The operator does not choose the validation depth. */
 function isConditional(lines: readonly string[], at: number): boolean {
   let depth = indentOf(lines[at] ?? '');
   for (const line of lines.slice(0, at).reverse()) {

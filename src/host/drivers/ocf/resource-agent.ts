@@ -53,8 +53,8 @@ export async function installedAgents(ocfRoot: string): Promise<readonly string[
 }
 
 /**
- * Finds the full name of the only installed agent that is called like this. @throws HF_ARGUMENT with the candidates if there
- * are several; HF_AGENT with the nearest name if there is none
+ * Finds the full name of the only installed agent with this name. @throws HF_ARGUMENT with the candidates if there are
+ * several; HF_AGENT with the nearest name if there is none
  */
 export async function findFullName(ocfRoot: string, agent: string): Promise<string> {
   const resources = join(ocfRoot, 'resource.d');
@@ -97,7 +97,7 @@ function unusable(sentence: string): HoldfastError {
   return new HoldfastError('HF_AGENT', sentence);
 }
 
-/** The default of systemd for services. */
+/** systemd's default for services. */
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
@@ -125,7 +125,7 @@ export interface OperationContext {
   /** Name of the resource without its type. */
   readonly instance: string;
   readonly timeoutMs: number;
-  /** Positive for a recurring monitor only. An agent takes a monitor with interval 0 for a probe (ocf_is_probe). */
+  /** Positive for a recurring monitor only. An agent treats a monitor with interval 0 as a probe (ocf_is_probe). */
   readonly intervalMs: number;
   readonly parameters: Readonly<Record<string, string>>;
 }
@@ -145,7 +145,7 @@ export function operationEnvironment(context: OperationContext): Record<string, 
 
 interface ExitCode {
   readonly meaning: string;
-  /** Proof of a monitor operation that ends with this status. */
+  /** What a monitor operation that exits with this status proves. */
   readonly monitor: ExitOutcome;
 }
 
@@ -154,8 +154,8 @@ type ExitOutcome = 'running' | 'stopped' | 'failed' | 'error' | 'unable';
 /**
  * From "Exit status codes" of the API; 190 and 191 from Pacemaker's Administration guide.
  *
- * With `unable`, the resource agent has refused to work, for instance because the software of the resource was removed.
- * The resource may go on running.
+ * With `unable`, the resource agent has refused to work, for instance because the resource's software was removed. The
+ * resource may still be running.
  */
 const exitCodes: ReadonlyMap<number, ExitCode> = new Map([
   [0, { meaning: 'success', monitor: 'running' }],
@@ -172,7 +172,7 @@ const exitCodes: ReadonlyMap<number, ExitCode> = new Map([
   [191, { meaning: 'running, promoted, degraded', monitor: 'running' }],
 ]);
 
-/** Any other status, such as the 127 of a shell, means that something is broken. Pacemaker sees it the same way. */
+/** Any other status, such as a shell's 127, means that something is broken. Pacemaker treats it the same way. */
 const unknown: ExitCode = { meaning: 'an exit status that OCF does not define', monitor: 'failed' };
 
 /** Describes an exit status, for instance `not running (7)`. */
@@ -181,8 +181,8 @@ export function exitMeaning(status: number): string {
 }
 
 /**
- * Says what the exit status of an operation proves. After a start that did not succeed, parts of the resource may run, so
- * it has to be stopped. After a stop that did not succeed, nothing is known.
+ * Returns what the exit status of an operation proves. After a failed start, parts of the resource may be running, so
+ * it must be stopped. After a failed stop, nothing is known.
  */
 export function classifyExit(operation: ResourceOperation, status: number): ExitOutcome {
   const { monitor } = exitCodes.get(status) ?? unknown;

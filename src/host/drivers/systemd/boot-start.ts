@@ -1,19 +1,19 @@
-/** Finds out whether systemd starts a unit by itself when the machine boots. Such a unit would run outside Holdfast's control. */
+/** Checks whether systemd starts a unit at boot. Such a unit would run outside Holdfast's control. */
 
 import type { Systemd } from './systemd.js';
 
 export interface BootStart {
   /** Completes the sentence "nginx.service would start at boot, because ...". */
   readonly reason: string;
-  /** The way to keep it from starting, mostly a command. */
+  /** How to keep it from starting, usually a command. */
   readonly remedy: string;
-  /** Does the same as the command; absent if there is none. */
+  /** Applies the same fix as the command; absent if there is none. */
   readonly mend?: () => Promise<void>;
 }
 
 const maxDependents = 200;
 
-/** The properties that name the units which start a unit with themselves, or when they have succeeded. */
+/** The properties that name the units which pull a unit in, or start it on success. */
 const starters = ['WantedBy', 'RequiredBy', 'BoundBy', 'UpheldBy', 'OnSuccessOf'] as const;
 
 interface UnitFile {
@@ -21,7 +21,7 @@ interface UnitFile {
   readonly fileState: string;
   /** Sockets, timers and paths that start it. */
   readonly triggers: readonly string[];
-  /** Units that start it with themselves. */
+  /** Units that pull it in. */
   readonly others: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export async function findBootStart(systemd: Systemd, unit: string): Promise<Boo
     if (file.fileState === 'generated') return { reason, remedy: "add the option 'noauto' to its line in /etc/fstab" };
     return {
       reason,
-      remedy: `take ${unit} out of the dependencies of ${starter}, or its link out of ${starter}.wants`,
+      remedy: `remove ${unit} from the dependencies of ${starter}, or its link from ${starter}.wants`,
     };
   }
   return null;
@@ -71,7 +71,7 @@ function isEnabled({ fileState }: UnitFile): boolean {
 }
 
 async function readUnit(systemd: Systemd, name: string): Promise<UnitFile> {
-  const state = await systemd.look(name);
+  const state = await systemd.stateOf(name);
   const read = (property: string) => systemd.property(state, 'Unit', property);
   const [fileState, triggers, ...others] = await Promise.all(['UnitFileState', 'TriggeredBy', ...starters].map(read));
   return { fileState: String(fileState), triggers: triggers as string[], others: others.flat() as string[] };

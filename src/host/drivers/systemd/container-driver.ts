@@ -1,4 +1,4 @@
-/** Runs the containers of systemd-nspawn, each by its unit `systemd-nspawn@NAME.service`. */
+/** Runs systemd-nspawn containers, each through its unit `systemd-nspawn@NAME.service`. */
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,12 +12,15 @@ import { UnitDriver, type UnitDriverOptions } from './unit-driver.js';
 
 const machined = 'org.freedesktop.machine1';
 const answerMs = 5_000;
-/** SIGRTMIN+3: systemd-nspawn asks the init of a container with it to shut down. */
+/** SIGRTMIN+3, which systemd-nspawn sends to a container's init to request a shutdown. */
 const shutDownSignal = 37;
 
-/** A host name, which is what systemd-nspawn accepts: parts of letters, digits and inner hyphens, with dots between them. */
+/** A host name, as systemd-nspawn requires: dot-separated labels of letters, digits and inner hyphens. */
 const nameRule = /^ct:(?=.{1,64}$)[A-Za-z0-9]+(?:-+[A-Za-z0-9]+)*(?:\.[A-Za-z0-9]+(?:-+[A-Za-z0-9]+)*)*$/;
-/** Names that a unit can have. A container that was added with one stays manageable: its unit may run it another way. */
+/**
+ * Names that are valid in a unit. A container that was added with one stays manageable, because its unit may run it
+ * differently.
+ */
 const unitNameRule = /^ct:(?!.*\.\.)[A-Za-z0-9](?:[A-Za-z0-9_.-]{0,62}[A-Za-z0-9])?$/;
 
 export class ContainerDriver extends UnitDriver {
@@ -42,11 +45,11 @@ export class ContainerDriver extends UnitDriver {
   protected override unitOf({ sid, agent, parameters }: ResourceDefinition): string {
     const refuse = (sentence: string) => new HoldfastError('HF_ARGUMENT', `${sid} ${sentence}`);
     if (!unitNameRule.test(sid)) throw misnamed(sid);
-    if (agent !== '') throw refuse(`needs no resource agent: leave out '${agent}'`);
+    if (agent !== '') throw refuse(`needs no resource agent: omit '${agent}'`);
     const [parameter] = Object.keys(parameters);
     if (parameter === undefined) return `systemd-nspawn@${nameOf(sid)}.service`;
     throw refuse(
-      `has no parameter ${parameter}: settings of a container are in /etc/systemd/nspawn/${nameOf(sid)}.nspawn`,
+      `has no parameter ${parameter}: container settings belong in /etc/systemd/nspawn/${nameOf(sid)}.nspawn`,
     );
   }
 
@@ -56,7 +59,7 @@ export class ContainerDriver extends UnitDriver {
       await this.#call('GetImage', 's', name);
     } catch (error) {
       if (error instanceof DBusError && error.errorName === `${machined}.NoSuchImage`) {
-        return `there is no container ${name}: put it into /var/lib/machines/${name}`;
+        return `there is no container ${name}: put it in /var/lib/machines/${name}`;
       }
       // systemd-machined may be missing. The start will show whether that matters.
     }
@@ -68,8 +71,8 @@ export class ContainerDriver extends UnitDriver {
   }
 
   /**
-   * A container whose init does not listen yet ignores the request to shut down, and systemd-nspawn does not repeat it:
-   * a second SIGTERM would make it kill the container.
+   * A container whose init is not listening yet ignores the shutdown request, and systemd-nspawn does not repeat it: a
+   * second SIGTERM would make it kill the container.
    */
   protected override async urge({ sid }: ResourceDefinition): Promise<void> {
     await this.#call('KillMachine', 'ssi', nameOf(sid), 'leader', shutDownSignal).catch(() => undefined);
@@ -83,5 +86,5 @@ export class ContainerDriver extends UnitDriver {
 
 function misnamed(sid: string): HoldfastError {
   const rule = "systemd-nspawn accepts letters, digits, and single dots and '-' between them, for example ct:web-1";
-  return new HoldfastError('HF_ARGUMENT', `${sid} is not the name of a container: ${rule}`);
+  return new HoldfastError('HF_ARGUMENT', `${sid} is not a valid container name: ${rule}`);
 }

@@ -3,14 +3,13 @@ import { join } from 'node:path';
 import type { UsageReader } from '../../../ports/resource-driver.js';
 
 /**
- * Returns the function that reads what all processes of a control group use (cgroup v2). Memory that only caches files
- * does not count if it was not needed lately.
+ * Returns a function that reads the usage of all processes in a cgroup (v2). Inactive page cache does not count.
  *
- * It reads synchronously: the kernel makes these files from its own memory within some microseconds, and another thread
- * would only add to that.
+ * It reads synchronously: the kernel generates these files from memory within microseconds, and another thread would
+ * only add overhead.
  */
 export function controlGroupUsage(directory: string): UsageReader {
-  /** Returns nothing if the file is missing: there is no limit, no account of memory, or the group has ended. */
+  /** Returns nothing if the file is missing: there is no limit or no memory accounting, or the cgroup is gone. */
   const read = (file: string) => {
     try {
       return readFileSync(join(directory, file), 'latin1').trim();

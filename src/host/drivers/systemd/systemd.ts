@@ -15,7 +15,7 @@ export interface UnitState {
   /** Depends on the kind of the unit. Such as `running` or `auto-restart`. */
   readonly sub: string;
   readonly path: string;
-  /** systemd has still to start or to stop it. */
+  /** systemd has a pending start or stop job for it. */
   readonly hasJob: boolean;
 }
 
@@ -23,12 +23,12 @@ const service = 'org.freedesktop.systemd1';
 const manager = { path: '/org/freedesktop/systemd1', interface: `${service}.Manager` };
 /** systemd has taken up to 26 s to answer while it started 500 units. */
 const answerMs = 60_000;
-/** Pause before a call is repeated. */
+/** Delay before a call is retried. */
 const pauseMs = 100;
-/** Questions about units wait this long for others, and then go to systemd in one call. */
+/** Queries about units are collected for this long, and then sent to systemd in one call. */
 const gatherMs = 10;
 
-/** Units that one call asks for. */
+/** The units that one call queries. */
 interface Batch {
   readonly units: string[];
   /** In the same order. */
@@ -38,50 +38,50 @@ interface Batch {
 export class Systemd {
   readonly #bus: Bus;
   readonly #pollMs: number;
-  /** The units that the next call will ask for. */
+  /** The units that the next call will query. */
   #batch: Batch | null = null;
   #isWatching = false;
-  /** Counts the signals that tell of a change. */
+  /** Counts the change signals. */
   #changes = 0;
   readonly #wakeUps = new Set<() => void>();
 
-  /** A unit that is waited for is looked at after `pollMs`, even if no signal has told of a change. */
+  /** A unit that is being waited for is polled after `pollMs`, even without a change signal. */
   constructor(bus: Bus, pollMs = 1_000) {
     this.#bus = bus;
     this.#pollMs = pollMs;
   }
 
   /** Returns the state of a unit, whether it exists or not. */
-  async look(unit: string): Promise<UnitState> {
+  async stateOf(unit: string): Promise<UnitState> {
     const batch = this.#batch ?? this.#openBatch();
     this.#batch = batch;
     const index = batch.units.push(unit) - 1;
     try {
       return (await batch.states)[index] as UnitState;
     } catch (error) {
-      // systemd refuses the whole list because of one name.
+      // systemd rejects the whole list if one name is invalid.
       if (batch.units.length === 1 || isSilence(error)) throw error;
       return (await this.#list([unit]))[0] as UnitState;
     }
   }
 
-  /** Waits until `isOver` is true for the state of a unit, but not longer than until `endMs`. Returns the last state. */
+  /** Waits until `isOver` is true for the state of a unit, or until `endMs`. Returns the last state. */
   async waitFor(unit: string, isOver: (state: UnitState) => boolean, endMs: number): Promise<UnitState> {
     for (;;) {
       const changes = this.#changes;
-      const state = await this.look(unit);
+      const state = await this.stateOf(unit);
       const leftMs = endMs - performance.now();
       if (isOver(state) || leftMs <= 0) return state;
       if (changes === this.#changes) await this.#change(Math.min(leftMs, this.#pollMs));
     }
   }
 
-  /** Asks systemd to start a unit, and returns before that is done. */
+  /** Asks systemd to start a unit, without waiting for the job. */
   async start(unit: string): Promise<void> {
     await this.#manage('StartUnit', 'ss', unit, 'replace');
   }
 
-  /** Asks systemd to stop a unit, and returns before that is done. */
+  /** Asks systemd to stop a unit, without waiting for the job. */
   async stop(unit: string): Promise<void> {
     await this.#manage('StopUnit', 'ss', unit, 'replace').catch(unlessUnloaded);
   }
@@ -97,7 +97,7 @@ export class Systemd {
     return rows.map(([id]) => String(id));
   }
 
-  /** Makes systemd forget that a unit has failed, and how often. */
+  /** Resets a unit's failed state and its failure counter. */
   async resetFailed(unit: string): Promise<void> {
     await this.#manage('ResetFailedUnit', 's', unit).catch(unlessUnloaded);
   }
@@ -114,12 +114,12 @@ export class Systemd {
     const answer = await this.#manage('GetUnitByPID', 'u', pid).catch(unlessUnloaded);
     if (!answer) return null;
     const path = String(answer[0]);
-    // A path has the name of the unit in it, with _2e for a dot.
+    // The path contains the unit name, with _2e for a dot.
     const kind = path.endsWith('_2escope') ? 'Scope' : 'Service';
     return String(await this.property({ path }, kind, 'ControlGroup'));
   }
 
-  /** Takes a unit out of those that systemd starts at boot. */
+  /** Disables a unit, so that systemd does not start it at boot. */
   async disable(unit: string): Promise<void> {
     // The second call is for units that are enabled until the next boot.
     for (const isRuntime of [false, true]) await this.#manage('DisableUnitFiles', 'asb', [unit], isRuntime);
@@ -150,7 +150,8 @@ export class Systemd {
 
   async #list(units: readonly string[]): Promise<UnitState[]> {
     const rows = (await this.#manage('ListUnitsByNames', 'as', units))[0] as unknown[][];
-    if (rows.length !== units.length) throw new Error(`systemd does not know the kind of a unit: ${units.join(', ')}`);
+    if (rows.length !== units.length)
+      throw new Error(`systemd does not recognise the type of one of these units: ${units.join(', ')}`);
     return rows.map(([id, , load, active, sub, , path, jobId]) => ({
       id: String(id),
       load: String(load),
@@ -166,8 +167,8 @@ export class Systemd {
   }
 
   /**
-   * Calls again if the bus is lost, or if systemd leaves it for a moment, as `systemctl daemon-reexec` makes it do. Each
-   * call of this class may be repeated.
+   * Retries if the bus is lost, or if systemd leaves it briefly, as it does for `systemctl daemon-reexec`. Every call
+   * of this class is safe to repeat.
    */
   async #call(
     object: { readonly path: string; readonly interface: string },
@@ -255,7 +256,7 @@ function unlessUnloaded(error: unknown): void {
   if (!isNamed(error, `${service}.NoSuchUnit`, `${service}.NoUnitForPID`)) throw error;
 }
 
-/** True if the error is not an answer of systemd. */
+/** True if the error did not come from systemd. */
 export function isSilence(error: unknown): boolean {
   const { noServer, disconnected, noReply, serviceUnknown } = busErrors;
   return isNamed(error, noServer, disconnected, noReply, serviceUnknown);

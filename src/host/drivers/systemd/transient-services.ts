@@ -1,9 +1,9 @@
 /**
- * Runs programs as services of systemd that exist only as long as the program runs.
+ * Runs programs as transient systemd services.
  *
- * The agent runs in a sandbox, which its child processes inherit. Most resources cannot be managed in there: for example,
- * nothing may change network interfaces or write to `/etc`. A service is started by PID 1 and has no sandbox. Daemons that
- * it leaves behind go on when the agent is restarted.
+ * The agent runs in a sandbox, which its child processes inherit. Most resources cannot be managed from there: for
+ * example, nothing may change network interfaces or write to `/etc`. A transient service is started by PID 1 and has no
+ * sandbox. Daemons that it leaves behind keep running when the agent is restarted.
  */
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -21,18 +21,18 @@ import {
 } from '../../os/process.js';
 import type { Systemd, UnitState } from './systemd.js';
 
-/** systemd ends a service that has run for so long after its timeout, if no agent has done that. */
+/** systemd kills a service this long after its timeout, if no agent has done so. */
 const lateMs = 60_000;
 /** Time for killed processes to disappear. */
 const killedMs = 2_000;
 
 /**
- * Runs a program, with two files. The first has its environment, which may contain passwords, and is empty once the program
- * has begun. The second gets its exit status, so the result is known even if `systemd-run` loses its connection. It is
- * overwritten in place, which also works when the file system is full.
+ * Runs a program, with two files. The first holds its environment, which may contain passwords, and is emptied once the
+ * program has started. The second receives its exit status, so the result is known even if `systemd-run` loses its
+ * connection. It is overwritten in place, which also works on a full file system.
  */
 const script = '[ -s "$0" ] && : >"$0" && { "$@"; echo $? 1<>"$0.end"; }';
-/** Takes up the place of the exit status. */
+/** A placeholder for the exit status. */
 const noStatus = '\n';
 
 type Services = Pick<Systemd, 'find' | 'waitFor' | 'kill' | 'processes'>;
@@ -44,8 +44,8 @@ export class TransientServices {
   #number = 0;
 
   /**
-   * @param directory for files about the running programs; on a file system in memory
-   * @param killGraceMs time between SIGTERM and SIGKILL for what an earlier agent has left
+   * @param directory for files about the running programs; on an in-memory file system
+   * @param killGraceMs time between SIGTERM and SIGKILL for the leftovers of an earlier agent
    */
   constructor(systemd: Services, directory: string, killGraceMs = 5_000) {
     this.#systemd = systemd;
@@ -61,7 +61,8 @@ export class TransientServices {
   async run(name: string, request: ProcessRequest, isQuiet: boolean): Promise<ProcessEnd & ProcessOutput> {
     const unit = `holdfast:${name}:${process.pid}-${++this.#number}.service`;
     const file = join(this.#directory, unit);
-    // Every user can read the description, and the journal keeps it. Arguments may be passwords, but not those of an agent.
+    // Every user can read the description, and the journal keeps it. Arguments may be passwords, except those of a
+    // resource agent.
     const purpose = name.startsWith('ocf:') ? (request.args[0] ?? '') : name;
     const options = optionsFor(unit, file, request, isQuiet);
     options.push(`--description=Holdfast: ${basename(request.file)} ${purpose}`);
@@ -70,7 +71,7 @@ export class TransientServices {
       if (problem !== null) return { ...notStarted(problem), stdout: '', stderr: '', truncated: false };
       return await this.#run(unit, file, request, options);
     } finally {
-      // The result is known, whatever becomes of the files.
+      // The result is known, whatever happens to the files.
       await Promise.all([file, `${file}.end`].map((path) => rm(path, { force: true }).catch(() => undefined)));
     }
   }
@@ -105,7 +106,7 @@ export class TransientServices {
     let status = await readStatus();
     if (status === noStatus) {
       if ((await readFile(file, 'latin1')) !== '') {
-        return { ...client, ...notStarted(client.stderr.trim() || 'no answer of systemd') };
+        return { ...client, ...notStarted(client.stderr.trim() || 'no answer from systemd') };
       }
       await this.#systemd.waitFor(unit, isOver, deadlineMs);
       status = await readStatus();
@@ -117,20 +118,20 @@ export class TransientServices {
   }
 
   /**
-   * Waits until all programs of that name have ended, which an earlier agent may have started, and ends what a killed one
-   * has left. Returns descriptions of the processes that even SIGKILL did not end.
+   * Waits until all programs of that name, which an earlier agent may have started, have exited, and kills what a
+   * killed one left behind. Returns descriptions of the processes that survived SIGKILL.
    */
   async settle(name: string): Promise<string[]> {
     const survivors: GroupMember[] = [];
     for (const unit of await this.#systemd.find(`holdfast:${name}:*`, ['activating', 'deactivating', 'failed'])) {
       const { active } = await this.#systemd.waitFor(unit, isOver, Number.POSITIVE_INFINITY);
-      // A service that has not failed may have left daemons of the resource, which have to go on.
+      // A service that has not failed may have left daemons of the resource, which must keep running.
       if (active === 'failed') survivors.push(...(await this.#end(unit, this.#killGraceMs)));
     }
     return survivors.map(({ text }) => text);
   }
 
-  /** Ends all processes of a service. Returns those that are left. */
+  /** Kills all processes of a service. Returns the survivors. */
   async #end(unit: string, graceMs: number): Promise<GroupMember[]> {
     const endsMs = performance.now() + graceMs;
     await this.#systemd.kill(unit, 'SIGTERM');
@@ -149,7 +150,7 @@ const isOver = ({ active }: UnitState): boolean => !active.endsWith('activating'
 function optionsFor(unit: string, record: string, request: ProcessRequest, isQuiet: boolean): string[] {
   const { timeoutMs, endsGroup } = request;
   const properties = [
-    // systemd starts no ordinary service any more once the machine shuts down, not even one that stops a resource.
+    // Once the node is shutting down, systemd starts no more ordinary services, not even one that stops a resource.
     'DefaultDependencies=no',
     `EnvironmentFile=${record}`,
     `KillMode=${endsGroup === true ? 'control-group' : 'process'}`,
@@ -172,7 +173,7 @@ function notStarted(code: string): ProcessEnd {
   return { kind: 'unstartable', code };
 }
 
-/** A shell reports a signal as 128 more than its number. */
+/** A shell reports a signal as 128 plus its number. */
 function exitOf(status: number): ProcessEnd {
   return status > 128 ? { kind: 'signal', signal: `signal ${status - 128}`, survivors: [] } : { kind: 'exit', status };
 }

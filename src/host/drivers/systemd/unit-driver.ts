@@ -1,8 +1,8 @@
 /**
- * Starts, stops and monitors units of systemd.
+ * Starts, stops and monitors systemd units.
  *
- * systemd itself ends a start or a stop that takes too long, as the unit says. The state of a unit decides everything
- * here: a signal of systemd is only a reason to look. A unit that is `failed` has stopped if it has no processes left.
+ * systemd itself aborts a start or a stop that exceeds the unit's timeout. Only the state of a unit counts here: a
+ * signal from systemd merely triggers a check. A `failed` unit has stopped if it has no processes left.
  */
 
 import { existsSync } from 'node:fs';
@@ -28,18 +28,18 @@ import { isSilence, type Systemd, type UnitState } from './systemd.js';
 
 /** Times that tests shorten, milliseconds. */
 export interface UnitTimes {
-  /** The program of a `simple` service may still fail after systemd has called the service active. */
+  /** The program of a `simple` service may still fail after systemd has reported the service as active. */
   readonly proveMs: number;
-  /** A stop is asked for again after this time. */
+  /** A stop is requested again after this time. */
   readonly stopAgainMs: number;
   /** Killed processes get this long to disappear. */
   readonly killedMs: number;
-  /** A monitor whose timeout is over gets this long for its last questions to systemd. */
+  /** A monitor whose timeout has expired gets this long for its last queries to systemd. */
   readonly answerMs: number;
 }
 
 export interface UnitDriverOptions {
-  /** Exists if systemd runs on this machine (sd_booted(3)). Default `/run/systemd/system`. */
+  /** Exists if systemd runs on this node (sd_booted(3)). Default `/run/systemd/system`. */
   readonly systemdDirectory?: string;
   /** The directory of the control groups (cgroup v2). Default `/sys/fs/cgroup`. */
   readonly controlGroups?: string;
@@ -47,16 +47,16 @@ export interface UnitDriverOptions {
 }
 
 const defaultTimes: UnitTimes = { proveMs: 500, stopAgainMs: 2_000, killedMs: 30_000, answerMs: 1_000 };
-/** systemd tells of every change of a unit. This finds what was missed. */
+/** systemd signals every change of a unit. This interval catches missed signals. */
 const monitorIntervalMs = 120_000;
-/** A monitor operation waits this long for a unit that somebody else is stopping. */
+/** A monitor operation waits this long for a unit that is being stopped outside Holdfast. */
 const monitorMs = 30_000;
-/** systemd itself starts many units again that have ended. It gets this long for that. */
+/** systemd itself restarts many units that have exited. It gets this long to do so. */
 const restartMs = 10_000;
-/** Limit for units that may take as long as they like. */
+/** The limit for units without a timeout. */
 const longestMs = 3_600_000;
 
-/** The kinds of units that are down when they are stopped. A timer or a socket would leave behind what it has started. */
+/** The unit types that are really down once stopped. A timer or a socket would leave behind what it has started. */
 const kinds = {
   service: { name: 'Service', startLimit: 'TimeoutStartUSec', stopLimit: 'TimeoutStopUSec' },
   mount: { name: 'Mount', startLimit: 'TimeoutUSec', stopLimit: 'TimeoutUSec' },
@@ -65,14 +65,14 @@ const kinds = {
 const unitRule = /^[A-Za-z0-9:_.\\-]+(?:@[A-Za-z0-9:_.\\-]+)?\.(?:service|mount)$/;
 const maxNameLength = 255;
 
-/** systemd refuses to start the unit, and will do so as long as the unit is what it is. */
+/** systemd refuses to start the unit, and will keep refusing until the unit is changed. */
 const lastingRefusals: ReadonlySet<string> = new Set(
   ['NoSuchUnit', 'UnitMasked', 'BadUnitSetting', 'LoadFailed', 'OnlyByDependency'].map(
     (name) => `org.freedesktop.systemd1.${name}`,
   ),
 );
 
-/** Exit codes that systemd gives a program that it could not run (systemd.exec(5)). Another attempt would fail as well. */
+/** The exit codes that systemd uses for a program that it could not run (systemd.exec(5)). A retry would fail too. */
 const unrunnable: ReadonlyMap<number, string> = new Map([
   [200, 'its working directory is missing'],
   [203, 'its program is missing or cannot be run'],
@@ -88,7 +88,9 @@ export class UnitDriver implements ResourceDriver {
   readonly #times: UnitTimes;
   /** The resources that run or are being started, by the path of their unit. */
   readonly #running = new Map<string, string>();
-  /** All resources that were ever monitored here, by the path of their unit: somebody may start one by hand. */
+  /**
+   * All resources that were ever monitored here, by the path of their unit, since any of them may be started manually.
+   */
   readonly #monitored = new Map<string, string>();
   #listener: ((sid: string) => void) | null = null;
   #isListening = false;
@@ -107,12 +109,13 @@ export class UnitDriver implements ResourceDriver {
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {
     const unit = this.unitOf(definition);
     const prevented = (text: string) => [{ text, prevents: true }];
-    if (!existsSync(this.#systemdDirectory)) return prevented('systemd does not run there: keep it off with a rule');
-    const state = await this.systemd.look(unit);
+    if (!existsSync(this.#systemdDirectory))
+      return prevented('systemd is not running there: keep the resource off that node with a rule');
+    const state = await this.systemd.stateOf(unit);
     const { load } = state;
     if (load === 'masked') return prevented(`${unit} is masked: run 'systemctl unmask ${unit}'`);
-    if (load === 'not-found') return prevented(`there is no ${unit}: install the package that has it`);
-    if (load !== 'loaded') return prevented(`systemd cannot read ${unit}: 'systemctl status ${unit}' says why`);
+    if (load === 'not-found') return prevented(`there is no ${unit}: install the package that provides it`);
+    if (load !== 'loaded') return prevented(`systemd cannot load ${unit}: see 'systemctl status ${unit}'`);
     const obstacle = await this.problemOf(definition);
     if (obstacle !== null) return prevented(obstacle);
     const twice = definition.isElsewhere && runs(state) ? [runsTwice] : [];
@@ -125,12 +128,15 @@ export class UnitDriver implements ResourceDriver {
     return [...twice, { ...atBoot, prevents: false, ...(start.mend === undefined ? {} : { mend: start.mend }) }];
   }
 
-  /** Holdfast does not edit units, so systemd's own limits end an operation that the resource would give more time. */
+  /**
+   * Holdfast does not edit units, so systemd's own timeouts cut short an operation for which the resource allows more
+   * time.
+   */
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
     const { timeoutStartS = 0, timeoutStopS = 0 } = definition;
     if (timeoutStartS === 0 && timeoutStopS === 0) return [];
     const unit = this.unitOf(definition);
-    const state = await this.systemd.look(unit);
+    const state = await this.systemd.stateOf(unit);
     if (state.load !== 'loaded') return [];
     const kind = kindOf(state);
     const remarks: string[] = [];
@@ -142,7 +148,7 @@ export class UnitDriver implements ResourceDriver {
       if (ownS === 0 || ownS >= wantedS) continue;
       const remedy = `set ${limit.replace('USec', 'Sec')}=${wantedS} with 'systemctl edit ${unit}' on each node`;
       remarks.push(
-        `systemd aborts its ${operation} after ${ownS} s, before its ${operation} timeout is over: ${remedy}`,
+        `systemd aborts its ${operation} after ${ownS} s, before its ${operation} timeout expires: ${remedy}`,
       );
     }
     return remarks;
@@ -167,20 +173,18 @@ export class UnitDriver implements ResourceDriver {
   /** Asks systemd only for the control group, which stays the same until the unit stops. */
   async findUsage(definition: ResourceDefinition): Promise<UsageReader | null> {
     if (!existsSync(this.#systemdDirectory)) return null;
-    const state = await this.systemd.look(this.unitOf(definition));
+    const state = await this.systemd.stateOf(this.unitOf(definition));
     const group = runs(state) ? await this.systemd.property(state, kindOf(state).name, 'ControlGroup') : '';
     return group === '' ? null : controlGroupUsage(join(this.controlGroups, String(group)));
   }
 
-  /** Returns the unit of a resource. @throws HF_ARGUMENT if the definition is wrong */
+  /** Returns the unit of a resource. @throws HF_ARGUMENT if the definition is invalid */
   protected unitOf({ sid, agent, parameters }: ResourceDefinition): string {
-    if (agent !== '') throw malformed(`${sid} needs no resource agent: leave out '${agent}'`);
+    if (agent !== '') throw malformed(`${sid} needs no resource agent: omit '${agent}'`);
     const { unit = nameOf(sid), ...others } = parameters;
     const [unknown] = Object.keys(others);
     if (unknown !== undefined) {
-      throw malformed(
-        `${sid} has no parameter ${unknown}: settings of a unit are in its file, 'systemctl edit ${unit}'`,
-      );
+      throw malformed(`${sid} has no parameter ${unknown}: change unit settings with 'systemctl edit ${unit}'`);
     }
     if (unitRule.test(unit) && unit.length <= maxNameLength) return unit;
     if (!unit.includes('.') && unitRule.test(`${unit}.service`))
@@ -199,12 +203,12 @@ export class UnitDriver implements ResourceDriver {
     return false;
   }
 
-  /** Asks a unit that is still running to stop, for the second time or more. */
+  /** Repeats the stop request for a unit that is still running. */
   protected async urge(_definition: ResourceDefinition): Promise<void> {}
 
   async #run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
     const unit = this.unitOf(definition);
-    if (!existsSync(this.#systemdDirectory)) return unable('systemd does not run on this node');
+    if (!existsSync(this.#systemdDirectory)) return unable('systemd is not running on this node');
     if (operation === 'monitor') {
       const monitor = this.#monitor(unit, definition.sid, timeoutMs);
       return timeoutMs === undefined ? monitor : unlessLate(monitor, timeoutMs + this.#times.answerMs);
@@ -227,12 +231,12 @@ export class UnitDriver implements ResourceDriver {
     if (runs(state)) return running;
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
-    if (state.active === 'inactive') return stopped('it does not run');
+    if (state.active === 'inactive') return stopped('it is not running');
     const { detail } = await this.#reason(unit, state);
     return (await this.#isOver(unit, state)) ? stopped(detail) : { outcome: 'failed', detail };
   }
 
-  /** Has the listener told when a unit changes. After signals were missed, it hears only of those that run. */
+  /** Notifies the listener when a unit changes. After missed signals, it is notified only of running units. */
   #follow(sid: string, path: string): void {
     this.#running.set(path, sid);
     this.#monitored.set(path, sid);
@@ -245,7 +249,7 @@ export class UnitDriver implements ResourceDriver {
   }
 
   async #start(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
-    const before = await this.systemd.look(unit).catch(silent);
+    const before = await this.systemd.stateOf(unit).catch(silent);
     if (before === null) return unclear('systemd does not answer');
     this.#follow(definition.sid, before.path);
     if (before.active === 'active' && !before.hasJob) return running;
@@ -253,7 +257,7 @@ export class UnitDriver implements ResourceDriver {
     if (problem !== null) return unable(problem);
     // systemd does not start a unit that has failed too often.
     if (before.active === 'failed') await this.systemd.resetFailed(unit);
-    const remedy = 'Mend that on this node, or keep the resource off it with a rule';
+    const remedy = 'Fix that on this node, or keep the resource off it with a rule';
     try {
       await this.systemd.start(unit);
     } catch (error) {
@@ -267,10 +271,10 @@ export class UnitDriver implements ResourceDriver {
       performance.now() + limitMs,
       timeoutMs !== undefined,
     );
-    if (state.hasJob) return { outcome: 'error', detail: `it has not started within ${limitMs / 1000} s` };
+    if (state.hasJob) return { outcome: 'error', detail: `it did not start within ${limitMs / 1000} s` };
     if (runs(state) && (await this.#isUnproved(state))) {
       await sleep(this.#times.proveMs);
-      state = await this.systemd.look(unit);
+      state = await this.systemd.stateOf(unit);
     }
     if (runs(state)) return running;
     this.#running.delete(state.path);
@@ -279,13 +283,13 @@ export class UnitDriver implements ResourceDriver {
   }
 
   async #stop(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
-    let state = await this.systemd.look(unit);
+    let state = await this.systemd.stateOf(unit);
     const limitMs = timeoutMs ?? (isDown(state) ? 0 : await this.#limitMs(state, 'stopLimit'));
     const killFromMs = performance.now() + limitMs;
     const giveUpMs = killFromMs + this.#times.killedMs;
     let isKilled = false;
     for (let attempt = 1; !isDown(state) && performance.now() < giveUpMs; attempt++) {
-      // A stop that is asked for again changes nothing, unless somebody has started the unit meanwhile.
+      // Repeating the stop changes nothing, unless the unit was started again in the meantime.
       await this.systemd.stop(unit);
       isKilled = performance.now() >= killFromMs;
       if (isKilled) await this.systemd.kill(unit);
@@ -293,17 +297,16 @@ export class UnitDriver implements ResourceDriver {
       const againMs = performance.now() + this.#times.stopAgainMs;
       state = await this.systemd.waitFor(unit, isDown, Math.min(againMs, isKilled ? giveUpMs : killFromMs));
     }
-    // A unit can be configured to leave processes behind (KillMode). Here they would work against those of another node.
+    // A unit can be configured to leave processes behind (KillMode). They would conflict with those on another node.
     const left = await this.#endProcesses(unit, giveUpMs);
-    if (left.length > 0) return { outcome: 'error', detail: `even SIGKILL did not end ${left.join(', ')}` };
-    if (!isDown(state))
-      return { outcome: 'error', detail: `it is still ${state.active}, although it was told to stop` };
+    if (left.length > 0) return { outcome: 'error', detail: `${left.join(', ')} survived SIGKILL` };
+    if (!isDown(state)) return { outcome: 'error', detail: `it is still ${state.active}, despite the stop request` };
     if (state.active === 'failed') await this.systemd.resetFailed(unit);
     if (!isKilled) return stopped('it has stopped');
     return stopped(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);
   }
 
-  /** @param isPatient the operator has chosen `endMs`, so an unanswered call does not end the wait earlier */
+  /** @param isPatient the operator has chosen `endMs`, so an unanswered call does not cut the wait short */
   async #waitFor(
     unit: string,
     isOver: (state: UnitState) => boolean,
@@ -330,9 +333,9 @@ export class UnitDriver implements ResourceDriver {
     }
   }
 
-  // ---- what systemd knows of a unit ----
+  // ---- unit properties ----
 
-  /** A unit gets the time in its file for each of its commands. systemd itself ends it then, so this is only a reserve. */
+  /** A unit's timeout applies to each of its commands, and systemd itself enforces it. So this is only a backstop. */
   async #limitMs(state: UnitState, limit: 'startLimit' | 'stopLimit'): Promise<number> {
     const kind = kindOf(state);
     const microseconds = Number(await this.systemd.property(state, kind.name, kind[limit]));
@@ -344,16 +347,16 @@ export class UnitDriver implements ResourceDriver {
     return ['simple', 'idle'].includes(String(await this.systemd.property(state, 'Service', 'Type')));
   }
 
-  /** True if nothing of a unit that has failed is left. systemd may be about to start any other unit again. */
+  /** True if nothing is left of a failed unit. systemd may be about to restart any other unit. */
   async #isOver(unit: string, state: UnitState): Promise<boolean> {
     return state.active === 'failed' && (await this.systemd.processes(unit)).length === 0;
   }
 
-  /** Says why a unit does not run. `isLasting`: another start would fail as well. */
+  /** Explains why a unit is not running. `isLasting`: another start would fail too. */
   async #reason(unit: string, state: UnitState): Promise<{ readonly detail: string; readonly isLasting: boolean }> {
-    const more = `'journalctl -u ${unit}' says more`;
+    const more = `see 'journalctl -u ${unit}'`;
     if (state.active === 'inactive') {
-      const detail = `it has ended by itself, or something that it needs is missing: ${more}`;
+      const detail = `it exited on its own, or a dependency is missing: ${more}`;
       return { detail, isLasting: false };
     }
     const kind = kindOf(state);
@@ -364,7 +367,9 @@ export class UnitDriver implements ResourceDriver {
   }
 }
 
-/** A wrong definition fails on every attempt. systemd may answer again, and then says what has become of the unit. */
+/**
+ * An invalid definition fails on every attempt. systemd may answer again later, and then reports the state of the unit.
+ */
 function failure(error: unknown): DriverOutcome {
   const detail = error instanceof Error ? error.message : String(error);
   if (error instanceof HoldfastError && !(error instanceof DBusError)) return unable(detail);
@@ -374,7 +379,7 @@ function failure(error: unknown): DriverOutcome {
 /** A monitor changes nothing in systemd, so it may be abandoned while a call is still pending. */
 function unlessLate(monitor: Promise<DriverOutcome>, limitMs: number): Promise<DriverOutcome> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => resolve(unclear('systemd has not answered within the monitor timeout')), limitMs);
+    const timer = setTimeout(() => resolve(unclear('systemd did not answer within the monitor timeout')), limitMs);
     monitor.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
@@ -389,7 +394,7 @@ function malformed(sentence: string): HoldfastError {
 }
 
 function runs({ active, sub }: UnitState): boolean {
-  // With `auto-restart` its program has ended, and systemd waits before it starts it again.
+  // With `auto-restart`, its program has exited and systemd is waiting to restart it.
   return ['active', 'reloading', 'refreshing'].includes(active) || (active === 'activating' && sub !== 'auto-restart');
 }
 
@@ -403,7 +408,7 @@ function kindOf({ id }: UnitState): (typeof kinds)[keyof typeof kinds] {
 
 function describeResult(result: string, status: number): string {
   if (result === 'exit-code')
-    return status === 0 ? 'one of its commands has failed' : `its program has ended with status ${status}`;
+    return status === 0 ? 'one of its commands failed' : `its program exited with status ${status}`;
   if (result === 'signal' || result === 'core-dump') return `its program was killed by signal ${status}`;
-  return `systemd gives the reason '${result}'`;
+  return `systemd reports the result '${result}'`;
 }

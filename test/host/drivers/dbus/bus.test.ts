@@ -6,7 +6,7 @@ import { FakeService, PrivateBus, ServiceError } from '../../../fixtures/drivers
 
 const name = 'test.Service';
 const path = '/test/object';
-/** Long enough for every answer that comes, on any machine. */
+/** Long enough for any answer that comes at all, on any host. */
 const patientMs = 60_000;
 
 function method(member: string, signature = '', body: readonly unknown[] = [], timeoutMs = patientMs) {
@@ -56,7 +56,7 @@ t.test('answers are plain values', async (t) => {
   t.same(await echo('ay', Buffer.from('bytes')), [Buffer.from('bytes')]);
 });
 
-t.test('an error keeps its D-Bus name and its words', async (t) => {
+t.test('an error keeps its D-Bus name and its text', async (t) => {
   const { server, bus } = await start(t);
   await FakeService.start(server.socketPath, name, () => {
     throw new ServiceError('test.Error.NoSuchThing', 'there is no thing\nof that name');
@@ -65,13 +65,13 @@ t.test('an error keeps its D-Bus name and its words', async (t) => {
     code: 'HF_DBUS',
     errorName: 'test.Error.NoSuchThing',
     reason: 'there is no thing of that name',
-    message: 'Find of test.Service has failed: there is no thing of that name',
+    message: 'Find of test.Service failed: there is no thing of that name',
   });
   const missing = { ...method('Find'), destination: 'test.Missing' };
   await t.rejects(bus.call(missing), { code: 'HF_DBUS', errorName: 'org.freedesktop.DBus.Error.ServiceUnknown' });
 });
 
-t.test('a wrong argument fails its own call and no other', async (t) => {
+t.test('an invalid argument fails its own call and no other', async (t) => {
   const { server, bus } = await start(t);
   await FakeService.start(server.socketPath, name, () => []);
   const seen = follow(bus);
@@ -97,7 +97,7 @@ t.test('a wrong argument fails its own call and no other', async (t) => {
   t.equal(seen.renewed, 1, 'the connection is the same');
 });
 
-t.test('a service that hangs delays nobody else, and gets no more calls than it can bear', async (t) => {
+t.test('a hung service delays no other, and gets no more calls than it can handle', async (t) => {
   const { server, bus } = await start(t);
   const received: (() => void)[] = [];
   await FakeService.start(server.socketPath, name, async () => {
@@ -115,7 +115,7 @@ t.test('a service that hangs delays nobody else, and gets no more calls than it 
   t.equal(received.length, 8);
   await t.rejects(bus.call(method('Call', '', [], 50)), {
     ...late,
-    message: 'Call of test.Service has failed: no answer within 0.05 s, because it has not answered 8 earlier calls',
+    message: 'Call of test.Service failed: no answer within 0.05 s, because it has not answered 8 earlier calls',
   });
   const next = bus.call(method('Call'));
   received[0]?.();
@@ -135,7 +135,7 @@ t.test('without a bus, calls fail at once, and work as soon as there is one', as
   const missing = {
     code: 'HF_DBUS',
     errorName,
-    message: /there is no D-Bus \(.*\/bus: ENOENT\): install and start dbus$/,
+    message: /D-Bus is not available \(.*\/bus: ENOENT\): install and start dbus$/,
   };
   await t.rejects(bus.call(method('Call')), missing);
   await t.rejects(bus.call(method('Call')), missing);
@@ -174,7 +174,7 @@ t.test('a bus that is killed and restarted', async (t) => {
     const soon = t.rejects(bus.call(method('Call', '', [], 100)), {
       code: 'HF_DBUS',
       errorName: 'org.freedesktop.DBus.Error.Disconnected',
-      reason: /^the bus cannot be reached/,
+      reason: /^the bus is unreachable/,
     });
     await soon;
     const later = bus.call({
@@ -192,7 +192,7 @@ t.test('a bus that is killed and restarted', async (t) => {
   ]);
 });
 
-t.test('a bus that hangs', async (t) => {
+t.test('a hung bus', async (t) => {
   const { server, bus } = await start(t);
   await FakeService.start(server.socketPath, name, () => []);
   await bus.call(method('Call'));
@@ -281,7 +281,7 @@ t.test('a flood of signals leaves time for everything else', async (t) => {
   t.ok(most <= 5, `${most} signals of 1 ms each in one turn; the connection stops after 2 ms`);
 });
 
-t.test('a listener that fails harms nobody', async (t) => {
+t.test('a failing listener does not affect the others', async (t) => {
   const { server, bus } = await start(t);
   const warnings: Error[] = [];
   const keep = (warning: Error) => warnings.push(warning);

@@ -34,7 +34,7 @@ t.test('only the indentation is left out', async (t) => {
   t.equal(splitDefinition(printed).xml, domain(`<metadata>${data}</metadata><title>a  b</title>`));
 });
 
-t.test('a medium that nobody needs any more does not keep a machine off', async (t) => {
+t.test('a leftover medium does not keep a VM from starting', async (t) => {
   const disk = "<disk type='file' device='disk'><source file='/a.img'/></disk>";
   const drive = (source: string) => `<disk type='file' device='cdrom'><source ${source}/><target dev='sda'/></disk>`;
   const optional = drive("file='/b.iso' startupPolicy='optional'");

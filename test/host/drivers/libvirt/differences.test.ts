@@ -18,7 +18,7 @@ t.test('a change is described by what it does', async (t) => {
   t.match(change(xml(1, many), xml(1, '')), /disk vd7 removed, 22 more$/);
 });
 
-t.test('a description names no password', async (t) => {
+t.test('a description reveals no password', async (t) => {
   t.equal(change(xml(1, "<graphics passwd='old'/>"), xml(1, "<graphics passwd='new'/>")), 'graphics changed');
 });
 

@@ -13,7 +13,7 @@ const domain = (devices: string) =>
 const target = (name: string, bus = 'virtio') => `<target dev='${name}' bus='${bus}'/>`;
 const both = " error_policy='stop' rerror_policy='stop'";
 
-t.test('a disk that the system writes to needs a policy, unless somebody has chosen one', async (t) => {
+t.test('a writable disk needs a policy, unless one was chosen explicitly', async (t) => {
   const disk = (driver: string, more = target('vda'), kind = "type='file' device='disk'") =>
     domain(`<disk ${kind}>${driver}${more}</disk>`);
   const needed: readonly (readonly [what: string, definition: string])[] = [
@@ -48,7 +48,7 @@ t.test('a disk that the system writes to needs a policy, unless somebody has cho
   }
 });
 
-t.test('a definition gets the policy, and keeps all else as it is written', async (t) => {
+t.test('a definition gets the policy, and everything else is preserved', async (t) => {
   const awkward = `<?xml version="1.0"?>
 <!-- <devices><disk><driver/></disk></devices> -->
 <domain type='kvm' xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0">
@@ -117,7 +117,7 @@ t.test('a disk that pauses the VM must bypass the page cache, or the VM could ne
   t.equal(withPolicy(disk(" cache='writethrough'")), disk(` cache='directsync'${both}`));
   t.match(
     policyFlawOf(disk(both)),
-    /paused for good, because the host caches its disk vda/,
+    /paused permanently, because the host caches its disk vda/,
     'an earlier --fix did this',
   );
   t.equal(withPolicy(disk(both)), disk(`${both} cache='none'`));

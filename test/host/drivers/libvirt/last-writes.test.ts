@@ -7,7 +7,7 @@ import { type CommandRunner, runProcess } from '../../../../src/host/os/process.
 
 const uuid = '11111111-2222-3333-4444-555555555555';
 
-t.test('the last writes of a machine that was killed are over after 120 s, or when its disks answer', async (t) => {
+t.test('the last writes of a killed VM are over after 120 s, or when its disks answer', async (t) => {
   const directory = t.testdir({ 'a.img': 'x', 'b.img': 'x' });
   const disks = [join(directory, 'a.img'), join(directory, 'b.img')];
   const notes = join(directory, 'notes');
@@ -18,28 +18,28 @@ t.test('the last writes of a machine that was killed are over after 120 s, or wh
       : runProcess(request);
   let nowMs = 1_000_000;
   const open = () => new LastWrites(notes, new DiskReads(run), () => nowMs);
-  const judge = (files: readonly (string | null)[]) => open().judge(uuid, files, 'its power was cut');
+  const check = (files: readonly (string | null)[]) => open().check(uuid, files, 'it was powered off');
 
-  t.match(await judge(disks), { outcome: 'stopped' }, 'all answer');
-  t.match(await judge([]), { outcome: 'stopped' }, 'it has no disk');
-  t.match(await judge([...disks, null]), { outcome: 'killed', waitMs: 120_000 }, 'one without a file cannot be asked');
-  t.match(await judge([join(directory, 'gone.img')]), { outcome: 'killed' }, 'its file system was unmounted');
-  t.match(await judge(disks), { outcome: 'stopped' });
+  t.match(await check(disks), { outcome: 'stopped' }, 'all answer');
+  t.match(await check([]), { outcome: 'stopped' }, 'it has no disk');
+  t.match(await check([...disks, null]), { outcome: 'killed', waitMs: 120_000 }, 'one without a file cannot be asked');
+  t.match(await check([join(directory, 'gone.img')]), { outcome: 'killed' }, 'its file system was unmounted');
+  t.match(await check(disks), { outcome: 'stopped' });
   t.same(readdirSync(notes), [], 'nothing is left of it');
 
   silent = join(directory, 'b.img');
   await open().expect(uuid);
   nowMs += 50_000;
   t.ok(await open().areExpected(uuid), 'the next agent knows that it was to be killed');
-  t.match(await judge(disks), { outcome: 'killed', waitMs: 120_000 }, 'the time runs from its end');
+  t.match(await check(disks), { outcome: 'killed', waitMs: 120_000 }, 'the time runs from its end');
   nowMs += 100_000;
-  t.match(await judge(disks), { outcome: 'killed', waitMs: 20_000 });
+  t.match(await check(disks), { outcome: 'killed', waitMs: 20_000 });
   nowMs += 20_000;
-  t.match(await judge(disks), { outcome: 'stopped' });
+  t.match(await check(disks), { outcome: 'stopped' });
   t.notOk(await open().areExpected(uuid));
 });
 
-t.test('a note that cannot be written is kept in this agent', async (t) => {
+t.test('a record that cannot be written is kept in memory', async (t) => {
   const file = join(t.testdir({ file: '' }), 'file');
   const writes = new LastWrites(join(file, 'notes'), new DiskReads());
   await writes.expect(uuid);

@@ -95,7 +95,7 @@ async function owner(t: Test): Promise<Node> {
   return node;
 }
 
-t.test('an edit of a VM that is off is stored, also by the next agent', async (t) => {
+t.test('an edit of a stopped VM is stored, also by the next agent', async (t) => {
   const node = await owner(t);
   node.libvirt.define(xmlOf({ cpus: 2 }));
   t.equal(await node.sync(), 'vcpu from 1 to 2');
@@ -123,7 +123,7 @@ t.test('edits that overtake their own commits all survive', async (t) => {
   t.equal(node.local, xmlOf({ cpus: 4 }), 'an operation that has waited does not bring back its old definition');
 });
 
-t.test('a node forgets a VM that has left it, and keeps what cannot be made again', async (t) => {
+t.test('a node forgets a VM that has left it, and keeps what cannot be re-created', async (t) => {
   const node = new Node(t);
   node.definition = xmlOf({ more: "<tpm><backend type='passthrough'/></tpm>" });
   await node.sync();
@@ -194,7 +194,7 @@ t.test('a copy from before this node knew the VM is removed quietly, and a later
   t.same([node.local, await node.reported()], [undefined, [xmlOf({ cpus: 8 })]]);
 });
 
-t.test('an edit that comes while a copy is being archived is not removed with it', async (t) => {
+t.test('an edit made while a copy is being archived is not removed with it', async (t) => {
   const node = await owner(t);
   node.log({ role: 'other' });
   const answer = node.libvirt.answer.bind(node.libvirt);
@@ -205,14 +205,14 @@ t.test('an edit that comes while a copy is being archived is not removed with it
   t.equal(await node.sync(), 'vcpu from 1 to 2');
 });
 
-t.test('an edit that comes while a stale copy is being archived is reported before it is replaced', async (t) => {
+t.test('an edit made while a stale copy is being archived is reported before it is replaced', async (t) => {
   const node = new Node(t);
   node.libvirt.define(xmlOf({ cpus: 2 }));
   const answer = node.libvirt.answer.bind(node.libvirt);
   let reads = 0;
   node.libvirt.answer = (call) => {
     const answered = answer(call);
-    // The first two reads judge the copy.
+    // The first two reads classify the copy.
     if (call.member === 'GetXMLDesc' && ++reads === 2) node.libvirt.define(xmlOf({ cpus: 8 }));
     return answered;
   };
@@ -254,7 +254,7 @@ t.test('a damaged ledger costs no definition, and one of a newer version is left
   }
 });
 
-t.test('what a newer libvirt adds is not stored, and what a released version has stored is no edit', async (t) => {
+t.test('what a newer libvirt adds is not stored, and what a released version has stored is not an edit', async (t) => {
   const node = new Node(t);
   node.added = "<watchdog model='itco'/>";
   node.libvirt.define(xmlOf()).state = domainStates.running;
@@ -268,7 +268,7 @@ t.test('what a newer libvirt adds is not stored, and what a released version has
   t.same([await node.sync(), await node.findings()], [undefined, []]);
 });
 
-t.test('a VM that arrives brings its definition, or gets that of the cluster', async (t) => {
+t.test("a VM that arrives brings its definition, or gets the cluster's", async (t) => {
   const node = new Node(t);
   node.log({ role: 'other' });
   const seen: string[] = [];
@@ -342,7 +342,7 @@ t.test('a namesake is removed only if it is the old copy of this VM', async (t) 
   t.match(await node.driver.run('start', node.resource), { outcome: 'unable' });
 });
 
-t.test('a namesake that the operator has defined in the place of an old copy stays', async (t) => {
+t.test('a namesake that the operator has defined in place of an old copy stays', async (t) => {
   const node = await owner(t);
   node.libvirt.domains.clear();
   node.libvirt.define(xmlOf({ id: otherUuid }));
@@ -359,9 +359,12 @@ t.test('a renamed VM stays the same resource', async (t) => {
   await node.sync();
   t.same(await node.findings(), []);
   node.libvirt.define(xmlOf({ id: otherUuid }));
-  t.match(await node.findings(), [/renamed to www, and the VM that is now called web is another one/]);
+  t.match(await node.findings(), [/renamed to www, and web is now a different VM/]);
   const again = { ...node.resource, sid: 'vm:www' };
-  await t.rejects(node.driver.validate(again), { code: 'HF_EXISTS', message: /managed as vm:web/ });
+  await t.rejects(node.driver.validate(again), {
+    code: 'HF_EXISTS',
+    message: /managed under its former name, as vm:web/,
+  });
   node.driver.definitions.retain(new Set());
   await t.resolves(node.driver.validate(again));
   t.equal(node.local, xmlOf({ name: 'www' }), 'a VM that is removed from Holdfast stays defined');
@@ -386,7 +389,7 @@ t.test('a VM starts without the installation medium that libvirt would demand', 
   t.equal(await node.sync(), undefined);
 });
 
-t.test('an edit without an event is noticed by its file, or by polling', async (t) => {
+t.test('an edit without an event is detected through its file, or by polling', async (t) => {
   const node = await owner(t);
   t.equal((await node.driver.definitions.sync(node.resource)).againMs, undefined);
   const noticed = new Promise((resolve) => node.driver.definitions.onChange(resolve));

@@ -118,14 +118,14 @@ t.test('a check finds backing files and ROM files that are missing', async (t) =
   t.match(await check("<hostdev type='pci'><rom file='/no/gpu.rom'/></hostdev>"), [/ROM file \/no\/gpu.rom/]);
 });
 
-t.test('a VM is said not to migrate only if libvirt refuses that', async (t) => {
+t.test('a VM is reported as unmigratable only if libvirt would refuse the migration', async (t) => {
   const invtsc = "<cpu><feature policy='require' name='invtsc'/></cpu>";
   const cases = [
-    [domain("<hostdev type='usb'/>"), domain("<hostdev type='pci'/>"), /device of its host/],
+    [domain("<hostdev type='usb'/>"), domain("<hostdev type='pci'/>"), /host device/],
     [
       domain("<interface type='hostdev'><teaming type='transient'/></interface>"),
       domain("<interface type='hostdev'/>"),
-      /network card/,
+      /host NIC/,
     ],
     [domain("<shmem role='master'/>"), domain('<shmem/>'), /shares memory/],
     [domain("<disk type='file'/>"), domain("<disk type='file'><transient/></disk>"), /transient/],

@@ -33,7 +33,7 @@ t.test('a check sees what libvirt will see', async (t) => {
   const volume = (name: string) =>
     `<disk type='volume' device='disk'><source pool='nas' volume='${name}'/><target dev='vda'/></disk>`;
   const cases: readonly (readonly [there: string, missing: string, problem: RegExp])[] = [
-    [pci('0x01'), pci('0xfe'), /no PCI device 0000:fe:00.0/],
+    [pci('0x01'), pci('0xfe'), /PCI device 0000:fe:00.0 is missing/],
     [usb('0xbeef'), usb('0x0001'), /USB device dead:0001/],
     [usb('0x0001', "startupPolicy='optional'"), usb('0x0001'), /USB device/],
     [volume('b.img'), volume('c.img'), /its disk .*pool\/c\.img is missing/],
@@ -49,7 +49,7 @@ t.test('a check sees what libvirt will see', async (t) => {
     [
       `<filesystem type='mount'><source dir='${files}'/></filesystem>`,
       "<filesystem type='mount'><source dir='/no/share'/></filesystem>",
-      /directory \/no\/share that it shares/,
+      /shared directory \/no\/share/,
     ],
     [
       "<hostdev type='mdev'><source><address uuid='aaaa-1'/></source></hostdev>",
@@ -97,7 +97,7 @@ t.test('a check knows what QEMU can emulate here', async (t) => {
   t.match(await problem({ cpu: cpu('Icelake') }), /features of the model Icelake/);
   t.equal(await problem({ type: 'qemu', cpu: cpu('Icelake') }), null, 'QEMU emulates it');
   t.equal(await problem({ cpu: cpu('Icelake-without-mpx') }), null, 'libvirt does not know whether it is usable');
-  t.equal(await problem({ machine: 'pc-q35-9.1', emulator: '/opt/q' }), null, 'nobody knows another QEMU');
+  t.equal(await problem({ machine: 'pc-q35-9.1', emulator: '/opt/q' }), null, 'another QEMU binary cannot be checked');
   answers.capabilities = async () => host.replace("<domain type='kvm'/>", '');
   t.match(await problem({}), /no KVM/);
   const exact = domain('', "<type arch='x86_64' machine='pc-q35-7.2'>hvm</type>").hardware;

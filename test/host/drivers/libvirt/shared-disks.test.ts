@@ -1,4 +1,4 @@
-/** Two nodes, each with its own mount table, look at real files. */
+/** Two nodes, each with its own mount table, inspect real files. */
 
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -69,7 +69,7 @@ t.test('the same path is the same disk only on the same storage', async (t) => {
   t.equal(compareLocations(before, await locate(['a', xfs, true]), 2, alone), 'same', 'a restored file');
 });
 
-t.test('a block device is known by what all nodes call it', async (t) => {
+t.test('a block device is identified by the name that all nodes share', async (t) => {
   const root = t.testdir();
   let minor = 0;
   const device = (place: string, attributes: Record<string, string>, slave?: string) => {

@@ -1,4 +1,4 @@
-/** The time limits of operations on VMs. */
+/** The timeouts of operations on VMs. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -57,7 +57,7 @@ t.test('libvirt gets the whole timeout of a start, and never less than for any c
   t.same([limitsMs.get('Create'), domain.state], [5_000, domainStates.running]);
 });
 
-t.test('a start that is under way is awaited until its timeout', async (t) => {
+t.test('a start in progress is awaited until its timeout', async (t) => {
   const { driver, domain } = await start(t);
   domain.state = [3, 11];
   const started = driver.run('start', vm, 60_000);
@@ -75,7 +75,7 @@ t.test('a start waits for a hung libvirt only until its timeout', async (t) => {
   t.match(await started, { outcome: 'error' });
 });
 
-t.test('the questions of a monitor wait until its timeout', async (t) => {
+t.test('the queries of a monitor wait until its timeout', async (t) => {
   const { libvirt, driver, limitsMs, domain } = await start(t);
   domain.state = domainStates.running;
   t.match(await driver.run('monitor', vm, 300_000), { outcome: 'running' });

@@ -36,8 +36,8 @@ async function start(t: Test, answerMs = 5_000, options: Partial<VmDriverOptions
   return { bus, libvirt, service, newDriver, driver: newDriver() };
 }
 
-/** A machine with a disk that gives no answer until `disk.isSilent` is false. */
-function machineOnDisk(t: Test) {
+/** A VM with a disk that does not answer until `disk.isSilent` is false. */
+function vmOnDisk(t: Test) {
   const directory = t.testdir({ 'a.img': 'x' });
   const devices = `<devices><disk type='file' device='disk'><source file='${directory}/a.img'/></disk></devices>`;
   const machine = { ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) };
@@ -49,7 +49,7 @@ function machineOnDisk(t: Test) {
   return { directory, machine, disk, run };
 }
 
-/** Returns a function that gives this process a program. */
+/** Returns a function that puts a program on this process's PATH. */
 function putIntoPath(t: Test): (name: string, script: string) => void {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-programs-'));
   const { PATH } = process.env;
@@ -68,7 +68,7 @@ function putIntoPath(t: Test): (name: string, script: string) => void {
 const languages = ['English', 'German'] as const;
 
 for (const language of languages)
-  t.test(`a machine starts on a node that did not know it (${language})`, async (t) => {
+  t.test(`a VM starts on a node that did not know it (${language})`, async (t) => {
     const { libvirt, driver } = await start(t);
     libvirt.isGerman = language === 'German';
     t.match(await driver.run('monitor', vm), { outcome: 'stopped' });
@@ -80,29 +80,32 @@ for (const language of languages)
     t.same(libvirt.calls, ['Define 100', 'Create 100', 'Shutdown 100']);
   });
 
-t.test('a guest that is still booting is asked to shut down again, and a deaf one loses its power', async (t) => {
-  const { libvirt, driver } = await start(t);
-  const domain = libvirt.define(definition);
-  domain.state = domainStates.running;
-  domain.presses = 3;
-  t.match(await driver.run('stop', vm), { outcome: 'stopped' });
-  t.notOk(libvirt.calls.includes('Destroy 100'));
-  domain.state = domainStates.running;
-  domain.presses = Number.POSITIVE_INFINITY;
-  t.match(await driver.run('stop', vm, 50), { outcome: 'stopped', detail: /did not shut down in time/ });
-  domain.state = domainStates.running;
-  libvirt.calls.length = 0;
-  t.match(await driver.run('stop', vm, 0), { outcome: 'stopped', detail: /power was cut/ });
-  t.same(libvirt.calls, ['Destroy 100']);
-});
+t.test(
+  'a guest that is still booting is asked to shut down again, and an unresponsive one is powered off',
+  async (t) => {
+    const { libvirt, driver } = await start(t);
+    const domain = libvirt.define(definition);
+    domain.state = domainStates.running;
+    domain.presses = 3;
+    t.match(await driver.run('stop', vm), { outcome: 'stopped' });
+    t.notOk(libvirt.calls.includes('Destroy 100'));
+    domain.state = domainStates.running;
+    domain.presses = Number.POSITIVE_INFINITY;
+    t.match(await driver.run('stop', vm, 50), { outcome: 'stopped', detail: /did not shut down in time/ });
+    domain.state = domainStates.running;
+    libvirt.calls.length = 0;
+    t.match(await driver.run('stop', vm, 0), { outcome: 'stopped', detail: /was powered off/ });
+    t.same(libvirt.calls, ['Destroy 100']);
+  },
+);
 
-t.test('what libvirt says of a machine decides what happens to it', async (t) => {
+t.test('the state that libvirt reports for a VM decides what happens to it', async (t) => {
   const { libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);
   const cases = [
     ['running', 'running', /it is running/],
-    ['pausedByUser', 'running', /somebody has paused it/],
-    ['arriving', 'unclear', /it is moving/],
+    ['pausedByUser', 'running', /it was paused manually/],
+    ['arriving', 'unclear', /it is being live-migrated/],
     ['crashed', 'stopped', /crashed/],
     ['shutDown', 'stopped', /has shut down/],
     ['diskFull', 'running', /disks is full/],
@@ -112,15 +115,15 @@ t.test('what libvirt says of a machine decides what happens to it', async (t) =>
     const result = await driver.run('monitor', vm);
     t.match(result, { outcome, detail }, state);
     const paused = state === 'diskFull' ? 'storage' : state === 'pausedByUser' ? 'other' : undefined;
-    t.equal(result.paused, paused, 'probes spare a paused machine');
+    t.equal(result.paused, paused, 'probes spare a paused VM');
   }
-  t.same(libvirt.calls, ['Resume 100'], 'it goes on as soon as its disk has room');
+  t.same(libvirt.calls, ['Resume 100'], 'it resumes as soon as its disk has room');
   domain.state = domainStates.arriving;
   t.match(await driver.run('start', vm), { outcome: 'unclear' });
-  t.same(libvirt.calls, ['Resume 100'], 'a machine that arrives is left alone');
+  t.same(libvirt.calls, ['Resume 100'], 'a VM that is migrating in is left alone');
 });
 
-t.test('a machine whose libvirt does not answer is left alone', async (t) => {
+t.test('a VM whose libvirt does not answer is left alone', async (t) => {
   const { libvirt, driver } = await start(t, 100);
   libvirt.define(definition).state = domainStates.running;
   libvirt.isHung = true;
@@ -134,7 +137,7 @@ t.test('a machine whose libvirt does not answer is left alone', async (t) => {
 });
 
 for (const language of languages)
-  t.test(`a start and a stop get over a libvirt that hangs or ends (${language})`, async (t) => {
+  t.test(`a start and a stop survive a libvirt that hangs or dies (${language})`, async (t) => {
     const { libvirt, driver } = await start(t, 100);
     libvirt.isGerman = language === 'German';
     for (const [operation, outcome] of [
@@ -164,7 +167,7 @@ for (const language of languages)
     t.match(await driver.run('start', vm), { outcome: 'running' }, 'libvirtd ended before it began');
   });
 
-t.test('a start that is under way counts as begun', async (t) => {
+t.test('a start in progress counts as begun', async (t) => {
   const { libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);
   domain.state = [3, 11];
@@ -188,19 +191,19 @@ t.test('without libvirt-dbus no start begins, but one may have begun before it w
   t.match(await driver.run('start', vm), { outcome: 'unable', detail: /no libvirt-dbus/ });
 });
 
-t.test('without libvirt-dbus, the process of a machine shows that it runs', async (t) => {
+t.test('without libvirt-dbus, the process of a VM shows that it is running', async (t) => {
   const { service, driver } = await start(t, 5_000, {
     root: t.testdir({ run: { libvirt: { qemu: { '100.pid': '42' } } }, proc: { 42: {} } }),
   });
   service.stop();
-  t.match(await driver.run('monitor', vm), { outcome: 'unclear', detail: /its process runs here/ });
+  t.match(await driver.run('monitor', vm), { outcome: 'unclear', detail: /its process is running here/ });
   t.match(await driver.run('stop', vm), { outcome: 'unclear' });
   rmSync(join(t.testdirName, 'run/libvirt/qemu/100.pid'));
   t.match(await driver.run('monitor', vm), { outcome: 'unable' });
 });
 
 t.test(
-  'a machine that moves away does not count as running, even if its move was begun by an earlier agent',
+  'a VM that is migrating away does not count as running, even if an earlier agent began the migration',
   async (t) => {
     const { libvirt, driver } = await start(t);
     const domain = libvirt.define(definition);
@@ -228,7 +231,7 @@ t.test('a change that was made with virsh reaches the cluster', async (t) => {
   t.match(await driver.run('start', now), { outcome: 'running', definition: full }, 'changed while it was off');
 });
 
-t.test('a change that was made on another node holds from the next start on', async (t) => {
+t.test('a change that was made on another node takes effect at the next start', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
   await driver.run('start', vm);
   const changed = { ...vm, definition: full.replace('<vcpu>4', '<vcpu>8') };
@@ -242,7 +245,7 @@ t.test('a change that was made on another node holds from the next start on', as
 });
 
 for (const language of languages)
-  t.test(`a machine that cannot run on this node says why (${language})`, async (t) => {
+  t.test(`the reason why a VM cannot run on this node is reported (${language})`, async (t) => {
     const { libvirt, driver } = await start(t);
     libvirt.isGerman = language === 'German';
     const directory = t.testdir({ 'a.img': '' });
@@ -256,18 +259,18 @@ for (const language of languages)
       outcome: 'unable',
       detail: /b\.img is missing.*any words/,
     });
-    // Like QEMU, it opens a locked disk only if it is told to share it.
+    // Like QEMU, it opens a locked disk only if asked to share it.
     putIntoPath(t)('qemu-io', 'case "$*" in *-U*) exit 0;; esac; exit 1');
-    const locked = { outcome: 'unable', detail: /another machine has its disk open/ };
+    const locked = { outcome: 'unable', detail: /another VM, .* has its disk open/ };
     t.match(await driver.run('start', withDisk('a.img')), locked);
     const other = { ...vm, sid: 'vm:other', definition: definition.replace('11111111', '99999999') };
-    t.match(await driver.run('start', other), { outcome: 'unable', detail: /another virtual machine/ });
+    t.match(await driver.run('start', other), { outcome: 'unable', detail: /another VM named/ });
     libvirt.domains.clear();
     libvirt.definitionRefusal = 'any words';
-    t.match(await driver.run('start', vm), { outcome: 'unable', detail: /does not accept its definition/ });
+    t.match(await driver.run('start', vm), { outcome: 'unable', detail: /rejects its definition/ });
   });
 
-t.test('a machine is added by its name', async (t) => {
+t.test('a VM is added by its name', async (t) => {
   const { libvirt, driver } = await start(t);
   libvirt.define(definition);
   t.same(await driver.find('vm:100'), { definition: full, cpus: 4, memoryMiB: 2048 });
@@ -279,7 +282,7 @@ t.test('a machine is added by its name', async (t) => {
   });
 });
 
-t.test('a check finds what a machine lacks on this node, and what would start it at boot', async (t) => {
+t.test('a check finds what a VM lacks on this node, and what would start it at boot', async (t) => {
   const { libvirt, driver } = await start(t);
   t.same(await driver.check(vm), [], 'libvirt need not know it yet');
   const disk = t.testdir({ 'a.img': '' });
@@ -333,7 +336,7 @@ t.test('a VM that has left this node without Holdfast is reported as vanished, a
     }
     t.same(libvirt.calls, []);
   }
-  t.match(await driver.run('monitor', vm), { hasVanished: undefined }, 'the manager has all nodes look for it');
+  t.match(await driver.run('monitor', vm), { hasVanished: undefined }, 'the manager has all nodes probe for it');
   t.match(await driver.run('start', assigned), { outcome: 'running' });
   libvirt.domains.clear();
   const upgraded = (await start(t)).driver;
@@ -358,7 +361,7 @@ t.test('bad definitions are refused', async (t) => {
   await driver.validate(vm);
 });
 
-t.test('a running machine moves to another node', async (t) => {
+t.test('a running VM is live-migrated to another node', async (t) => {
   const { libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);
   const put = putIntoPath(t);
@@ -384,7 +387,7 @@ t.test('a running machine moves to another node', async (t) => {
     writeFileSync(join(directory, 'ended'), '');
   };
   t.match(await driver.migrate(vm, 'node2', { cancelled: cancel.signal, onProgress }), { outcome: 'running' });
-  t.same(words, ['0 % of its memory is copied, 1024 MiB are left', '75 % of its memory is copied, 256 MiB are left']);
+  t.same(words, ['0 % of its memory is copied, 1024 MiB left', '75 % of its memory is copied, 256 MiB left']);
   domain.isLeaving = true;
   t.match(await driver.run('monitor', { ...vm, isCalledBack: true }), { outcome: 'unclear' });
   t.notOk(domain.isLeaving, 'a move that an earlier agent has begun can be cancelled, too');
@@ -393,14 +396,14 @@ t.test('a running machine moves to another node', async (t) => {
   t.match(await driver.migrate(vm, 'node2'), {
     outcome: 'stopped',
     hasVanished: undefined,
-    detail: /runs on node2 now/,
+    detail: /now running on node2/,
   });
   virsh('exit 1');
   t.match(await driver.migrate(vm, 'node2'), { outcome: 'stopped', hasVanished: true }, 'another migration came first');
 });
 
-t.test('a machine whose disk hangs is neither started nor moved, and is killed only while it hangs', async (t) => {
-  const { directory, machine, disk, run } = machineOnDisk(t);
+t.test('a VM whose disk hangs is neither started nor migrated, and is killed only while the disk hangs', async (t) => {
+  const { directory, machine, disk, run } = vmOnDisk(t);
   const { libvirt, driver } = await start(t, 5_000, { run });
   const domain = libvirt.define(machine.definition);
   t.match(await driver.run('start', machine), {
@@ -409,7 +412,7 @@ t.test('a machine whose disk hangs is neither started nor moved, and is killed o
   });
   domain.state = domainStates.running;
   putIntoPath(t)('virsh', 'exit 0');
-  t.match(await driver.migrate(machine, 'node2'), { outcome: 'running', detail: /a move would freeze it/ });
+  t.match(await driver.migrate(machine, 'node2'), { outcome: 'running', detail: /a live migration would freeze it/ });
   t.same(libvirt.calls, ['Define 100']);
   const forStorage = { ...machine, isStoppedForStorage: true };
   disk.isSilent = false;
@@ -427,7 +430,7 @@ t.test('a machine whose disk hangs is neither started nor moved, and is killed o
   t.match(await driver.migrate(machine, 'node2'), { outcome: 'stopped' }, 'a disk that gives an error does not hang');
 });
 
-t.test('a machine that an error of its storage has paused goes on when it has arrived', async (t) => {
+t.test('a VM that is paused on an I/O error is resumed when it has arrived', async (t) => {
   const { libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);
   domain.state = domainStates.diskFull;
@@ -439,23 +442,23 @@ t.test('a machine that an error of its storage has paused goes on when it has ar
   domain.state = domainStates.migrated;
   writeFileSync(ended, '');
   t.match(await move, { outcome: 'stopped', paused: 'storage' });
-  // libvirt says on the other node that somebody has paused it.
+  // On the other node, libvirt reports it as paused by a user.
   domain.state = domainStates.pausedByUser;
-  t.match(await driver.run('monitor', vm), { outcome: 'running', paused: 'other' }, 'perhaps somebody has');
+  t.match(await driver.run('monitor', vm), { outcome: 'running', paused: 'other' }, 'perhaps an operator has');
   const resumed = await driver.run('monitor', { ...vm, isToResume: true });
   t.strictSame([resumed.outcome, resumed.paused], ['running', undefined]);
   t.same(domain.state, domainStates.running);
 });
 
-t.test('memory that was saved is used only if the machine has certainly run nowhere else since', async (t) => {
+t.test('saved memory is used only if the VM has certainly not run elsewhere since', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
   const domain = libvirt.define(definition);
   domain.isSaved = true;
   domain.state = domainStates.saved;
-  t.match(await driver.check(vm), [{ text: /its memory is saved on this node/, prevents: false }], 'while it is added');
+  t.match(await driver.check(vm), [{ text: /saved memory state on this node/, prevents: false }], 'while it is added');
   t.same(await driver.check({ ...vm, isElsewhere: false }), []);
   t.match(await driver.run('start', { ...vm, isHere: true }), { outcome: 'running' });
-  t.ok(libvirt.calls.includes('Restore 100'), 'somebody has saved it where it runs');
+  t.ok(libvirt.calls.includes('Restore 100'), 'an operator has saved it where it runs');
   libvirt.calls.length = 0;
 
   domain.state = domainStates.shutDown;
@@ -465,19 +468,19 @@ t.test('memory that was saved is used only if the machine has certainly run nowh
 
   domain.isSaved = true;
   await newDriver().run('monitor', vm);
-  t.notOk(domain.isSaved, 'it has arrived from another node, and would go on from old memory after a crash');
+  t.notOk(domain.isSaved, 'it has arrived from another node, and would resume from old memory after a crash');
   domain.state = [3, 3];
   domain.isSaved = true;
   await newDriver().run('monitor', vm);
   t.ok(domain.isSaved, 'it is being saved');
 });
 
-t.test('a machine that was killed counts as stopped only if its disks answer', async (t) => {
-  const { directory, machine, disk, run } = machineOnDisk(t);
+t.test('a killed VM counts as stopped only if its disks answer', async (t) => {
+  const { directory, machine, disk, run } = vmOnDisk(t);
   const { libvirt, driver, newDriver } = await start(t, 5_000, { run, notesDirectory: join(directory, 'notes') });
   const domain = libvirt.define(machine.definition);
   domain.state = domainStates.running;
-  const killed = { outcome: 'killed', detail: /power was cut, and these disks do not answer: .*a\.img/ };
+  const killed = { outcome: 'killed', detail: /was powered off, and these disks do not answer: .*a\.img/ };
   const first = await driver.run('stop', machine, 0);
   t.match(first, killed);
   const next = await newDriver().run('monitor', machine);
@@ -498,7 +501,7 @@ t.test('a machine that was killed counts as stopped only if its disks answer', a
   t.match(await driver.run('stop', machine), { outcome: 'stopped' }, 'it has shut down in order');
 });
 
-t.test('a disk without a file counts as silent only if the machine had to be killed', async (t) => {
+t.test('a disk without a file counts as silent only if the VM had to be killed', async (t) => {
   const disk = `<devices><disk type='network' device='disk'><source protocol='rbd' name='pool/a'/></disk></devices>`;
   const machine = { ...vm, isHere: true, definition: definition.replace('</domain>', `${disk}</domain>`) };
   const { libvirt, driver } = await start(t, 5_000);
@@ -509,16 +512,16 @@ t.test('a disk without a file counts as silent only if the machine had to be kil
   t.match(await driver.run('stop', machine, 0), { outcome: 'killed' });
 });
 
-t.test('a machine that libvirt has forgotten still runs', async (t) => {
+t.test('a VM that libvirt has forgotten is still running', async (t) => {
   const root = t.testdir({ run: { libvirt: { qemu: { '100.pid': '42' } } }, proc: { '42': {} } });
   const { libvirt, driver } = await start(t, 5_000, { root });
   libvirt.define(definition);
   for (const operation of ['monitor', 'stop'] as const) {
-    t.match(await driver.run(operation, vm), { outcome: 'unclear', detail: /its process runs/ });
+    t.match(await driver.run(operation, vm), { outcome: 'unclear', detail: /its process is running/ });
   }
 });
 
-t.test('the UEFI variables of a machine are on the node that starts it', async (t) => {
+t.test('the UEFI variables of a VM are on the node that starts it', async (t) => {
   const file = '/var/lib/libvirt/qemu/nvram/100_VARS.fd';
   const nodes = await Promise.all(
     [1, 2].map(async (node) => {
@@ -560,7 +563,7 @@ t.test('the UEFI variables of a machine are on the node that starts it', async (
   t.equal((await two.driver.run('monitor', machine(true))).definition, undefined);
 });
 
-t.test('whoever adds a machine learns what it would lose', async (t) => {
+t.test('adding a VM reports what it would lose', async (t) => {
   const notes = "<domstatus><blockjobs active='yes'/></domstatus>";
   const { libvirt, driver } = await start(t, 5_000, { root: t.testdir({ run: { libvirt: { qemu: {} } } }) });
   t.same(await driver.remarks(vm), []);
@@ -569,8 +572,8 @@ t.test('whoever adds a machine learns what it would lose', async (t) => {
   libvirt.define(definition).snapshots = 1;
   t.match(await driver.remarks({ ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) }), [
     /snapshots/,
-    /work on its disks/,
-    /device of its host/,
+    /block jobs/,
+    /host device/,
     /TPM/,
     /UEFI/,
   ]);
@@ -582,7 +585,7 @@ const withDisk = (driver: string, cpus = 4) =>
   full.replace('<vcpu>4', `<vcpu>${cpus}`).replace('</domain>', `<devices>${diskWith(driver)}</devices></domain>`);
 const waiting = "<driver cache='none' error_policy='stop' rerror_policy='stop'/>";
 
-t.test('a machine whose disks pass errors on is mended where it runs', async (t) => {
+t.test('a VM whose disks pass errors to the guest is fixed where it runs', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { root: t.testdir() });
   const uefi = (driver: string, cpus = 4) =>
     withDisk(driver, cpus).replace('<devices>', "<os firmware='efi'/><devices>");
@@ -596,19 +599,19 @@ t.test('a machine whose disks pass errors on is mended where it runs', async (t)
   await driver.run('monitor', before);
   const flaw = driver.flawOf(before);
   if (flaw === null) return t.fail();
-  t.match(flaw.text, /^if its storage fails, its disk vda would pass the errors on to its system/);
+  t.match(flaw.text, /^if its storage fails, its disk vda would pass the errors to the guest/);
   domain.definition = `${uefi('<driver/>', 8)}\n`;
   const after = stored(uefi(waiting, 8));
-  t.equal(await flaw.mend(), after.definition, 'it keeps its UEFI variables, and what somebody has just changed');
+  t.equal(await flaw.mend(), after.definition, 'it keeps its UEFI variables, and what an operator has just changed');
   t.equal(domain.definition, `${uefi(waiting, 8)}\n`);
   t.same(libvirt.calls, ['Define 100'], 'it runs on');
   for (const each of [driver, newDriver()]) t.equal((await each.run('monitor', after)).definition, undefined);
   t.equal(driver.flawOf(after), null);
   libvirt.definitionRefusal = 'any words';
-  await t.rejects(flaw.mend(), { code: 'HF_ARGUMENT', message: /does not accept .*any words/ });
+  await t.rejects(flaw.mend(), { code: 'HF_ARGUMENT', message: /rejects .*any words/ });
 });
 
-t.test('a machine that is off is mended in its newest definition', async (t) => {
+t.test('a stopped VM is fixed in its newest definition', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
   const machine = { ...vm, definition: withDisk('<driver/>', 8) };
   const newest = withDisk(waiting, 8);
@@ -624,11 +627,11 @@ t.test('a machine that is off is mended in its newest definition', async (t) => 
   await driver.run('start', machine);
   await driver.run('stop', machine);
   domain.definition = withDisk('<driver/>', 16);
-  t.equal(await driver.flawOf(machine)?.mend(), withDisk(waiting, 16), 'somebody has changed it here since');
+  t.equal(await driver.flawOf(machine)?.mend(), withDisk(waiting, 16), 'an operator has changed it here since');
   t.equal(domain.definition, withDisk(waiting, 16));
 });
 
-t.test('what hinders moves is known before a maintenance', async (t) => {
+t.test('obstacles to migration are known before maintenance', async (t) => {
   const { bus, libvirt } = await start(t);
   libvirt.define(definition).snapshots = 2;
   putIntoPath(t)('virsh', 'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac');
@@ -636,14 +639,16 @@ t.test('what hinders moves is known before a maintenance', async (t) => {
   t.match(await findMoveProblems(settings, new Libvirt(bus)), [
     [
       'warning',
-      /^virtual machines cannot move to node3 .*Host key verification failed.*: run 'virsh --connect qemu\+ssh:\/\/node3/,
+      {
+        text: /^VMs cannot be live-migrated to node3, .*Host key verification failed.*: run 'virsh --connect qemu\+ssh:\/\/node3/,
+      },
     ],
-    ['note', /^vm:100: it cannot move while it runs, because it has snapshots: /],
+    ['note', { text: /^vm:100: it cannot be live-migrated, because it has snapshots: / }],
   ]);
   t.same(await findMoveProblems({ ...settings, sids: [] }, new Libvirt(bus)), [], 'there is nothing to move');
 });
 
-t.test('events of libvirt are passed on for managed VMs', async (t) => {
+t.test('libvirt events are passed on for managed VMs', async (t) => {
   const { libvirt, service, driver } = await start(t);
   const [monitors, syncs]: [string[], string[]] = [[], []];
   driver.onChange((sid) => monitors.push(sid));
@@ -666,7 +671,7 @@ t.test('events of libvirt are passed on for managed VMs', async (t) => {
   t.same([monitors, syncs.length], [['vm:100', 'vm:100'], 3]);
 });
 
-t.test('a second copy is not resumed, and its definition is not stored', async (t) => {
+t.test('a duplicate is not resumed, and its definition is not stored', async (t) => {
   const { libvirt, driver } = await start(t);
   libvirt.define(definition.replace('<vcpu>4', '<vcpu>1')).state = domainStates.diskFull;
   const result = await driver.run('monitor', { ...vm, isElsewhere: true });

@@ -32,7 +32,7 @@ t.test('each mistake has its own error message', async (t) => {
     [web({ address: 'x'.repeat(4097) }), 'HF_ARGUMENT', /value of address has 4097 bytes; the limit is 4096/],
     [web({ address: 'é'.repeat(2049) }), 'HF_ARGUMENT', /value of address has 4098 bytes/],
     [web({ address: 'a\0b' }), 'HF_ARGUMENT', /value of address contains a NUL/],
-    [web({ 'a=b': 'c' }), 'HF_ARGUMENT', /'a=b' is not a valid name for a parameter/],
+    [web({ 'a=b': 'c' }), 'HF_ARGUMENT', /'a=b' is not a valid parameter name/],
     [web({ '\u001b[2J': 'c' }), 'HF_ARGUMENT', /^'\?\[2J' is not a valid/],
     [
       web(Object.fromEntries(Array.from({ length: 257 }, (_, i) => [`p${i}`, '']))),
@@ -75,7 +75,7 @@ t.test('a directory is not accepted as an agent', async (t) => {
   await t.rejects(above.validate(inDirectory), { code: 'HF_AGENT' });
 });
 
-t.test('no definition leads out of the provider’s directory', async (t) => {
+t.test('no definition escapes the provider’s directory', async (t) => {
   const part = fc.oneof(fc.constantFrom('ocf', '..', '.', '/', ':', '', 'web', '\0', 'a/b'), fc.string());
   fc.assert(
     fc.property(fc.array(part, { maxLength: 6 }), fc.string(), (parts, value) => {

@@ -78,7 +78,7 @@ t.test('an agent may be named without its provider if only one has it', async (t
   });
 });
 
-t.test('the agents of this node describe themselves, within a time limit', async (t) => {
+t.test('the metadata of the installed agents is read, within a time limit', async (t) => {
   fake.agent('described', 'exit 0');
   fake.script('endless', '#!/bin/sh\nsleep 60\n');
   fake.script('not-a-program', 'a note', 0o644);
@@ -95,7 +95,7 @@ t.test('the agents of this node describe themselves, within a time limit', async
   await t.rejects(driver.describeAgent('ocf:../../bin:sh'), { code: 'HF_ARGUMENT' });
 });
 
-t.test('an agent that refuses in the middle of a start may leave something running', async (t) => {
+t.test('an agent that bails out in the middle of a start may leave something running', async (t) => {
   fake.agent('halfway', 'case $1 in start) : >"$HERE/halfway"; exit 6 ;; esac; [ -e "$HERE/halfway" ] || exit 7');
   t.match(await driver.run('start', definition('halfway')), { outcome: 'failed', detail: /not configured correctly/ });
   fake.agent('refusing', 'case $1 in start) exit 6 ;; esac; exit 7');
@@ -187,7 +187,7 @@ t.test('timeouts and intervals come from the meta-data, and a probe has interval
   await t.rejects(own.monitorIntervalMs({ ...definition('times'), agent: 'nonsense' }), { code: 'HF_ARGUMENT' });
 });
 
-t.test('a timeout ends the whole group, including grandchildren that ignore SIGTERM', async (t) => {
+t.test('a timeout kills the whole group, including grandchildren that ignore SIGTERM', async (t) => {
   const body = `(trap '' TERM; sleep 300 & echo $! >>"$HERE/pids"; wait) &
     echo $$ $! >>"$HERE/pids"
     echo "Nov 22 16:51:17 ERROR: waiting for the device" >&2
@@ -197,14 +197,14 @@ t.test('a timeout ends the whole group, including grandchildren that ignore SIGT
   t.equal(result.outcome, 'error');
   t.equal(result.detail, 'start of ocf:test:slow: timed out after 0.5 s and was killed: waiting for the device');
   t.ok(result.durationMs >= 500 + killGraceMs, 'it had time to end by itself');
-  // Timeout, grace time and a poll take about 1 s. The rest is reserve for a busy machine.
+  // Timeout, grace time and a poll take about 1 s. The rest is slack for a busy host.
   t.ok(result.durationMs < 3500, `${result.durationMs} ms`);
   const pids = pidsIn('pids');
   t.equal(pids.length, 3);
   t.same(pids.filter(isAlive), [], 'no process of the group is left');
 });
 
-t.test('the children of an agent that was killed are ended too', async (t) => {
+t.test('the children of a killed agent are killed too', async (t) => {
   fake.agent('begun', '(sleep 1; echo up >"$HERE/up") & kill -KILL $$');
   const result = await driver.run('start', definition('begun'));
   t.match(result, { outcome: 'error', detail: /was killed by SIGKILL/ });
@@ -212,7 +212,7 @@ t.test('the children of an agent that was killed are ended too', async (t) => {
   t.notOk(existsSync(fake.path('up')), 'nothing comes up after the failure was reported');
 });
 
-t.test('an agent that ends on SIGTERM ends the wait', async (t) => {
+t.test('an agent that exits on SIGTERM ends the wait', async (t) => {
   fake.agent('polite', 'trap "echo cleaned >$HERE/cleaned; exit 0" TERM; sleep 300 & wait');
   const result = await new OcfDriver({ ocfRoot: fake.root, runtimeDirectory: fake.runtimeDirectory }).run(
     'monitor',
@@ -240,7 +240,7 @@ t.test('a zombie does not count as a survivor', async (t) => {
   t.match(result.detail, /timed out after 0.5 s and was killed$/);
 });
 
-t.test('a daemon that keeps the output open is neither waited for nor ended', async (t) => {
+t.test('a daemon that keeps the output open is neither waited for nor killed', async (t) => {
   fake.agent('daemon', 'sleep 300 & echo $! >"$HERE/daemon"; echo "WARN: started" >&2; exit 1');
   const result = await driver.run('start', definition('daemon'), 5000);
   const [daemon = 0] = pidsIn('daemon');
@@ -307,21 +307,21 @@ t.test('with unusable meta-data validate explains the problem, and run uses defa
   const meta = (name: string, body: string) =>
     fake.script(name, `#!/bin/sh\nif [ "$1" = meta-data ]; then ${body}; fi\nexit 0\n`);
   const cases: [string, string, RegExp][] = [
-    ['garbage', 'echo hello', /: text outside the root element on line 1; repair or replace .*\/garbage$/],
-    ['empty', ':', /: there is no element;/],
+    ['garbage', 'echo hello', /\(text outside the root element on line 1\): fix or replace .*\/garbage$/],
+    ['empty', ':', /\(there is no element\):/],
     [
       'failing',
       'echo "ocf-exit-reason:no python" >&2; exit 5',
-      /: required software is not installed \(5\): no python;/,
+      /\(required software is not installed \(5\): no python\):/,
     ],
-    ['other', 'echo "<html/>"', /: the root element is <html>, not <resource-agent>;/],
-    ['huge', 'echo "<a>"; yes | head -c 300000; echo "</a>"', /: it is longer than 262144 bytes;/],
+    ['other', 'echo "<html/>"', /\(the root element is <html>, not <resource-agent>\):/],
+    ['huge', 'echo "<a>"; yes | head -c 300000; echo "</a>"', /\(it is longer than 262144 bytes\):/],
     [
       'bomb',
       'echo "<!DOCTYPE a [<!ENTITY b SYSTEM \\"file:///etc/passwd\\">]><a x=\\"&b;\\"/>"',
-      /: malformed markup on line 1;/,
+      /\(malformed markup on line 1\):/,
     ],
-    ['hanging', 'sleep 300 & echo $$ $! >"$OCF_ROOT/hanging"; wait', /: timed out after 1 s and was killed;/],
+    ['hanging', 'sleep 300 & echo $$ $! >"$OCF_ROOT/hanging"; wait', /\(timed out after 1 s and was killed\):/],
   ];
   for (const [name, body, message] of cases) {
     meta(name, body);
@@ -343,7 +343,7 @@ t.test('many resources at once', async (t) => {
   for (const [i, name] of names.entries()) t.match(results[i]?.detail, new RegExp(`: ${name}$`));
 });
 
-t.test('without file descriptors no operation begins, and a timeout still ends the group', async (t) => {
+t.test('without file descriptors no operation begins, and a timeout still kills the group', async (t) => {
   fake.agent('starved', 'trap "" TERM; echo $$ >"$HERE/starved"; while :; do sleep 300; done');
   const running = driver.run('start', definition('starved'), 700);
   const fresh = new OcfDriver({ ocfRoot: fake.root, runtimeDirectory: fake.runtimeDirectory });
@@ -357,13 +357,13 @@ t.test('without file descriptors no operation begins, and a timeout still ends t
   t.match(refused, { outcome: 'unclear', detail: /cannot be run \(EMFILE\)$/ });
   t.match(ended, { outcome: 'error', detail: /timed out after 0.7 s/ });
   t.notOk(isAlive(pid));
-  t.match(blind, { outcome: 'unclear', detail: /^cannot look for operations .*\(EMFILE\)$/ });
+  t.match(blind, { outcome: 'unclear', detail: /^cannot scan for operations .*\(EMFILE\)$/ });
   for (const each of [driver, fresh]) {
     t.match(await each.run('start', definition('exit', { code: '0' })), { outcome: 'running' });
   }
 });
 
-t.test('a systemd that does not answer says nothing about a resource', async (t) => {
+t.test('an unresponsive systemd says nothing about a resource', async (t) => {
   const method = { destination: 'org.freedesktop.systemd1', path: '/', interface: 'Manager', member: 'ListUnits' };
   const silence = new DBusError('org.freedesktop.DBus.Error.NoReply', 'no answer within 60 s', method);
   const operations = { settle: () => Promise.reject(silence), run: () => Promise.reject(silence) };

@@ -62,7 +62,7 @@ t.test('a start that outlives its driver ends before the next driver’s first o
   const bystander = new OcfDriver(options);
   fake.agent('quick', 'exit 0');
   t.match(await bystander.run('stop', named('quick', 'ocf:slow')), { outcome: 'stopped' });
-  t.ok(isAlive(pid), 'another driver on this machine leaves it alone while its own driver lives');
+  t.ok(isAlive(pid), 'another driver on this host leaves it alone while its own driver is alive');
 
   await killed(child);
   const driver = new OcfDriver(options);
@@ -98,11 +98,11 @@ t.test('daemons of an earlier start are neither waited for nor killed', async (t
   const result = await new OcfDriver(options).run('stop', named('daemons'));
   t.match(result, { outcome: 'stopped' });
   t.same(pids.map(isAlive), [true, true, true]);
-  // Reserve for a busy machine.
+  // Slack for a busy host.
   t.ok(result.durationMs < 1000, `${result.durationMs} ms`);
 });
 
-t.test('a leftover that hangs is ended with its group after its own timeout', async (t) => {
+t.test('a hung leftover is killed with its group after its own timeout', async (t) => {
   fake.agent(
     'hanging',
     `[ $1 = stop ] && exit 0
@@ -119,7 +119,7 @@ t.test('a leftover that hangs is ended with its group after its own timeout', as
   t.same(pids.filter(isAlive), []);
   const endMs = performance.now();
   t.ok(endMs - startMs >= 4000 + killGraceMs, 'it had its timeout and the grace time');
-  // The timeout counts from the beginning of the operation. If it started anew, this would take 7.4 s.
+  // The timeout counts from the beginning of the operation. If it restarted, this would take 7.4 s.
   t.ok(endMs - begunMs < 7000, `${endMs - begunMs} ms`);
 });
 
@@ -135,7 +135,7 @@ t.test('a later process with the same pid is not signalled', async (t) => {
   t.notOk(isAlive(pid));
 });
 
-/** Starts an operation whose driver is gone, with the given mark. Returns its pid. */
+/** Starts an operation whose driver is gone, with the given marker. Returns its pid. */
 function leftover(t: Test, [file = '', ...args]: readonly string[], mark: string, uid = process.getuid?.()): number {
   const env = { PATH: process.env.PATH, HOLDFAST_OPERATION: mark };
   const child = spawn(file, [...args, 'start'], { detached: true, stdio: 'ignore', env, ...(uid && { uid }) });
@@ -157,18 +157,20 @@ t.test('only processes that this user has started count as leftovers, and each i
   const told: string[] = [];
   const driver = new OcfDriver({ ...options, onLeftover: (text) => told.push(text) });
   t.match(await driver.run('stop', named('forged')), { outcome: 'stopped' });
-  t.match(told, [new RegExp(`left pid ${own} \\(forged: ${file} start\\) running: operations on ocf:forged wait`)]);
+  t.match(told, [
+    new RegExp(`left pid ${own} \\(forged: ${file} start\\) running: operations on ocf:forged will wait`),
+  ]);
   t.equal(told.length, 1);
   t.notOk(isAlive(own));
   t.ok(strangers.every(isAlive), 'the others are left alone');
 });
 
-/** Without CAP_KILL the driver cannot end other users' processes. This simulates processes that hang in the kernel. */
+/** Without CAP_KILL the driver cannot kill other users' processes. This simulates processes that hang in the kernel. */
 const nobody = 'setpriv --reuid 65534 --clear-groups sleep 300';
 const withoutKill = ['setpriv', '--bounding-set', '-kill', '--inh-caps', '-kill'];
 
 t.test(
-  'no operation begins while a leftover cannot be ended',
+  'no operation begins while a leftover cannot be killed',
   { skip: process.getuid?.() !== 0 && 'dropping CAP_KILL requires root' },
   async (t) => {
     // A child of the leftover belongs to another user.
@@ -184,8 +186,8 @@ t.test(
     const refusal = {
       outcome: 'unclear',
       detail: new RegExp(
-        `^stop of ocf:test:stuck: not run, because even SIGKILL did not end pid ${pid} \\(sleep, state .\\)` +
-          '.*, which an earlier operation has left; this may require a reboot of the node$',
+        `^stop of ocf:test:stuck: not run, because pid ${pid} \\(sleep, state .\\)` +
+          '.*, left by an earlier operation, survived SIGKILL; this may require a reboot of the node$',
       ),
     };
     t.match(await resultOf(child), refusal);
@@ -201,7 +203,7 @@ t.test(
 );
 
 t.test(
-  'no operation begins while a process of the previous one cannot be ended',
+  'no operation begins while a process of the previous one cannot be killed',
   { skip: process.getuid?.() !== 0 && 'dropping CAP_KILL requires root' },
   async (t) => {
     fake.agent('held', `[ $1 = start ] || { echo $1 >>"$HERE/held"; exit 7; }\n${nobody} & echo $! >"$HERE/pid"; wait`);
@@ -209,14 +211,14 @@ t.test(
     const child = driverProcess(t, start, withoutKill);
     t.match(await resultOf(child), {
       outcome: 'error',
-      detail: /timed out .* even SIGKILL did not end pid \d+ \(sleep/,
+      detail: /timed out .* pid \d+ \(sleep.* survived SIGKILL/,
     });
     const pid = Number(fake.read('pid'));
     t.teardown(() => isAlive(pid) && process.kill(pid, 'SIGKILL'));
     child.stdin?.write('monitor\n');
     const refusal = {
       outcome: 'unclear',
-      detail: /^monitor .*not run, because even SIGKILL did not end/,
+      detail: /^monitor .*not run, because .* survived SIGKILL/,
     };
     t.match(await resultOf(child), refusal, 'it is not reported as stopped');
     t.notOk(existsSync(fake.path('held')), 'the agent was not run');

@@ -81,7 +81,7 @@ t.test('the exit status is right even if systemd-run loses its connection', asyn
   t.match(await services.run('ocf:a', request('sleep 0.2; exit 0'), false), { kind: 'exit', status: 0 });
 });
 
-t.test('a program that systemd does not start is not taken for one that has failed', async (t) => {
+t.test('a program that systemd does not start is not mistaken for one that has failed', async (t) => {
   const { services, asked } = stage(t, 'echo "Failed to connect to bus" >&2; exit 1');
   t.match(await services.run('ocf:a', request('exit 0'), false), {
     kind: 'unstartable',
@@ -112,7 +112,7 @@ t.test('the exit status is known even if the file system has filled up meanwhile
   t.equal(execFileSync('unshare', args, { encoding: 'utf8' }), 'exit 7');
 });
 
-t.test('the arguments of a program are not in the description, which everybody can read', async (t) => {
+t.test('the arguments of a program are not in the description, which every user can read', async (t) => {
   const { directory, services } = stage(t, 'exec "$@"');
   const file = join(directory, 'systemd-run');
   writeFileSync(file, readFileSync(file, 'utf8').replace('\n', `\nprintf '%s\\n' "$@" >>${directory}/asked\n`));
@@ -122,7 +122,7 @@ t.test('the arguments of a program are not in the description, which everybody c
   t.same(descriptions, ['--description=Holdfast: echo probe:vm:1', '--description=Holdfast: Dummy start']);
 });
 
-t.test('all processes of a program that takes too long are ended', async (t) => {
+t.test('all processes of a program that times out are killed', async (t) => {
   const state = { active: 'activating', left: ['1 (sleep 100)', '2 (sleep 100)'] };
   const { services, asked } = stage(t, '"$@"', state);
   const end = await services.run('ocf:a', request('exec sleep 10', 100), false);
@@ -131,7 +131,7 @@ t.test('all processes of a program that takes too long are ended', async (t) => 
 });
 
 t.test(
-  'the next operation waits for one that an earlier agent has begun, and ends what a killed one has left',
+  'the next operation waits for one that an earlier agent has begun, and kills what a killed one has left',
   async (t) => {
     const state = { active: 'failed', left: ['3 (sleep 100)'] };
     const { directory, services, asked } = stage(t, '', state);
@@ -141,6 +141,6 @@ t.test(
     state.active = 'inactive';
     state.left = ['4 (the daemon of the resource)'];
     t.same(await services.settle('ocf:a'), []);
-    t.same(state.left.length, 1, 'a daemon that was started in order goes on');
+    t.same(state.left.length, 1, 'a daemon that was started successfully keeps running');
   },
 );

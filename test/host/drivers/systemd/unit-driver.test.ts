@@ -52,7 +52,10 @@ t.test('a unit starts, runs and stops', async (t) => {
   const { fake, units } = await start(t);
   fake.add('nginx.service');
   t.match(await units.run('monitor', nginx), { outcome: 'stopped' });
-  t.match(await units.run('start', nginx), { outcome: 'running', detail: 'start of unit:nginx.service: it runs' });
+  t.match(await units.run('start', nginx), {
+    outcome: 'running',
+    detail: 'start of unit:nginx.service: it is running',
+  });
   t.match(await units.run('monitor', nginx), { outcome: 'running' });
   t.match(await units.run('stop', nginx), { outcome: 'stopped' });
   t.match(await units.run('monitor', nginx), { outcome: 'stopped' });
@@ -67,7 +70,7 @@ t.test('a job that takes time', async (t) => {
   t.match(await started, { outcome: 'running' });
 });
 
-t.test('a change of a unit that runs is told once', async (t) => {
+t.test('a change of a running unit is reported once', async (t) => {
   const { fake, units } = await start(t);
   const changed: string[] = [];
   units.onChange((sid) => changed.push(sid));
@@ -85,7 +88,7 @@ t.test('a change of a unit that runs is told once', async (t) => {
   t.same(changed.slice(2), ['unit:nginx.service'], 'a start by hand is reported too');
 });
 
-t.test('systemd gets time to start a unit again that has ended', async (t) => {
+t.test('systemd gets time to restart a unit that has exited', async (t) => {
   const { fake, units } = await start(t, 20);
   const unit = fake.add('nginx.service', { active: 'activating', sub: 'auto-restart' });
   const looked = units.run('monitor', nginx);
@@ -94,7 +97,7 @@ t.test('systemd gets time to start a unit again that has ended', async (t) => {
   t.match(await looked, { outcome: 'running' });
 });
 
-t.test('a unit that ends right after its start is followed already', async (t) => {
+t.test('a unit that exits right after its start is already being watched', async (t) => {
   const { fake, units } = await start(t);
   const changed: string[] = [];
   units.onChange((sid) => changed.push(sid));
@@ -120,7 +123,7 @@ t.test('a signal that is lost costs only time', async (t) => {
 t.test('a start that takes too long', async (t) => {
   const { fake, units } = await start(t, 20);
   fake.add('nginx.service', { onStart: 'waits' });
-  const detail = 'start of unit:nginx.service: it has not started within 0.1 s';
+  const detail = 'start of unit:nginx.service: it did not start within 0.1 s';
   t.match(await units.run('start', nginx, 100), { outcome: 'error', detail });
 });
 
@@ -136,7 +139,7 @@ t.test('the bus is killed and restarted during a start', async (t) => {
   t.match(await started, { outcome: 'running' });
 });
 
-t.test('calls are repeated if the bus or systemd restarts', async (t) => {
+t.test('calls are retried if the bus or systemd restarts', async (t) => {
   const { server, fake, units } = await start(t);
   fake.add('nginx.service', { active: 'active' });
   const restartBus = async () => {
@@ -159,7 +162,7 @@ t.test('a service whose program fails was active for a moment', async (t) => {
   const { fake, units } = await start(t);
   // The exit status, the outcome, and the reason.
   const rows = [
-    [3, 'failed', 'its program has ended with status 3'],
+    [3, 'failed', 'its program exited with status 3'],
     [203, 'unable', 'its program is missing or cannot be run'],
   ] as const;
   for (const [status, outcome, reason] of rows) {
@@ -169,7 +172,7 @@ t.test('a service whose program fails was active for a moment', async (t) => {
       ExecMainStatus: ['i', status],
     } as const;
     fake.add('nginx.service', { onStart: 'fails', properties });
-    const detail = `${reason}: 'journalctl -u nginx.service' says more`;
+    const detail = `${reason}: see 'journalctl -u nginx.service'`;
     const failed = { outcome, detail: `start of unit:nginx.service: ${detail}` };
     t.match(await units.run('start', nginx), failed);
     t.match(await units.run('monitor', nginx), {
@@ -184,7 +187,7 @@ t.test('a service whose program fails was active for a moment', async (t) => {
   }
 });
 
-t.test('a unit that systemd is about to start again has failed, and must be stopped', async (t) => {
+t.test('a unit that systemd is about to restart has failed, and must be stopped', async (t) => {
   const { fake, units } = await start(t);
   const properties = { Type: ['s', 'simple'], Result: ['s', 'exit-code'], ExecMainStatus: ['i', 203] } as const;
   fake.add('nginx.service', { onStart: 'loops', properties });
@@ -200,7 +203,7 @@ t.test('a unit that is missing or masked is a reason to try another node', async
     ['masked', 'Unit nginx.service is masked.'],
   ] as const) {
     const unit = fake.add('nginx.service', { load });
-    const refused = { outcome: 'unable', detail: `start of unit:nginx.service: ${reason} Mend that` };
+    const refused = { outcome: 'unable', detail: `start of unit:nginx.service: ${reason} Fix that` };
     const { detail, ...result } = await units.run('start', nginx);
     t.match({ ...result, detail: detail.slice(0, refused.detail.length) }, refused);
     t.match(await units.run('monitor', nginx), { outcome: 'stopped' });
@@ -211,7 +214,7 @@ t.test('a unit that is missing or masked is a reason to try another node', async
   }
 });
 
-t.test('a unit that ends before it is told to stop', async (t) => {
+t.test('a unit that exits before it is asked to stop', async (t) => {
   const { fake, units } = await start(t);
   fake.add('nginx.service', { active: 'active', onStop: 'gone' });
   t.match(await units.run('stop', nginx), { outcome: 'stopped' });
@@ -243,11 +246,11 @@ t.test('a unit has stopped only when its processes are gone', async (t) => {
   Object.assign(unit, { active: 'failed' });
   // A process that hangs in the kernel survives.
   Object.defineProperty(unit, 'processes', { get: () => ['writer'], set: () => undefined });
-  const detail = 'stop of unit:nginx.service: even SIGKILL did not end 1 (writer)';
+  const detail = 'stop of unit:nginx.service: 1 (writer) survived SIGKILL';
   t.match(await units.run('stop', nginx), { outcome: 'error', detail });
 });
 
-t.test('a monitor operation waits for a unit that somebody else is stopping', async (t) => {
+t.test('a monitor operation waits for a unit that is being stopped outside Holdfast', async (t) => {
   const { fake, units } = await start(t);
   fake.add('nginx.service', { active: 'deactivating', job: 7 });
   const monitored = units.run('monitor', nginx);
@@ -282,11 +285,11 @@ t.test('without systemd or without D-Bus, the result says what is missing', asyn
   const run = (systemdDirectory: string, operation: 'start' | 'stop' | 'monitor') =>
     new UnitDriver(new Systemd(bus), { systemdDirectory }).run(operation, nginx);
   for (const operation of ['start', 'stop', 'monitor'] as const) {
-    t.match(await run('/nowhere', operation), { outcome: 'unable', detail: /systemd does not run/ });
+    t.match(await run('/nowhere', operation), { outcome: 'unable', detail: /systemd is not running/ });
   }
   // The unit may run, so no other node may start it.
   for (const operation of ['stop', 'monitor'] as const) {
-    const detail = /there is no D-Bus .*: install and start dbus/;
+    const detail = /D-Bus is not available .*: install and start dbus/;
     t.match(await run(tmpdir(), operation), { outcome: 'unclear', detail });
   }
   t.match(await run(tmpdir(), 'start'), { outcome: 'unclear', detail: /systemd does not answer/ });
@@ -361,7 +364,7 @@ t.test('units that start at boot', async (t) => {
   }
 });
 
-t.test('a check finds units that are missing or masked, and mends those that start at boot', async (t) => {
+t.test('a check finds units that are missing or masked, and fixes those that start at boot', async (t) => {
   const { fake, units, containers } = await start(t);
   fake.add('graphical.target');
   fake.add('a.service');
@@ -385,7 +388,7 @@ const webUnit = 'systemd-nspawn@web.service';
 
 t.test('a container starts and stops', async (t) => {
   const { fake, containers } = await start(t);
-  const detail = 'start of ct:web: there is no container web: put it into /var/lib/machines/web';
+  const detail = 'start of ct:web: there is no container web: put it in /var/lib/machines/web';
   t.match(await containers.run('start', web), { outcome: 'unable', detail });
   fake.images.add('web');
   fake.add(webUnit);
@@ -395,7 +398,7 @@ t.test('a container starts and stops', async (t) => {
   t.equal(fake.count('KillMachine'), 0);
 });
 
-t.test('a container whose start the guard refuses is no second copy', async (t) => {
+t.test('a container whose start the guard refuses is not a duplicate', async (t) => {
   // No job ends here, so no signal wakes the driver.
   const { fake, containers } = await start(t, 20);
   fake.add(webUnit, { active: 'activating', sub: 'start-pre' });
@@ -405,7 +408,7 @@ t.test('a container whose start the guard refuses is no second copy', async (t) 
   t.match(await result, { outcome: 'stopped' });
 });
 
-t.test('a stop that the init of a container has not heard is repeated', async (t) => {
+t.test("a stop request that a container's init has missed is repeated", async (t) => {
   const { fake, containers } = await start(t);
   fake.add(webUnit, { active: 'active', sub: 'running', onStop: 'lost' });
   const detail = 'stop of ct:web: it has stopped';
@@ -416,7 +419,7 @@ t.test('a stop that the init of a container has not heard is repeated', async (t
   );
 });
 
-t.test('a container that does not obey is killed at the deadline', async (t) => {
+t.test('a container that does not stop is killed at the deadline', async (t) => {
   const { fake, containers } = await start(t);
   fake.add(webUnit, { active: 'active', sub: 'running', onStop: 'deaf' });
   t.match(await containers.run('stop', web, 200), { outcome: 'stopped', detail: /was killed$/ });
@@ -430,7 +433,7 @@ t.test('a monitor with a timeout does not wait longer for a hung systemd', async
   const { fake, systemd } = await start(t);
   fake.add('nginx.service');
   // A call that is never answered would be repeated for a minute, and keep this process alive.
-  systemd.look = () => new Promise(() => undefined);
+  systemd.stateOf = () => new Promise(() => undefined);
   const units = new UnitDriver(systemd, { systemdDirectory: tmpdir(), times: { answerMs: 10 } });
   const result = await Promise.race([units.run('monitor', nginx, 50), sleep(5_000, null, { ref: false })]);
   t.match(result, { outcome: 'unclear', detail: /within the monitor timeout/ });

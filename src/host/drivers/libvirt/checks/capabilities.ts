@@ -1,4 +1,4 @@
-/** Finds out whether QEMU on this node can emulate the hardware of a machine. */
+/** Checks whether QEMU on this node can emulate the hardware of a VM. */
 
 import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { childOf, type Hardware } from '../domain.js';
@@ -17,22 +17,24 @@ export class Capabilities {
     this.#libvirt = libvirt;
   }
 
-  /** Returns the cause and the remedy if this node cannot emulate the hardware; null if it can, or if nobody can tell. */
+  /**
+   * Returns the cause and the remedy if this node cannot emulate the hardware; null if it can, or if that is unknown.
+   */
   async problemWith({ type, arch, machine, emulator, cpu }: Hardware): Promise<string | null> {
     const host = await this.#ask('host', () => this.#libvirt.capabilities());
     const guest = host.children
       .flatMap((child) => (child.name === 'guest' ? [childOf(child, 'arch')] : []))
       .find((each) => each?.attributes.get('name') === arch);
     const usual = childOf(guest, 'emulator')?.text ?? '';
-    // Another QEMU may know other hardware.
+    // Another QEMU binary may support other hardware.
     if (guest === undefined || (emulator !== '' && emulator !== usual)) return null;
     const has = (name: string, is: (element: XmlElement) => boolean) =>
       guest.children.some((child) => child.name === name && is(child));
     if (!has('domain', ({ attributes }) => attributes.get('type') === type)) {
-      return type === 'kvm' ? 'this node has no KVM: switch on virtualization in its firmware' : null;
+      return type === 'kvm' ? 'this node has no KVM: enable virtualization in its firmware' : null;
     }
     if (machine !== '' && !has('machine', ({ text }) => text === machine)) {
-      return `QEMU on this node does not know the machine type ${machine}: upgrade it, or give the machine an older type`;
+      return `QEMU on this node does not support the machine type ${machine}: upgrade QEMU, or give the VM an older type`;
     }
     // Without KVM, QEMU emulates what the host lacks.
     if (cpu === null || type !== 'kvm') return null;
@@ -40,9 +42,9 @@ export class Capabilities {
     const domain = await this.#ask(key.join(' '), () => this.#libvirt.domainCapabilities(...key));
     const custom = childOf(domain, 'cpu')?.children.find(({ attributes }) => attributes.get('name') === 'custom');
     const model = custom?.children.find(({ name, text }) => name === 'model' && text === cpu.model);
-    // libvirt itself asks both questions before a start. The second one takes the features into account that are disabled.
+    // libvirt itself makes both checks before a start. The second one takes disabled features into account.
     if (model?.attributes.get('usable') !== 'no' || (await this.#libvirt.supportsCpu(cpu.xml))) return null;
-    return `the CPU of this node lacks features of the model ${cpu.model}: give the machine an older model`;
+    return `this node's CPU lacks features of the model ${cpu.model}: give the VM an older CPU model`;
   }
 
   async #ask(key: string, ask: () => Promise<string>): Promise<XmlElement> {

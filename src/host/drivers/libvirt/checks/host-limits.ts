@@ -1,15 +1,15 @@
-/** Finds out whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for. */
+/** Checks whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for. */
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readAttribute } from '../../../os/files.js';
 import type { Domain } from '../domain.js';
 
-/** The kernel allows no more. */
+/** The kernel's limit. */
 const maxCpus = 8_192;
 
 /**
- * Returns the cause and the remedy for each thing that is missing.
+ * Returns the cause and the remedy for each missing item.
  * @param root prefix of /sys and /etc, for tests
  */
 export async function missingForTuning(domain: Domain, root: string): Promise<string[]> {
@@ -65,7 +65,9 @@ async function missingHugePages({ tuning: { hugePages }, memoryMiB }: Domain, ro
   return `it needs ${memoryMiB} MiB of huge pages, and this node has ${totalMiB}: ${remedy}`;
 }
 
-/** Administrators often reserve huge pages in a hook of libvirt, just before the start. Nobody can tell in advance then. */
+/**
+ * Administrators often reserve huge pages in a libvirt hook, just before the start. That cannot be checked in advance.
+ */
 async function hasOwnHook(root: string): Promise<boolean> {
   const namesIn = (folder: string) => readdir(join(root, 'etc/libvirt', folder)).catch((): string[] => []);
   if ((await namesIn('hooks')).includes('qemu')) return true;

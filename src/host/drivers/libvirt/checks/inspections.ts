@@ -1,6 +1,6 @@
 /**
- * Runs programs that look at the files of VMs. A call to a network file system that does not answer never ends, and in the agent it
- * would take one of the few threads that also write the log to disk.
+ * Runs programs that inspect the files of VMs. A call to a hung network file system never returns, and in the agent it
+ * would tie up one of the few threads that also write the log to disk.
  */
 
 import {
@@ -12,14 +12,14 @@ import {
   runChild,
 } from '../../../os/process.js';
 
-/** A disk on a network may take a while to answer. */
+/** Network storage may be slow to answer. */
 const answerMs = 10_000;
 /** Enough for the mount table of a node with thousands of containers. */
 const keepBytes = 4 * 1024 * 1024;
 
 export class Inspections {
   readonly #run: CommandRunner;
-  /** By the files that they look at, the processes that even SIGKILL has not ended. */
+  /** The processes that have survived SIGKILL, by the files that they inspect. */
   readonly #hanging = new Map<string, readonly GroupMember[]>();
 
   constructor(run: CommandRunner = runChild) {
@@ -27,8 +27,8 @@ export class Inspections {
   }
 
   /**
-   * Runs a program with these files as its last arguments. Rejects if it does not exit, and until it has: hung storage must not
-   * collect a process with each attempt.
+   * Runs a program with these files as its last arguments. Rejects if it does not exit, and keeps rejecting until it
+   * has, so that processes do not pile up on hung storage.
    */
   async run(
     name: string,
@@ -37,7 +37,7 @@ export class Inspections {
   ): Promise<Extract<ProcessEnd, { kind: 'exit' }> & ProcessOutput> {
     const key = files.join('\n');
     for (const member of this.#hanging.get(key) ?? []) {
-      if (await isLeft(member)) throw new Error(`an earlier look at the disks cannot be ended: ${member.text}`);
+      if (await isLeft(member)) throw new Error(`an earlier check of the disks cannot be killed: ${member.text}`);
     }
     const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
     const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes };
@@ -50,7 +50,10 @@ export class Inspections {
   }
 }
 
-/** False for a name that the definition writes with entities, or that would break the output of a program into lines. */
+/**
+ * False for a name that the definition escapes with entities, or that would split a program's output into several
+ * lines.
+ */
 export function isPlainPath(path: string): boolean {
   return path.startsWith('/') && !/[&\n]/.test(path);
 }

@@ -1,4 +1,4 @@
-/** Finds out what would hinder the moves of virtual machines, before a maintenance or the loss of a node shows it. */
+/** Finds obstacles to moving VMs, before maintenance or a node failure exposes them. */
 
 import type { Problem } from '../../../../core/problem.js';
 import { problem } from '../../../../core/problem.js';
@@ -6,7 +6,7 @@ import { type CommandRunner, runChild } from '../../../os/process.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
 
-/** A node that is off answers nothing, and ssh would wait for two minutes. */
+/** A node that is down does not answer at all, and ssh would wait for two minutes. */
 const connectMs = 10_000;
 
 export interface MoveSettings {
@@ -14,16 +14,17 @@ export interface MoveSettings {
   readonly migrateUri: string;
   /** The names of the other nodes that are online. */
   readonly nodes: readonly string[];
-  /** The sids of the machines that run on this node. */
+  /** The sids of the VMs that run on this node. */
   readonly sids: readonly string[];
 }
 
-/** A note is about one machine, and often about how it was made. */
+/** A note concerns one VM, and often how it was created. */
 export type MoveProblem = readonly [level: 'warning' | 'note', problem: Problem];
 
 /**
- * Returns what hinders moves, and what machines lose by them. Needs root, whose ssh keys libvirt uses. Never rejects.
- * @param libvirt that of this node
+ * Returns the obstacles to moves, and what VMs would lose in one. Needs root, whose ssh keys libvirt uses. Never
+ * rejects.
+ * @param libvirt this node's
  */
 export async function findMoveProblems(
   { migrateUri, nodes, sids }: MoveSettings,
@@ -39,13 +40,13 @@ export async function findMoveProblems(
   };
   const found = await Promise.all([
     ...nodes.map((node) => problemWithNode(node, migrateUri, run)),
-    // If libvirt does not answer here, the agent's own checks say so.
+    // If the local libvirt does not answer, the agent's own checks report it.
     ...sids.map((sid) => remarksOn(sid).catch(() => [])),
   ]);
   return found.flat();
 }
 
-/** Connects as the libvirt of this node would. */
+/** Connects as the local libvirt would. */
 async function problemWithNode(node: string, migrateUri: string, run: CommandRunner): Promise<MoveProblem[]> {
   const uri = migrateUri.replace('{node}', node);
   const end = await run('check:moves', {
@@ -58,7 +59,7 @@ async function problemWithNode(node: string, migrateUri: string, run: CommandRun
   });
   if (end.kind === 'exit' && end.status === 0) return [];
   const why = end.kind === 'timeout' ? 'no answer' : end.stderr.trim().split('\n').at(-1) || end.kind;
-  const remedy = `run 'virsh --connect ${uri} hostname' as root, and repair what it names`;
-  const what = `virtual machines cannot move to ${node} while they run, because its libvirt is out of reach (${why})`;
+  const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
+  const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
   return [['warning', problem(what, remedy)]];
 }

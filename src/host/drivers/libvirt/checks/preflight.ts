@@ -1,4 +1,4 @@
-/** Finds out whether this node can run a VM, and what the VM would lose in a migration or failover. Changes nothing. */
+/** Checks whether this node can run a VM, and what the VM would lose in a migration or failover. Changes nothing. */
 
 import { type LocatedDisks, unsharedDiskRefusal } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
@@ -40,8 +40,8 @@ export class Preflight {
   }
 
   /**
-   * Says what a machine loses when it moves or starts elsewhere, as sentences with a remedy. It can run without that, so
-   * these are no findings. For whoever adds it, and for `holdfast doctor`.
+   * Describes what a VM loses when it moves or starts elsewhere, as sentences with a remedy. It can still run, so these
+   * are not findings. Shown when the VM is added, and by `holdfast doctor`.
    */
   async remarks({ definition }: ResourceDefinition): Promise<readonly string[]> {
     const domain = readDomain(definition);
@@ -51,21 +51,21 @@ export class Preflight {
     const lacksVariables = variablesFile !== null && splitDefinition(definition).variables === null;
     const remarks = [
       snapshots > 0 &&
-        `it cannot move while it runs, because it has snapshots: delete them before a maintenance of its node`,
+        `it cannot be live-migrated, because it has snapshots: delete them before maintenance on its node`,
       (await hasBlockJob(domain, this.#root)) &&
-        "it cannot move while it runs until the work on its disks has ended: see 'virsh domblklist' and 'virsh blockjob'",
+        "it cannot be live-migrated until its block jobs have finished: see 'virsh domblklist' and 'virsh blockjob'",
       immovable !== null &&
-        `it cannot move while it runs, because ${immovable}: use 'holdfast relocate', which restarts it`,
+        `it cannot be live-migrated, because ${immovable}: use 'holdfast relocate', which restarts it`,
       hasLocalTpm &&
-        'the state of its TPM stays on this node, so elsewhere its system may ask for the recovery key of its disk: keep that key at hand',
+        'its TPM state stays on this node, so on another node the guest may ask for its disk recovery key: keep that key at hand',
       lacksVariables &&
-        'its UEFI variables cannot be kept in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
+        'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),
     ];
     return remarks.filter((remark) => remark !== false);
   }
 
-  /** Returns the cause and the remedy for each thing that a machine needs and this node does not have. */
+  /** Returns the cause and the remedy for each requirement of a VM that this node does not meet. */
   async #missingFor(domain: Domain): Promise<string[]> {
     const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
     const objects = await this.#missingObjects(domain);
@@ -107,11 +107,11 @@ export class Preflight {
   }
 
   /**
-   * Decides whether libvirt may be asked to start a VM that is off. The checks of the nodes are minutes old and only guide
-   * placement, so this is what keeps a VM from starting from another file.
+   * Decides whether libvirt may be asked to start a stopped VM. The nodes' checks are minutes old and only guide
+   * placement, so this is what keeps a VM from starting from the wrong file.
    */
   async planStart(resource: ResourceDefinition, domain: Domain): Promise<StartPlan> {
-    // libvirt would hang with them, and no longer answer for the other VMs.
+    // libvirt would hang on them, and stop answering for the other VMs.
     const hanging = await this.#hanging(domain);
     const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
     const refusal = needed ? wordsForHanging(needed, domain) : await this.#unsharedDisk(resource, domain);
@@ -122,7 +122,7 @@ export class Preflight {
     if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
     return this.locateDisks(resource, domain).then(
       (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
-      ({ message }: Error) => `it is unknown whether this node has its disks (${message}): check the storage`,
+      ({ message }: Error) => `cannot check whether this node has its disks (${message}): check the storage`,
     );
   }
 
@@ -153,16 +153,16 @@ export class Preflight {
     return !answers.includes(false);
   }
 
-  /** Returns why libvirt may have refused to start a machine, or null if nothing is found. */
+  /** Returns a likely reason why libvirt refused to start a VM, or null if none is found. */
   async hindranceOf(domain: Domain): Promise<string | null> {
     const [missing] = await this.#missingFor(domain);
     if (missing !== undefined) return missing;
     const disk = await this.#requirements.lockedDisk(domain);
-    return disk && `another machine has its disk open, which may be the same one on another node: ${disk}`;
+    return disk && `another VM, possibly a copy on another node, has its disk open: ${disk}`;
   }
 }
 
-/** A pool may have another directory on each node, or be inactive, so a volume goes by its name. */
+/** A pool may have a different directory on each node, or be inactive, so a volume is identified by its name. */
 function pathOf({ pool, file }: Disk): string {
   return pool === null ? (file ?? '') : `${pool}/${file}`;
 }

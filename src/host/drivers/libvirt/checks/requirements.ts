@@ -1,4 +1,4 @@
-/** Finds out what a virtual machine needs and this node does not have. */
+/** Finds the requirements of a VM that this node does not meet. */
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
@@ -22,8 +22,8 @@ export class Requirements {
   }
 
   /**
-   * Returns the cause and the remedy for each thing that is missing. Rejects if the disks do not answer: nobody can tell
-   * then whether they are there.
+   * Returns the cause and the remedy for each missing item. Rejects if the disks do not answer, because it is then
+   * unknown whether they exist.
    */
   async missingFor(domain: Domain): Promise<string[]> {
     const { disks, needs, usbDevices, memoryMiB } = domain;
@@ -45,9 +45,7 @@ export class Requirements {
       ...wanted.filter(({ files }) => !files.some(isThere)).map(({ problem }) => problem),
       ...usbDevices
         .filter((device) => !usb.includes(device))
-        .map(
-          (device) => `the USB device ${device} is missing: plug it in, or keep the machine off this node with a rule`,
-        ),
+        .map((device) => `the USB device ${device} is missing: plug it in, or keep the VM off this node with a rule`),
       ...(memoryMiB > nodeMiB ? [`it needs ${memoryMiB} MiB of memory, and the node has ${nodeMiB}`] : []),
       ...(await missingForTuning(domain, this.#root)),
     ];
@@ -78,15 +76,15 @@ export class Requirements {
   }
 
   /**
-   * Returns a disk that another machine has open, perhaps on another node; null if there is none, or if nobody can tell.
-   * QEMU locks the disks that it writes to, and so does `qemu-io`, for a moment.
+   * Returns a disk that another VM has open, perhaps on another node; null if there is none, or if that is unknown.
+   * QEMU locks the disks that it writes to, and so does `qemu-io`, briefly.
    */
   async lockedDisk({ disks }: Domain): Promise<string | null> {
     for (const disk of disks) {
       const file = await this.fileOf(disk);
       if (file === null) continue;
       const canOpen = async (...options: readonly string[]): Promise<boolean> => {
-        // The guest writes what is in the file, so its format must not be guessed.
+        // The guest controls the contents of the file, so its format must not be guessed.
         const program = ['qemu-io', '-f', 'raw', ...options, '-c', 'quit'];
         const end = await this.inspections.run('check:locks', program, [file]).catch(() => null);
         return end?.status === 0;
@@ -100,7 +98,7 @@ export class Requirements {
     const plain = [...new Set(paths)].filter(isPlainPath);
     if (plain.length === 0) return [];
     const end = await this.inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);
-    // Perhaps only QEMU may look into the directory.
+    // The directory may be accessible only to QEMU.
     const other = end.stderr.split('\n').find((line) => line !== '' && !/No such file or directory$/.test(line));
     if (other !== undefined) throw new Error(other);
     const found = new Set(end.stdout.split('\n'));

@@ -1,4 +1,4 @@
-/** Keeps in files what Holdfast removes from libvirt, and tells the operator about it until the files are deleted. */
+/** Archives in files what Holdfast removes from libvirt, and reports it to the operator until the files are deleted. */
 
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const sentences: Readonly<Record<SavedItem['kind'], (path: string) => string>> =
   edit: (path) =>
     `a definition on this node differed from the cluster's and was discarded: repeat the change with 'virsh edit' on the VM's owner if you need it, then delete ${path}`,
   snapshots: (path) =>
-    `libvirt's list of its snapshots did not follow it, although their data is still on its disks: copy the files in ${path} to the VM's owner, run 'virsh snapshot-create --redefine' there for each in order, with --current for the current one, then delete that directory`,
+    `its snapshot metadata did not move with it, although the data is still on its disks: copy the files in ${path} to the VM's owner, run 'virsh snapshot-create --redefine' there for each in order, with --current for the current one, then delete that directory`,
 };
 
 export class Archive {
@@ -29,7 +29,7 @@ export class Archive {
     this.#warn = warn;
   }
 
-  /** Keeps the copy that was removed last, without a report. Like the other methods, it rejects if that fails. */
+  /** Keeps the most recently removed copy, without reporting it. Like the other methods, it rejects on failure. */
   async keepCopy(sid: string, xml: string): Promise<void> {
     await this.#write(`${fileNameOf(sid)}.last.xml`, xml);
   }

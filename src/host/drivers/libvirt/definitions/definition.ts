@@ -3,25 +3,24 @@ import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { childOf, devicesOf, forgottenMedium } from '../domain.js';
 
 /**
- * The definition of a virtual machine as the cluster keeps it: the XML of libvirt, and in an element of its own what libvirt
- * keeps in a file beside it, the variables of the UEFI firmware. libvirt stores elements that it does not know as well.
+ * A VM's definition as the cluster stores it: libvirt's XML, plus an extra element with the UEFI variables, which
+ * libvirt keeps in a separate file. libvirt preserves elements that it does not know.
  */
 export interface ClusterDefinition {
   readonly xml: string;
-  /** Null if the machine has none, or too many. */
+  /** Null if the VM has none, or too many. */
   readonly variables: string | null;
 }
 
-/** libvirt tells the elements of others apart by the URI of their namespace. */
+/** libvirt distinguishes third-party elements by their namespace URI. */
 const namespace = 'urn:holdfast:uefi';
 const element = 'holdfast:variables';
 /**
- * Characters. Those of a new machine take 200, with Secure Boot 8 000. All definitions of a cluster together are limited,
- * too.
+ * Characters. A new VM needs 200, or 8 000 with Secure Boot. The total size of a cluster's definitions is limited too.
  */
 const mostVariables = 40_960;
 
-/** A part of a text, and what takes its place. */
+/** A span of text and its replacement. */
 interface Edit {
   readonly from: number;
   readonly to: number;
@@ -29,10 +28,10 @@ interface Edit {
 }
 
 /**
- * Takes apart a definition of the cluster or of libvirt.
+ * Splits a definition from the cluster or from libvirt.
  *
- * The XML has no indentation, which is a quarter of what libvirt writes. And it tells libvirt to start the machine without
- * a medium that nobody needs any more, if that is missing: an installation disc often lies on one node only.
+ * The resulting XML has no indentation, which is a quarter of what libvirt writes. It also marks leftover media as
+ * optional, so that the VM starts without them: an installation ISO often exists on one node only.
  */
 export function splitDefinition(definition: string): ClusterDefinition {
   const text = unindented(definition);
@@ -57,7 +56,7 @@ export function unindented(xml: string): string {
   return xml.replace(/(<!\[CDATA\[.*?\]\]>)|>\s+(?=<)/gs, (_, data?: string) => data ?? '>').trim();
 }
 
-/** Returns XML without indentation as libvirt would print it. */
+/** Indents XML as libvirt would print it. */
 export function indented(xml: string): string {
   const linesOf = ({ name, place, children }: XmlElement): string[] => {
     const inner = children.map((child) => xml.slice(child.place.from, child.place.to)).join('');
@@ -70,7 +69,7 @@ export function indented(xml: string): string {
   return linesOf(parseXml(xml)).join('\n');
 }
 
-/** Puts a definition together. Leaves out variables for which there is no room. */
+/** Assembles a definition. Omits the variables if they do not fit. */
 export function joinDefinition({ xml, variables }: ClusterDefinition): string {
   if (variables === null || variables.length > mostVariables) return xml;
   const own = `<${element} xmlns:holdfast='${namespace}'>${variables}</${element}>`;

@@ -11,11 +11,11 @@ const maxSummary = 1_000;
 /** One setting or device, with its XML. */
 interface Part {
   readonly xml: string;
-  /** What may be shown of it. Every user can read the decisions, and a definition may contain passwords. */
+  /** The part that is safe to show. Every user can read the decisions, and a definition may contain passwords. */
   readonly value: string | null;
 }
 
-/** Says in a few clauses what has changed. */
+/** Summarises the changes in a few clauses. */
 export function describeChange(before: ClusterDefinition, after: ClusterDefinition): string {
   const [was, is] = [partsOf(before.xml), partsOf(after.xml)];
   const clauses = [...new Set([...is.keys(), ...was.keys()])].flatMap((name) => {
@@ -78,9 +78,9 @@ function sourceOf(device: XmlElement): string | null {
 }
 
 /**
- * Returns the definition with the disks to which the running VM writes. A transient VM has no definition in which libvirt
- * could record a snapshot or a block copy. The rest of its live XML is no edit: it lacks changes that wait for the next start,
- * and names the CPU of this node.
+ * Returns the definition with the disks to which the running VM writes. A transient VM has no definition in which
+ * libvirt could record a snapshot or a block copy. The rest of its live XML is not an edit: it lacks changes that wait
+ * for the next start, and names this node's CPU.
  */
 export function withLiveDisks(xml: string, live: string): string {
   const liveDisks = devicesOf(parseXml(live)).filter(isWritableDisk);

@@ -1,6 +1,6 @@
 /**
- * What this node remembers of each VM's definition, across restarts and reboots. Without it, an edit could not be told from a
- * copy that is years old.
+ * What this node remembers of each VM's definition, across restarts and reboots. Without it, an edit would be
+ * indistinguishable from a copy that is years old.
  */
 
 import { createHash } from 'node:crypto';
@@ -11,21 +11,21 @@ import { z } from 'zod';
 import { makeDirectory, writeDurably } from '../../../os/files.js';
 import { NewerFormat, parseStored, withFormat } from '../../../store/stored-format.js';
 
-/** The local copy as it was last seen. Definitions are named by their digests. */
+/** The local copy as it was last seen. Definitions are identified by their digests. */
 export interface Baseline {
   /** The XML as libvirt returned it. */
   readonly local: string;
-  /** The definition of the cluster that says the same. */
+  /** The equivalent cluster definition. */
   readonly cluster: string;
-  /** The cluster has had that definition. */
+  /** The cluster has stored that definition at some point. */
   readonly isStored: boolean;
-  /** Definitions of the cluster from which edits have led to this one. */
+  /** The cluster definitions from which this one was derived by edits. */
   readonly ancestors: readonly string[];
   /** The log index at which this node took the baseline. */
   readonly index: number;
 }
 
-/** Something that was removed from libvirt, and of which the operator has to know. */
+/** An item that was removed from libvirt, and must be reported to the operator. */
 export interface SavedItem {
   readonly kind: 'edit' | 'snapshots';
   readonly path: string;
@@ -47,7 +47,7 @@ const baseline = z.object({
 const saved = z.array(z.object({ kind: z.enum(['edit', 'snapshots']), path: z.string() }));
 const ledgerSchema = z.object({ vms: z.record(z.string(), z.object({ baseline: baseline.nullable(), saved })) });
 
-/** A slow or full disk must not hold up a start for longer. */
+/** A slow or full disk must not delay a start for longer than this. */
 const writeMs = 2_000;
 
 export function digestOf(xml: string): string {
@@ -63,13 +63,13 @@ export class Ledger {
   #lastWrite: Promise<void> = Promise.resolve();
   #isWriteQueued = false;
 
-  /** @param directory null: only this agent remembers */
+  /** @param directory null: kept in memory only */
   constructor(directory: string | null, warn: (text: string) => void) {
     this.#directory = directory;
     this.#warn = warn;
   }
 
-  /** Returns undefined if this node has never looked for the VM. */
+  /** Returns undefined if this node has never probed for the VM. */
   async get(sid: string): Promise<LedgerEntry | undefined> {
     return (await this.#load()).get(sid);
   }
@@ -105,13 +105,13 @@ export class Ledger {
         this.#isWritable = false;
         this.#warn(error.message);
       } else if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
-        this.#warn(`${file} cannot be read and is replaced: edits of stopped VMs that are not stored yet are reported`);
+        this.#warn(`${file} cannot be read and will be replaced: unsaved edits of stopped VMs will be reported`);
       }
       return new Map();
     }
   }
 
-  /** Changes that come during a write share the next one. */
+  /** Changes that arrive during a write are batched into the next one. */
   async #save(entries: ReadonlyMap<string, LedgerEntry>): Promise<void> {
     const directory = this.#directory;
     if (directory === null || !this.#isWritable) return;

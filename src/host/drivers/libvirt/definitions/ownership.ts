@@ -37,7 +37,7 @@ import { digestOf, Ledger } from './ledger.js';
 import { type Comparison, nextBaseline, type Verdict, verdictOn } from './verdict.js';
 
 export interface OwnershipOptions {
-  /** For the ledger and the archive. Null: only this agent remembers, and nothing is archived. */
+  /** For the ledger and the archive. Null: the ledger is kept in memory only, and nothing is archived. */
   readonly directory: string | null;
   readonly root: string;
   /** How long a running VM may stay transient, and a stale edit wait for the new owner to store the same. */
@@ -48,7 +48,7 @@ export interface OwnershipOptions {
   readonly onStateChange: (sid: string) => void;
 }
 
-/** A managed VM, by one state of the log. */
+/** A managed VM, as of one state of the log. */
 export interface Vm {
   readonly resource: ResourceDefinition;
   readonly domain: Domain;
@@ -65,7 +65,10 @@ export interface Tracked extends Omit<DefinitionSync, 'change'> {
   readonly path: string | null;
 }
 
-/** `start`, and `leave` for a stop or a migration, need a definition at once. `follow` leaves the operator time to finish. */
+/**
+ * `start`, and `leave` for a stop or a migration, need a definition at once. `follow` gives the operator time to
+ * finish.
+ */
 export type Purpose = 'follow' | 'start' | 'leave';
 
 interface Copy extends Comparison {
@@ -75,11 +78,11 @@ interface Copy extends Comparison {
   readonly xml: string;
 }
 
-/** Edits are looked for this often if libvirt's files cannot be watched. */
+/** The polling interval for edits, if libvirt's files cannot be watched. */
 const pollMs = 5_000;
 const syncAttempts = 3;
 
-/** The copy has changed since it was judged, so the sync has to begin again. */
+/** The copy has changed since it was classified, so the sync must start over. */
 class ConcurrentEdit extends Error {}
 
 export class Ownership implements DefinitionKeeper {
@@ -147,7 +150,7 @@ export class Ownership implements DefinitionKeeper {
     const { vm, xml, path, ...sync } = await this.track(this.parse(resource), 'follow');
     const { role } = custodyOf(vm.resource);
     const hasCleared = path !== null && role !== 'unowned' && (await this.#clearAutostart(vm, path));
-    // The UEFI variables belong to the VM that had this name before.
+    // The UEFI variables belong to the previous VM of this name.
     const variables = xml === vm.cluster.xml || readDomain(xml).uuid === vm.domain.uuid ? vm.cluster.variables : null;
     const change = changeOf(vm.cluster, { xml, variables });
     const isPolled = (role === 'owner' || (role === 'unowned' && path !== null)) && !this.#events.seesEdits;
@@ -187,7 +190,7 @@ export class Ownership implements DefinitionKeeper {
     return [...this.#vms].find(([, { domain }]) => domain.uuid === uuid)?.[0];
   }
 
-  /** Syncs one VM. An operation may have waited, so this goes by the newest record. */
+  /** Syncs one VM. An operation may have been queued, so this uses the newest record. */
   track(given: Vm, purpose: Purpose): Promise<Tracked> {
     return this.#inTurn(given, async (vm) => {
       const custody = custodyOf(vm.resource);
@@ -203,24 +206,24 @@ export class Ownership implements DefinitionKeeper {
     });
   }
 
-  /** Changes the definition that holds from the next start on. Returns the new one for the cluster. */
+  /** Changes the definition that takes effect at the next start. Returns the new one for the cluster. */
   redefine(resource: ResourceDefinition, change: (xml: string) => string): Promise<string> {
     const cluster = splitDefinition(resource.definition);
     const given = { resource, domain: readDomain(resource.definition), cluster };
     return this.#inTurn(given, async (vm) => {
       const path = await this.find(vm.domain);
       const copy = path === null ? null : await this.#read(vm, path);
-      const verdict = copy && (await this.#judge(vm, copy, custodyOf(vm.resource)));
+      const verdict = copy && (await this.#classify(vm, copy, custodyOf(vm.resource)));
       if (copy === null || (verdict !== 'current' && verdict !== 'edited')) {
         return joinDefinition({ ...vm.cluster, xml: change(vm.cluster.xml) });
       }
-      // The next sync takes this for an edit like any other.
+      // The next sync treats this like any other edit.
       const changed = await this.#read(vm, await this.#defineXml(vm.domain, change(copy.raw)));
       return joinDefinition({ ...vm.cluster, xml: changed.xml });
     });
   }
 
-  /** Returns what the operator has to know about the copies on this node. @param path that of the VM in libvirt */
+  /** Returns the findings about the copies on this node, for the operator. @param path the VM's path in libvirt */
   async findings(sid: string, { name }: Domain, path: string | null): Promise<Finding[]> {
     const found = await this.#archive.findings(sid);
     if (path !== null) {
@@ -228,7 +231,7 @@ export class Ownership implements DefinitionKeeper {
       const remedy = `to manage the other one instead, run 'holdfast remove ${sid}' and add it again`;
       return [
         {
-          text: `it was renamed to ${name}, and the VM that is now called ${nameOf(sid)} is another one: ${remedy}`,
+          text: `it was renamed to ${name}, and ${nameOf(sid)} is now a different VM: ${remedy}`,
           prevents: false,
         },
         ...found,
@@ -281,7 +284,7 @@ export class Ownership implements DefinitionKeeper {
     const copy = path !== null && (await this.#libvirt.isPersistent(path)) ? await this.#read(vm, path) : null;
     if (seen !== undefined && seen.local !== copy?.local) await this.#archive.keepEdit(sid, seen.raw);
     this.#duringArrival.delete(sid);
-    if (isArriving && copy !== null && (await this.#judge(vm, copy, custody)) === 'foreign')
+    if (isArriving && copy !== null && (await this.#classify(vm, copy, custody)) === 'foreign')
       this.#duringArrival.set(sid, copy);
   }
 
@@ -307,12 +310,12 @@ export class Ownership implements DefinitionKeeper {
   async #withCopy(vm: Vm, custody: Custody, purpose: Purpose, path: string): Promise<Partial<Tracked>> {
     const { resource, cluster } = vm;
     const status = await this.#libvirt.statusOf(path);
-    // It may run on another node, which then has the definition that counts.
+    // It may be running on another node, which then has the authoritative definition.
     if (purpose !== 'start' && this.#runs.hasVanished(resource, status)) return {};
     const isOff = status.state === 'off';
     if (!isOff && !(await this.#libvirt.isPersistent(path))) return this.#whileTransient(vm, custody, purpose, path);
     const copy = await this.#read(vm, path);
-    const found = await this.#judge(vm, copy, custody);
+    const found = await this.#classify(vm, copy, custody);
     const verdict = found === 'foreign' && !isOff ? 'edited' : found;
     if (verdict === 'current' || verdict === 'edited') {
       const accepted = await this.#accept(vm, copy, verdict, custody);
@@ -326,7 +329,7 @@ export class Ownership implements DefinitionKeeper {
         // A full disk must not prevent a failover.
         if (purpose !== 'start') throw error;
         this.#options.warn(
-          `${resource.sid}: a differing definition on this node is discarded unsaved (${error.message})`,
+          `${resource.sid}: a differing definition on this node was discarded without a backup (${error.message})`,
         );
       });
     }
@@ -347,17 +350,19 @@ export class Ownership implements DefinitionKeeper {
       const leftMs = hadCopy || isBusy ? this.#graceLeftMs(resource.sid) : 0;
       if (leftMs > 0) return { xml, againMs: Math.min(leftMs, pollMs) };
     }
-    // libvirt refuses another name for a domain that runs, as after `virsh migrate --dname`.
+    // libvirt refuses to rename a running domain, as would be needed after `virsh migrate --dname`.
     const renamed = xml.replace(/<name>.*?<\/name>/, () => /<name>.*?<\/name>/.exec(live.xml)?.[0] ?? '');
     await this.#define(vm, renamed, custody, null);
     if (hadCopy) {
       const remedy = `to delete it, run 'holdfast remove ${resource.sid}' first`;
-      this.#options.warn(`${resource.sid} was undefined while it ran, and is defined again: ${remedy}`);
+      this.#options.warn(`${resource.sid} was undefined while running, and has been defined again: ${remedy}`);
     }
     return { xml: renamed };
   }
 
-  /** The ledger is written before the cluster hears of an edit, so that the next agent knows the edit as its own. */
+  /**
+   * The ledger is written before the cluster learns of an edit, so that the next agent recognises the edit as its own.
+   */
   async #accept(vm: Vm, copy: Copy, verdict: 'current' | 'edited', custody: Custody): Promise<{ xml: string }> {
     const { sid } = vm.resource;
     const before = (await this.#ledger.get(sid))?.baseline ?? null;
@@ -365,7 +370,7 @@ export class Ownership implements DefinitionKeeper {
     return { xml: verdict === 'current' ? vm.cluster.xml : copy.xml };
   }
 
-  /** Gives libvirt this XML in place of the copy that it has, and returns the path. */
+  /** Replaces libvirt's copy with this XML, and returns the path. */
   async #define(vm: Vm, xml: string, custody: Custody, copy: Copy | null): Promise<string> {
     const domain = xml === vm.cluster.xml ? vm.domain : readDomain(xml);
     const old = copy === null ? domain : readDomain(copy.xml);
@@ -380,7 +385,7 @@ export class Ownership implements DefinitionKeeper {
     return path;
   }
 
-  /** A refusal may only mean that libvirtd has ended in the middle, so it is tried twice. */
+  /** A refusal may only mean that libvirtd died during the call, so it is tried twice. */
   async #defineXml({ name, uuid }: Domain, xml: string): Promise<string> {
     try {
       return await this.#libvirt.define(xml);
@@ -390,7 +395,7 @@ export class Ownership implements DefinitionKeeper {
     const holder = await this.#libvirt.findByName(name);
     if (holder !== null && !isPathOf(holder, uuid)) throw new HoldfastError('HF_CONFLICT', namesakeOf(name));
     return this.#libvirt.define(xml).catch((error: unknown) => {
-      const text = 'libvirt on this node does not accept its definition';
+      const text = 'libvirt on this node rejects its definition';
       throw isRefusal(error) ? new HoldfastError('HF_ARGUMENT', `${text} (${error.reason})`) : error;
     });
   }
@@ -400,7 +405,7 @@ export class Ownership implements DefinitionKeeper {
   async #asOther(vm: Vm, custody: Custody, path: string | null): Promise<Partial<Tracked>> {
     const { sid } = vm.resource;
     if (path !== null && (await this.#libvirt.statusOf(path)).state !== 'off') {
-      // The manager adopts it, or it is stopped as a second copy. Its event may have been lost.
+      // The manager adopts it, or it is stopped as a duplicate. Its event may have been lost.
       this.#options.onStateChange(sid);
       return {};
     }
@@ -413,13 +418,13 @@ export class Ownership implements DefinitionKeeper {
     }
     const isKnown = (await this.#ledger.get(sid)) !== undefined;
     const copy = await this.#read(vm, path);
-    const verdict = await this.#judge(vm, copy, custody);
+    const verdict = await this.#classify(vm, copy, custody);
     if (verdict === 'edited' && custody.lateEdit !== 'discard') {
       const { xml } = await this.#accept(vm, copy, verdict, custody);
       return { ...(custody.lateEdit === 'store' && { xml }), againMs: pollMs };
     }
     if (verdict === 'edited' || verdict === 'stale') {
-      // A migration has taken the edit along, and the new owner is about to store it.
+      // A migration has carried the edit along, and the new owner is about to store it.
       const againMs = this.#graceLeftMs(sid);
       if (againMs > 0) return { againMs };
     }
@@ -457,10 +462,10 @@ export class Ownership implements DefinitionKeeper {
     if ((await this.#libvirt.definitionOf(path)) !== raw) throw new ConcurrentEdit('its definition keeps changing');
   }
 
-  async #judge({ resource, cluster }: Vm, copy: Copy, custody: Custody): Promise<Verdict> {
+  async #classify({ resource, cluster }: Vm, copy: Copy, custody: Custody): Promise<Verdict> {
     const verdict = verdictOn(copy, (await this.#ledger.get(resource.sid))?.baseline ?? null, custody);
     if (verdict !== 'foreign') return verdict;
-    // Released versions stored the form that is not migratable.
+    // Released versions stored the non-migratable form.
     return splitDefinition(await this.#libvirt.definitionOf(copy.path, false)).xml === cluster.xml
       ? 'current'
       : verdict;
@@ -471,15 +476,15 @@ export class Ownership implements DefinitionKeeper {
   }
 
   /**
-   * Judges the domain that has the VM's name and another UUID, in the place of a copy that this node had. It is `edited` if the
-   * VM was re-created here, and `outdated` if it was re-created elsewhere and this is the old copy.
+   * Classifies a domain with the VM's name but another UUID, found where this node had a copy. It is `edited` if the VM
+   * was re-created here, and `outdated` if it was re-created elsewhere and this is the old copy.
    */
   async #namesake(vm: Vm, custody: Custody): Promise<{ readonly copy: Copy; readonly verdict: Verdict } | null> {
     const path = (await this.#hadCopy(vm)) ? await this.#libvirt.findByName(vm.domain.name) : null;
     if (path === null) return null;
     const copy = await this.#read(vm, path);
     if ((this.sidOf(readDomain(copy.xml).uuid) ?? vm.resource.sid) !== vm.resource.sid) return null;
-    const verdict = await this.#judge(vm, copy, custody);
+    const verdict = await this.#classify(vm, copy, custody);
     return verdict === 'outdated' && (await this.#libvirt.statusOf(path)).state !== 'off' ? null : { copy, verdict };
   }
 
@@ -487,7 +492,7 @@ export class Ownership implements DefinitionKeeper {
     if (!(await this.#libvirt.startsAtBoot(path))) return false;
     await this.#libvirt.keepOffAtBoot(path);
     this.#options.warn(
-      `the autostart flag of ${sid} was cleared, because libvirt would start it even while it runs elsewhere`,
+      `the autostart flag of ${sid} was cleared, because libvirt would start the VM even while it runs elsewhere`,
     );
     return true;
   }
@@ -504,10 +509,10 @@ function custodyOf({ custody }: ResourceDefinition): Custody {
 }
 
 function namesakeOf(name: string): string {
-  return `this node has another virtual machine named ${name}: rename that one, or delete it with 'virsh undefine ${name}'`;
+  return `this node has another VM named ${name}: rename that VM, or delete it with 'virsh undefine ${name}'`;
 }
 
-/** Returns null if nothing differs that the cluster has room for. */
+/** Returns null if there is no difference that the cluster has room to store. */
 export function changeOf(
   before: ClusterDefinition,
   wanted: ClusterDefinition,

@@ -1,9 +1,9 @@
 /**
- * Reads and writes the file in which a machine keeps its UEFI variables, such as its boot entries and the keys of Secure
- * Boot. Only root may do that, outside of the agent's sandbox.
+ * Reads and writes the file that holds a VM's UEFI variables, such as its boot entries and Secure Boot keys. That needs
+ * root, outside the agent's sandbox.
  *
- * The file has up to 528 KiB, mostly empty, and the firmware may leave an old copy of the variables in its second half.
- * Brotli sees that far back, and gzip does not. But only gzip is on every machine.
+ * The file is up to 528 KiB, mostly empty, and the firmware may leave an old copy of the variables in its second half.
+ * Brotli's window reaches that far back, and gzip's does not. But only gzip is installed on every host.
  */
 
 import { join } from 'node:path';
@@ -12,10 +12,10 @@ import { brotliCompress, brotliDecompress, gunzip, gzip, constants as zlib } fro
 import { type CommandRunner, runChild } from '../../../os/process.js';
 
 const limitMs = 10_000;
-/** Larger files are no variables. */
+/** A larger file is not a variable store. */
 const mostBytes = 4 * 1024 * 1024;
 
-/** The new file belongs to the user of QEMU, like its directory. It takes the place of the old one at once, or not at all. */
+/** The new file belongs to QEMU's user, like its directory. It replaces the old one atomically. */
 const put = `umask 077; new="$0.new"; base64 --decode | gzip --decompress >"$new" &&
 chown --reference="$(dirname "$0")" "$new" && sync "$new" && mv "$new" "$0"`;
 const get = '[ ! -e "$0" ] || gzip --fast --no-name --stdout "$0" | base64 --wrap=0';
@@ -30,7 +30,7 @@ export class UefiVariables {
     this.#root = root;
   }
 
-  /** Returns the variables as a text; null if there is no file. Rejects if it cannot be read. */
+  /** Returns the variables as text; null if there is no file. Rejects if it cannot be read. */
   async read(file: string): Promise<string | null> {
     const text = await this.#shell(get, file);
     if (text === '') return null;
@@ -39,7 +39,7 @@ export class UefiVariables {
     return (await promisify(brotliCompress)(bytes, { params })).toString('base64');
   }
 
-  /** Rejects if the file cannot be written. Then it is as before. */
+  /** Rejects if the file cannot be written, and then leaves it unchanged. */
   async write(file: string, variables: string): Promise<void> {
     const bytes = await promisify(brotliDecompress)(Buffer.from(variables, 'base64'), { maxOutputLength: mostBytes });
     await this.#shell(put, file, (await promisify(gzip)(bytes)).toString('base64'));
@@ -57,6 +57,6 @@ export class UefiVariables {
     });
     if (end.kind === 'exit' && end.status === 0) return end.stdout;
     const why = end.stderr.trim().split('\n').at(-1) || (end.kind === 'exit' ? `exit status ${end.status}` : end.kind);
-    throw new Error(`its UEFI variables in ${file} cannot be reached: ${why}`);
+    throw new Error(`its UEFI variables in ${file} cannot be accessed: ${why}`);
   }
 }

@@ -4,9 +4,9 @@ import type { Custody } from '../../../../ports/resource-driver.js';
 import type { Baseline } from './ledger.js';
 
 export type Verdict =
-  /** It says what the cluster's definition says. */
+  /** It matches the cluster's definition. */
   | 'current'
-  /** Nobody has edited it, and the cluster has a newer definition. */
+  /** It is unedited, and the cluster has a newer definition. */
   | 'outdated'
   /** It is the cluster's definition, edited. */
   | 'edited'
@@ -37,7 +37,7 @@ export function verdictOn(
   const isBasedOnCluster = baseline.cluster === cluster || baseline.ancestors.includes(cluster);
   const isValid = isBasedOnCluster && custody.ranElsewhereIndex <= baseline.index;
   if (baseline.local !== local || !baseline.isStored) return isValid ? 'edited' : 'stale';
-  // Only the owner changes the definition, so it was a delayed request of its own that has set it back.
+  // Only the owner changes the definition, so one of its own delayed requests must have reverted it.
   return isValid && custody.role === 'owner' ? 'edited' : 'outdated';
 }
 

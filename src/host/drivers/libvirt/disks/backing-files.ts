@@ -10,7 +10,7 @@ import { type Inspections, isPlainPath } from '../checks/inspections.js';
 const magic = 0x514649fb;
 const backingFormatExtension = 0xe2792aca;
 const version2HeaderBytes = 72;
-/** libvirt follows no longer chain. */
+/** libvirt's limit for a backing chain. */
 const maxDepth = 200;
 
 /**
@@ -48,7 +48,7 @@ function backingIn(header: Buffer): { readonly name: string; readonly format: st
   const to = from + header.readUInt32BE(16);
   if (from === 0 || to === from || to > header.length) return null;
   const name = header.toString('utf8', from, to);
-  // Such as `nbd://` or `json:`, which are no files.
+  // Such as `nbd://` or `json:`, which are not files.
   if (/^[^/]*:/.test(name) || name.includes('\0')) return null;
   let at = header.readUInt32BE(4) < 3 ? version2HeaderBytes : header.readUInt32BE(100);
   while (at + 8 <= from && header.readUInt32BE(at) !== 0) {

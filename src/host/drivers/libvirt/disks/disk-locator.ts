@@ -1,4 +1,4 @@
-/** Finds out which storage is behind the path of a disk on this node. It opens neither files nor devices. */
+/** Identifies the storage behind a disk's path on this node. It opens neither files nor devices. */
 
 import { existsSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -11,7 +11,7 @@ import { type Inspections, isPlainPath } from '../checks/inspections.js';
 
 type Storage = Omit<DiskLocation, 'path'>;
 
-/** All clients of these see the inode numbers of the server. */
+/** All clients of these file systems see the server's inode numbers. */
 const withSharedInodes = ['nfs', 'nfs4', 'ceph', 'fuse.glusterfs', 'gfs2', 'ocfs2', 'lustre', 'gpfs'];
 const networkTypes = [...withSharedInodes, 'cifs', 'smb3'];
 const localTypes = ['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs', 'jfs', 'bcachefs', 'tmpfs', 'overlay'];
@@ -19,8 +19,9 @@ const blockDevice = 0o060000;
 const fileTypeBits = 0o170000;
 
 /**
- * Prints two records for each file: its real path, and its mode and device number with the inode and the birth time of its
- * directory. Both are empty if it cannot be found. The mount table comes last; the agent's own is that of its sandbox.
+ * Prints two records for each file: its real path, and its mode and device number with the inode and the birth time of
+ * its directory. Both are empty if it cannot be found. The mount table comes last, because the agent sees only that of
+ * its sandbox.
  */
 const script = `for file; do
   if real=$(realpath -e -- "$file") && own=$(stat -c '%f %t %T' -- "$real") && above=$(stat -c '%i %.9W' -- "\${real%/*}/")
@@ -78,7 +79,7 @@ export class DiskLocator {
     if (number === mountOf('/', mounts)?.number)
       return { kind: 'root', storage: 'the root file system', id: '', inode };
     const storage = `the local ${type} file system ${point}`;
-    // A file system keeps both when another node mounts it. A copy has another birth time.
+    // Both are preserved when another node mounts the file system. A copy has a different birth time.
     const directory = `${inode} ${birth}`;
     if (existsSync(join(this.#root, 'run/systemd/container'))) {
       return { kind: 'bound', storage, id: `bound:${number} ${directory}`, inode };

@@ -1,4 +1,4 @@
-/** Reads from the disks of guests, to find out whether they answer. Another process reads, because it may hang for ever. */
+/** Reads from VM disks to check whether they answer. The read runs in another process, because it may hang for ever. */
 
 import { createHash } from 'node:crypto';
 import { Attempts } from '../../../os/attempts.js';
@@ -6,7 +6,7 @@ import type { CommandRunner } from '../../../os/process.js';
 
 const answerMs = 10_000;
 
-/** Reads past the cache. A file system in memory refuses that, and has no path that could break. */
+/** Bypasses the cache. An in-memory file system refuses that, but has no I/O path that could break. */
 const read =
   'dd if="$0" of=/dev/null bs=4096 count=1 iflag=direct status=none || [ "$(stat --file-system --format=%T "$0")" = tmpfs ]';
 
@@ -17,12 +17,12 @@ export class DiskReads {
     this.#attempts = new Attempts(run);
   }
 
-  /** True if the disk can be read. A read that could not begin is no answer either. */
+  /** True if the disk can be read. A read that could not be started counts as no answer. */
   async works(file: string): Promise<boolean> {
     return (await this.#run(file, read).catch((error: Error) => error.message)) === null;
   }
 
-  /** True if the disk gives neither data nor an error. */
+  /** True if the disk returns neither data nor an error. */
   async hangs(file: string): Promise<boolean> {
     return (await this.#run(file, `${read} || true`).catch(() => null)) !== null;
   }

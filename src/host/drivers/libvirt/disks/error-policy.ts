@@ -1,11 +1,11 @@
 /**
- * The error policy of disks: it decides what becomes of a virtual machine whose storage fails (formatdomain.html).
+ * The error policy of disks, which decides what happens to a VM whose storage fails (formatdomain.html).
  *
- * By default, only a full disk pauses the machine. Its system gets all other errors, and then often writes nothing more
- * until it is rebooted. With the policy `stop`, the machine waits for its storage and loses no write.
+ * By default, only a full disk pauses the VM. The guest sees all other errors, and then often stops writing until it is
+ * rebooted. With the policy `stop`, the VM waits for its storage and loses no write.
  *
- * That needs a disk that bypasses the page cache. The kernel may drop cached pages that it could not write, so after one failed
- * flush, QEMU fails all later ones on such a disk (block/file-posix.c), and the VM can never resume.
+ * That needs a disk that bypasses the page cache. The kernel may drop cached pages that it could not write, so after
+ * one failed flush, QEMU fails all later ones on a cached disk (block/file-posix.c), and the VM can never resume.
  */
 
 import { list, plural } from '../../../../core/text.js';
@@ -13,13 +13,13 @@ import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { edited } from '../definitions/definition.js';
 import { childOf, devicesOf, isWritableDisk } from '../domain.js';
 
-/** QEMU has an error policy for disks on these buses. It refuses to start a machine with a floppy disk that has one. */
+/** QEMU supports an error policy for disks on these buses. It refuses to start a VM with a floppy disk that has one. */
 const buses = ['ide', 'sata', 'scsi', 'usb', 'virtio'];
 const attribute = /\s+([\w.:-]+)\s*=\s*(?:"[^"]*"|'[^']*')/g;
 
 /**
- * The cache modes that flush through the page cache of the host, each with the mode that bypasses it and is the same to the guest.
- * `unsafe` never flushes.
+ * The cache modes that flush through the host's page cache, each mapped to the mode that bypasses it and behaves the
+ * same for the guest. `unsafe` never flushes.
  */
 const directModes: ReadonlyMap<string, string> = new Map([
   ['default', 'none'],
@@ -27,24 +27,27 @@ const directModes: ReadonlyMap<string, string> = new Map([
   ['writethrough', 'directsync'],
 ]);
 
-/** Returns the names, such as `vda`, of the disks that pass errors on to the system although nobody has chosen that. */
+/** Returns the names, such as `vda`, of the disks that pass errors to the guest only because that is the default. */
 export function disksWithoutPolicy(definition: string): string[] {
   return disksIn(definition).filter(lacksPolicy).map(nameOf);
 }
 
-/** Says what a storage failure would do to the VM that `withPolicy` prevents; null if there is nothing to fix. */
+/** Describes the effects of a storage failure that `withPolicy` would prevent; null if there is nothing to fix. */
 export function policyFlawOf(definition: string): string | null {
   const named = (disks: readonly string[]) => `${plural(disks.length, 'its disk')} ${list(disks)}`;
   const unprotected = disksWithoutPolicy(definition);
   const cached = disksIn(definition).filter((disk) => !lacksPolicy(disk) && directModeFor(disk) !== undefined);
   const effects = [
-    unprotected.length > 0 && `${named(unprotected)} would pass the errors on to its system instead of pausing it`,
-    cached.length > 0 && `it may stay paused for good, because the host caches ${named(cached.map(nameOf))}`,
+    unprotected.length > 0 && `${named(unprotected)} would pass the errors to the guest instead of pausing the VM`,
+    cached.length > 0 && `it may stay paused permanently, because the host caches ${named(cached.map(nameOf))}`,
   ].filter((effect) => effect !== false);
   return effects.length === 0 ? null : `if its storage fails, ${effects.join(', and ')}`;
 }
 
-/** Returns the definition with the policy `stop`, and with a cache mode in which the VM can resume. All else stays as it is written. */
+/**
+ * Returns the definition with the policy `stop`, and with a cache mode in which the VM can resume. Everything else is
+ * preserved.
+ */
 export function withPolicy(definition: string): string {
   const edits = disksIn(definition).flatMap((disk) => {
     const driver = childOf(disk, 'driver');
@@ -71,20 +74,20 @@ function disksIn(definition: string): XmlElement[] {
     const bus = childOf(device, 'target')?.attributes.get('bus') ?? '';
     // libvirt refuses an error policy for a disk that another program serves.
     const isServed = device.attributes.get('type') === 'vhostuser';
-    // Other policies are a choice: a system that mirrors its disks needs the errors.
+    // Other policies are deliberate: a guest that mirrors its disks needs the errors.
     const pauses = lacksPolicy(device) || settingOf(device, 'error_policy') === 'stop';
     return isWritableDisk(device) && !isServed && buses.includes(bus) && pauses;
   });
 }
 
-/** `enospace` is the default in words. */
+/** `enospace` is the default, spelled out. */
 function lacksPolicy(disk: XmlElement): boolean {
   return (settingOf(disk, 'error_policy') ?? 'enospace') === 'enospace';
 }
 
-/** Returns the cache mode that the disk needs instead of its own; undefined if it needs no other. */
+/** Returns the cache mode that the disk should have instead; undefined if its own is fine. */
 function directModeFor(disk: XmlElement): string | undefined {
-  // QEMU reaches these without the page cache. By default, libvirt also bypasses it for a disk that VMs share.
+  // QEMU accesses these without the page cache. By default, libvirt also bypasses it for a shareable disk.
   if (['network', 'nvme', 'vhostvdpa'].includes(disk.attributes.get('type') ?? '')) return undefined;
   return directModes.get(settingOf(disk, 'cache') ?? (childOf(disk, 'shareable') === undefined ? 'default' : 'none'));
 }

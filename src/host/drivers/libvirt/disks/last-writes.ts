@@ -1,9 +1,9 @@
 /**
- * Tells when a machine that was killed has written to its disks for the last time.
+ * Determines when a killed VM can no longer have writes in flight.
  *
- * What QEMU has handed to the kernel goes on without it. On a path that was broken at that time, a write was seen to reach
- * the disk 24 s after the kill, over the data of a successor. After 120 s of silence, the kernel has given up. If the disks
- * answer after the kill, nothing is left.
+ * Writes that QEMU has submitted to the kernel outlive it. On a storage path that was down at the time, a write was
+ * seen to reach the disk 24 s after the kill, overwriting the data of a successor. After 120 s of silence, the kernel
+ * has given up. If the disks answer after the kill, nothing is left in flight.
  */
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -20,8 +20,9 @@ export class LastWrites {
   readonly #now: () => number;
 
   /**
-   * @param directory for notes that the next agent of this boot reads; on a file system in memory. Null: there are none
-   * @param now milliseconds since the boot
+   * @param directory for records that the next agent of this boot reads; on an in-memory file system. Null: none are
+   * written
+   * @param now milliseconds since boot
    */
   constructor(directory: string | null, reads: DiskReads, now = sinceBootMs) {
     this.#directory = directory;
@@ -29,21 +30,21 @@ export class LastWrites {
     this.#now = now;
   }
 
-  /** Notes that a machine is about to be killed. If that cannot be noted, only this agent knows it. */
+  /** Records that a VM is about to be killed. If the record cannot be written, only this agent knows. */
   async expect(uuid: string): Promise<void> {
     if ((await this.#noted(uuid)) === null) await this.#note(uuid, Number.NaN);
   }
 
-  /** True if the machine was killed, and its last writes may be under way. */
+  /** True if the VM was killed, and its last writes may still be in flight. */
   async areExpected(uuid: string): Promise<boolean> {
     return (await this.#noted(uuid)) !== null;
   }
 
   /**
-   * Judges a machine that was killed, and is off.
-   * @param files its disks; null stands for one that has no file, and cannot be asked
+   * Checks a VM that was killed and is now off.
+   * @param files its disks; null for one that has no file and cannot be probed
    */
-  async judge(uuid: string, files: readonly (string | null)[], detail: string): Promise<DriverOutcome> {
+  async check(uuid: string, files: readonly (string | null)[], detail: string): Promise<DriverOutcome> {
     const noted = await this.#noted(uuid);
     const endedMs = noted === null || Number.isNaN(noted) ? this.#now() : noted;
     if (endedMs !== noted) await this.#note(uuid, endedMs);
@@ -57,7 +58,7 @@ export class LastWrites {
     return stopped(detail);
   }
 
-  /** To be called when nothing of an earlier run is left. Otherwise, the next kill would seem to be that long ago. */
+  /** Call this when nothing is left of an earlier run. Otherwise the next kill would be dated from that run. */
   async forget(uuid: string): Promise<void> {
     this.#ended.delete(uuid);
     if (this.#directory !== null) await rm(join(this.#directory, noteOf(uuid)), { force: true }).catch(() => undefined);
@@ -65,7 +66,7 @@ export class LastWrites {
 
   // ---- notes ----
 
-  /** Milliseconds since the boot at which each machine was seen to be off; NaN before that. */
+  /** When each VM was seen to be off, in milliseconds since boot; NaN until then. */
   readonly #ended = new Map<string, number>();
 
   async #noted(uuid: string): Promise<number | null> {
@@ -82,7 +83,7 @@ export class LastWrites {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
       await writeFile(join(this.#directory, noteOf(uuid)), String(endedMs), { mode: 0o600 });
     } catch {
-      // The file system in memory may be full. The next agent then finds only a machine that is off.
+      // The in-memory file system may be full. The next agent then just sees a VM that is off.
     }
   }
 }
