@@ -1,5 +1,5 @@
-# Five targets: the addon that the programs load, the program that uses the pulse disk, the one that sends beacons, the one that
-# reads storage to see whether it answers, and the watchdog emulator for tests and laboratories.
+# Five targets: the addon, and programs for the heartbeat disk, for beacons, for monitoring storage, and for emulating a
+# watchdog in tests and labs. See native/README.md.
 {
   "target_defaults": {
     "cflags": ["-O2", "-Wall", "-Wextra", "-Wno-missing-field-initializers", "-fvisibility=hidden"],

@@ -1,5 +1,4 @@
-// Exports what Node lacks: CLOCK_BOOTTIME, the credentials of the process at the other end of a socket, and datagrams to
-// systemd.
+// Exports what Node lacks: CLOCK_BOOTTIME, the peer credentials of a socket, and datagrams to systemd.
 #pragma once
 
 #include <napi.h>

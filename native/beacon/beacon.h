@@ -1,4 +1,4 @@
-// The content of a beacon. The guests of other nodes get it too, and may repeat it.
+// The content of a beacon. Guests on other nodes receive it too, and may replay it.
 #pragma once
 
 #include <net/if.h>
@@ -8,24 +8,25 @@
 
 namespace holdfast::beacon {
 
-// The EtherType that IEEE 802 leaves to local experiments. Anybody may use it, so `kVersion` is hard to get by chance.
+// The EtherType that IEEE 802 reserves for local experiments. Any program may use it, so `kVersion` is unlikely to
+// occur by chance.
 constexpr uint16_t kEtherType = 0x88B5;
 constexpr uint32_t kVersion = 0x48464201;  // "HFB" and 1
 
 constexpr size_t kClusterBytes = 32;
 
-// Integers have the byte order of networks. Unused bytes of texts are zero.
+// Integers are in network byte order. Unused bytes of strings are zero.
 struct Beacon {
   uint32_t version;
   uint32_t nodeId;
   char cluster[kClusterBytes];
-  // A cable in the wrong socket may connect bridges with different names. Guests of one do not belong on the other.
+  // A miswired cable may connect bridges with different names. Guests of one do not belong on the other.
   char bridge[IFNAMSIZ];
 
   // Agents of protocol 2 send nothing from here on, and ignore it. So `kVersion` has stayed the same.
   // The VLAN of the guests, or 0.
   uint32_t vlan;
-  // Counts up within a session. A node's clock may be set back, so it cannot tell which beacon is newer.
+  // Counts up within a session. A node's clock may be set back, so it cannot be used to order beacons.
   uint32_t sequence;
   // Random, for each process.
   uint64_t session;

@@ -1,5 +1,5 @@
-// holdfast-beacon: broadcasts beacons in the networks of the guests, and tells the agent which other nodes it hears there. Only
-// this program may send raw packets, and it can do nothing else.
+// holdfast-beacon: broadcasts beacons on the VM networks, and reports to the agent which other nodes it hears there.
+// Only this program may send raw packets, and it can do nothing else.
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -14,8 +14,8 @@ namespace holdfast::beacon {
 namespace {
 
 const char kUsage[] =
-    "usage: holdfast-beacon                serve the agent that systemd connects to the standard input\n"
-    "       holdfast-beacon --socket PATH  serve one agent after the other at this socket, for laboratories and tests\n";
+    "usage: holdfast-beacon                serve the agent that systemd connects to standard input\n"
+    "       holdfast-beacon --socket PATH  serve one agent at a time on this socket, for labs and tests\n";
 
 bool Serve(Descriptor agent) {
   if (Session(std::move(agent)).Run()) return true;

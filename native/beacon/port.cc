@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint16_t kVlanBits = 0x0fff;
 
-// All traffic of the guests passes the socket, so the kernel has to drop it. It has taken a VLAN tag out by then.
+// All guest traffic passes the socket, so the kernel has to filter it out. Any VLAN tag has been stripped by then.
 bool KeepOnlyBeacons(int socket) {
   sock_filter steps[] = {
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(ether_header, ether_type)),
@@ -55,7 +55,7 @@ void Port::Attach(const std::string& name) {
   // Only such a socket gets a frame before the bridge takes it.
   address.sll_protocol = htons(ETH_P_ALL);
   address.sll_ifindex = interface.ifr_ifindex;
-  // The kernel does nothing if the socket is bound to that interface already.
+  // The kernel does nothing if the socket is already bound to that interface.
   bind(socket_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
 }
 
@@ -70,7 +70,7 @@ void Port::Send(const Beacon& beacon, const Address& source, uint16_t tag) const
   append(kEtherType);
   const auto* content = reinterpret_cast<const uint8_t*>(&beacon);
   frame.insert(frame.end(), content, content + sizeof beacon);
-  // It fails while the interface is down. Then nobody hears this node, which is the truth.
+  // This fails while the interface is down. No other node hears this one then, which is correct.
   send(socket_.get(), frame.data(), frame.size(), 0);
 }
 

@@ -1,5 +1,5 @@
-// An uplink of a bridge, on which beacons are sent and received. On the bridge itself, nothing would tell whether a frame has
-// come from the switch or from a local guest, and frames of the guests' VLANs would not arrive.
+// An uplink of a bridge, on which beacons are sent and received. On the bridge itself, frames from the switch would be
+// indistinguishable from those of a local guest, and frames of the guests' VLANs would not arrive.
 #pragma once
 
 #include <net/ethernet.h>
@@ -17,7 +17,7 @@ namespace holdfast::beacon {
 using Address = std::array<uint8_t, ETH_ALEN>;
 
 struct Frame {
-  // What the frame did not have is zero.
+  // Fields that the frame lacked are zero.
   Beacon beacon;
   size_t bytes;
   // Its VLAN, or 0.
@@ -26,10 +26,10 @@ struct Frame {
 
 class Port {
  public:
-  // Opens the interface, also again after it was replaced. Without one, nothing is sent or received.
+  // Opens the interface, or reopens it after it was replaced. Without one, nothing is sent or received.
   void Attach(const std::string& name);
   void Send(const Beacon& beacon, const Address& source, uint16_t tag) const;
-  // Never waits. Returns nothing for a frame that is no broadcast from outside.
+  // Never blocks. Returns nothing for a frame that is not an incoming broadcast.
   std::optional<Frame> Receive() const;
   int descriptor() const { return socket_.get(); }
 

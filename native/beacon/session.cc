@@ -19,8 +19,8 @@ constexpr int64_t kIntervalNs = kNsPerSecond;
 // Each beacon wakes every guest on the bridge. With more nodes than this, each sends fewer, so that there are never more than
 // this many in a second.
 constexpr size_t kBeaconsPerInterval = 8;
-// More nodes than any cluster has. Without a secret, a guest can send beacons in any name. It must not flood the agent with
-// them, or fill the memory.
+// More nodes than any cluster has. Without a secret, a guest can forge beacons from any node. It must not be able to
+// flood the agent, or exhaust the memory.
 constexpr size_t kMaxNodes = 64;
 constexpr size_t kMaxSequences = 65536;
 constexpr size_t kMaxLineBytes = 1 << 20;
@@ -30,7 +30,7 @@ constexpr size_t kMaxLineBytes = 1 << 20;
 bool Session::Run() {
   if (!Descriptor(socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0)).IsOpen()) return false;
   if (getrandom(&own_.session, sizeof own_.session, 0) < 0) return false;
-  Tell("ready");
+  Report("ready");
   for (;;) {
     const int64_t leftMs = std::max<int64_t>(0, (dueNs_ - BootNs() + kNsPerMs - 1) / kNsPerMs);
     std::vector<pollfd> polled = {{agent_.get(), POLLIN, 0}};
@@ -121,17 +121,17 @@ void Session::Send() {
 void Session::Hear(const std::string& port, const Frame& frame) {
   for (const Lane& lane : lanes_) {
     const bool isOnLane = lane.port == port && (frame.tag == lane.heardTags[0] || frame.tag == lane.heardTags[1]);
-    if (!isOnLane || !IsNews(lane, frame)) continue;
+    if (!isOnLane || !IsFresh(lane, frame)) continue;
     const std::string network = lane.bridge + ' ' + std::to_string(lane.vlan);
     const uint32_t nodeId = ntohl(frame.beacon.nodeId);
     std::map<uint32_t, int>& counts = heard_[network];
-    // The beacons of two nodes are not in step, so two of the other may come between two of this one.
+    // The beacons of two nodes are not synchronised, so two from the other node may arrive between two from this one.
     if (counts.size() >= kMaxNodes || ++counts[nodeId] > 2) continue;
-    Tell(network + ' ' + std::to_string(nodeId) + ' ' + std::to_string(BootNs() / kNsPerMs));
+    Report(network + ' ' + std::to_string(nodeId) + ' ' + std::to_string(BootNs() / kNsPerMs));
   }
 }
 
-bool Session::IsNews(const Lane& lane, const Frame& frame) {
+bool Session::IsFresh(const Lane& lane, const Frame& frame) {
   const Beacon& beacon = frame.beacon;
   Beacon expected = BeaconFor(lane);
   expected.nodeId = beacon.nodeId;
@@ -151,8 +151,8 @@ bool Session::IsNews(const Lane& lane, const Frame& frame) {
   return true;
 }
 
-void Session::Tell(const std::string& line) {
-  // A short line is sent as a whole or not at all.
+void Session::Report(const std::string& line) {
+  // A short line is sent whole or not at all.
   send(agent_.get(), (line + '\n').data(), line.size() + 1, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 

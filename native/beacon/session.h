@@ -1,4 +1,4 @@
-// Sends and hears beacons for one agent, until its connection ends.
+// Sends and receives beacons for one agent, until its connection ends.
 #pragma once
 
 #include <cstdint>
@@ -17,12 +17,12 @@
 namespace holdfast::beacon {
 
 // src/host/health/beacon-client.ts has the other end of the connection. The agent writes these lines:
-//   NODE-ID CLUSTER KEY KEY   first, and only once. CLUSTER has no blanks, and at most 32 bytes. The two halves of the key
+//   NODE-ID CLUSTER KEY KEY   first, and only once. CLUSTER has no spaces, and at most 32 bytes. The two halves of the key
 //                             are hexadecimal, and 0 if the cluster has no secret.
 //   lanes LANE...             all lanes, whenever they have changed. Each is BRIDGE VLAN PORT ADDRESS TAG TAG TAG, see `Lane`.
 //   unsigned NODE-ID...       the nodes whose beacons count without a signature
 // It gets these:
-//   ready                     when beacons can be sent and heard
+//   ready                     when beacons can be sent and received
 //   BRIDGE VLAN NODE-ID MS    for each beacon, with the time by CLOCK_BOOTTIME, because the agent may read it late
 class Session {
  public:
@@ -31,18 +31,18 @@ class Session {
   bool Run();
 
  private:
-  // The way of one network through one uplink. A VLAN or a tag of 0 is none.
+  // The path of one network through one uplink. A VLAN or a tag of 0 means none.
   struct Lane {
     std::string bridge;
     uint32_t vlan;
     std::string port;
     Address source;
     uint16_t sentTag;
-    // A port may take a VLAN both with and without its tag.
+    // A port may accept a VLAN both tagged and untagged.
     uint16_t heardTags[2];
   };
 
-  // Returns false when the agent has gone, or writes something else.
+  // Returns false when the agent has disconnected, or sends anything else.
   bool ReadLines();
   bool Take(const std::string& line);
   bool TakeLanes(std::istream& words);
@@ -51,21 +51,21 @@ class Session {
   uint64_t SignatureOf(const Beacon& beacon) const;
   void Send();
   void Hear(const std::string& port, const Frame& frame);
-  // True if another node has sent the frame for this lane, and it is no replay.
-  bool IsNews(const Lane& lane, const Frame& frame);
-  // Never waits. If the agent does not read, it misses lines.
-  void Tell(const std::string& line);
+  // True if another node has sent the frame for this lane, and it is not a replay.
+  bool IsFresh(const Lane& lane, const Frame& frame);
+  // Never blocks. If the agent does not read, it misses lines.
+  void Report(const std::string& line);
 
   Descriptor agent_;
   std::string received_;
-  // The beacon of this node, without a bridge. Its version is 0 before the agent has said who it is.
+  // This node's beacon, without a bridge. Its version is 0 until the agent has identified itself.
   Beacon own_{};
   SipKey key_;
   uint32_t sequence_ = 0;
   std::vector<Lane> lanes_;
   std::map<std::string, Port> ports_;
   std::set<uint32_t> unsignedNodes_;
-  // For each network, how many beacons of each node were heard there since the last own one.
+  // For each network, how many beacons were received from each node since this node last sent one.
   std::map<std::string, std::map<uint32_t, int>> heard_;
   // The last sequence number by bridge, VLAN, node and session.
   std::map<std::tuple<std::string, uint32_t, uint32_t, uint64_t>, uint32_t> sequences_;

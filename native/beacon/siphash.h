@@ -1,4 +1,4 @@
-// SipHash-2-4 (Aumasson and Bernstein), a keyed hash for short messages. It spares this program a library.
+// SipHash-2-4 (Aumasson and Bernstein), a keyed hash for short messages. It saves this program a library dependency.
 #pragma once
 
 #include <cstddef>

@@ -10,7 +10,7 @@ namespace holdfast {
 constexpr int64_t kNsPerMs = 1'000'000;
 constexpr int64_t kNsPerSecond = 1'000'000'000;
 
-// Returns CLOCK_BOOTTIME in nanoseconds. It cannot be set, and includes the time while the machine is suspended.
+// Returns CLOCK_BOOTTIME in nanoseconds. It cannot be set, and includes the time during which the node is suspended.
 inline int64_t BootNs() {
   timespec now{};
   clock_gettime(CLOCK_BOOTTIME, &now);

@@ -1,4 +1,4 @@
-// Makes a Unix socket that only its owner can connect to.
+// Creates a Unix socket that only its owner can connect to.
 #pragma once
 
 #include <sys/socket.h>
@@ -11,7 +11,7 @@
 
 namespace holdfast {
 
-// Takes the place of an earlier process that may still have the socket. Returns no descriptor if that fails.
+// Takes over from an earlier process that may still hold the socket. Returns no descriptor if that fails.
 inline Descriptor ListenAt(const char* path) {
   sockaddr_un address{};
   struct stat status{};

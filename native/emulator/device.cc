@@ -72,7 +72,7 @@ State Device::Describe(int64_t nowNs) const {
   state.minTimeoutS = options_.minTimeoutS;
   state.maxTimeoutS = options_.maxTimeoutS;
   state.kappa = options_.kappa;
-  // A chip with kappa 2 counts down twice before it resets the machine.
+  // A chip with kappa 2 counts down twice before it resets the node.
   const int64_t leftNs = std::max<int64_t>(expiryNs_ - nowNs, 0);
   state.timeLeftMs = active_ ? leftNs % (timeoutS_ * kNsPerSecond) / kNsPerMs : 0;
   state.lastPetNs = lastPetNs_;

@@ -35,7 +35,7 @@ class Device {
 
   // Time of the expiry in CLOCK_BOOTTIME nanoseconds; 0 while not counting.
   int64_t ExpiryNs() const { return active_ ? expiryNs_ : 0; }
-  // Restarts the counter after the expiry, as a chip does if the machine was not reset.
+  // Restarts the counter after the expiry, as a chip does if the node was not reset.
   void Expire(int64_t nowNs);
   // Sets the state after a reset or a power failure: idle, closed, with the initial timeout.
   void PowerCycle(bool byExpiry);

@@ -1,4 +1,4 @@
-// The simulated machine that the watchdog resets. It is PID 1 of another pid namespace, so killing it kills all its
+// The simulated node that the watchdog resets. It is PID 1 of another pid namespace, so killing it kills all its
 // processes.
 #pragma once
 
@@ -19,7 +19,7 @@ class Machine {
   std::string Kill();
   void Forget();
 
-  // A pidfd that is readable when the machine is dead; -1 if none is open.
+  // A pidfd that is readable when the node is dead; -1 if none is open.
   int fd() const { return fd_; }
   int pid() const { return pid_; }
 

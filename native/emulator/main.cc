@@ -1,5 +1,5 @@
-// watchdog-emulator: a watchdog for tests and labs. Like hardware, it runs outside the machine that it guards. If it is
-// not petted in time, it resets that machine by killing it.
+// watchdog-emulator: a watchdog for tests and labs. Like hardware, it runs outside the node that it guards. If it is
+// not petted in time, it resets that node by killing it.
 #include <getopt.h>
 #include <sched.h>
 #include <sys/mman.h>
@@ -30,7 +30,7 @@ const char kUsage[] =
     "  --armed-on-write     start on the first write instead of on open\n"
     "  --nowayout           only a reset stops it\n"
     "  --no-magic-close     every close stops it, not only a magic close\n"
-    "  --no-reboot          expire without resetting the machine; --ctl can change this\n";
+    "  --no-reboot          expire without resetting the node; --ctl can change this\n";
 
 enum Option { kSocket = 1, kPidFile, kLog, kIdentity, kTimeout, kMin, kMax, kStep, kKappa, kOnWrite, kNoWayOut,
               kNoMagic, kNoReboot };

@@ -17,8 +17,8 @@ enum class Verb : uint32_t {
   kKeepalive,   // WDIOC_KEEPALIVE
   kWrite,       // write(2) of the one byte in value
   kSetTimeout,  // WDIOC_SETTIMEOUT of value seconds
-  kReset,       // resets the machine at once; text is the reason
-  kNoReboot,    // value 1: expire without resetting the machine, 0: reset it
+  kReset,       // resets the node at once; text is the reason
+  kNoReboot,    // value 1: expire without resetting the node, 0: reset it
 };
 
 struct Request {

@@ -40,7 +40,7 @@ std::string Server::Listen() {
   if (!FillAddress(options_.socket.c_str(), &address)) return "the socket's path is too long: " + options_.socket;
   const auto* name = reinterpret_cast<const sockaddr*>(&address);
   listener_ = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  // If no program accepts connections, the socket is left over from an emulator that has ended.
+  // If no program accepts connections, the socket is left over from an emulator that has exited.
   if (connect(listener_, name, sizeof address) == 0) return "an emulator is already running on " + options_.socket;
   if (errno == ECONNREFUSED) unlink(options_.socket.c_str());
   close(listener_);
@@ -64,8 +64,8 @@ void Server::Round() {
   std::vector<pollfd> polled = {{timer_, POLLIN, 0}, {machine_.fd(), POLLIN, 0}, {listener_, POLLIN, 0}};
   for (const int fd : clients_) polled.push_back({fd, POLLIN, 0});
   if (poll(polled.data(), polled.size(), -1) < 0) return;
-  // The timer comes first, because a pet that arrives after the expiry is too late. The end of the machine comes before
-  // the clients, because they may belong to the next machine.
+  // The timer comes first, because a pet that arrives after the expiry is too late. The death of the node comes before
+  // the clients, because they may belong to its next boot.
   OnTimer();
   if (polled[1].revents != 0) OnMachineGone();
   for (size_t i = 3; i < polled.size(); ++i) {
@@ -186,7 +186,7 @@ int Server::Execute(const Request& request, int fd) {
 }
 
 int Server::OpenDevice(int fd, int64_t nowNs) {
-  // The machine is dying, so it must not open the device any more.
+  // The node is dying, so it must not open the device any more.
   if (killed_) return ENODEV;
   const bool wasActive = device_.IsActive();
   if (const int error = device_.Open(nowNs)) return error;

@@ -1,4 +1,4 @@
-// The main loop of the emulator. It serves the clients, the timer of the watchdog, and the end of the machine.
+// The main loop of the emulator. It handles the clients, the watchdog timer, and the death of the node.
 #pragma once
 
 #include <string>
@@ -41,7 +41,7 @@ class Server {
   void Accept();
   int Execute(const Request& request, int fd);
   int OpenDevice(int fd, int64_t nowNs);
-  // Resets the machine, or logs why it cannot.
+  // Resets the node, or logs why it cannot.
   void Fire(const char* cause);
   void DropOpener();
   State Describe() const;
@@ -51,7 +51,7 @@ class Server {
   Device device_;
   Machine machine_;
   bool noReboot_;
-  bool killed_ = false;  // the machine was killed but is not dead yet
+  bool killed_ = false;  // the node was killed but is not dead yet
   std::string cause_;
   int listener_ = -1;
   int timer_ = -1;

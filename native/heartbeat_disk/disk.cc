@@ -18,7 +18,7 @@ std::string FileOf(const std::string& path, const std::string& cluster) {
 }
 
 std::string OpenDirect(const std::string& path, int moreFlags, Descriptor* file) {
-  // Opening another kind of device can have effects: a watchdog would begin to count down.
+  // Opening another kind of device can have side effects: a watchdog would start counting down.
   struct stat status{};
   if (stat(path.c_str(), &status) == 0 && !S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)) return "kind";
   *file = Descriptor(open(path.c_str(), O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC | moreFlags, 0600));
@@ -47,7 +47,7 @@ Disk::Disk(std::string path, std::string cluster, uint32_t ownSlot, uint32_t slo
 
 std::string Disk::Read() {
   struct stat status{};
-  // Somebody may have replaced the file, or the device may have gone and come back.
+  // The file may have been replaced, or the device may have disappeared and come back.
   if (file_.IsOpen() && (fstat(file_.get(), &status) != 0 || status.st_nlink == 0)) file_.Close();
   std::string problem;
   if (!file_.IsOpen()) problem = OpenDirect(FileOf(path_, cluster_), 0, &file_);

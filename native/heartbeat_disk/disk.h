@@ -1,4 +1,4 @@
-// The pulse disk as one node uses it. Each call here may hang for ever.
+// The heartbeat disk as one node uses it. Any call here may hang for ever.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace holdfast::pulse_disk {
 
-// Returns the file in a directory, and every other path as it is.
+// For a directory, returns the file in it; any other path is returned unchanged.
 std::string FileOf(const std::string& path, const std::string& cluster);
 
 // Opens a file or block device for direct I/O. Returns a problem.
@@ -24,10 +24,10 @@ class Disk {
   // `slots` is the number of blocks to read, with the header.
   Disk(std::string path, std::string cluster, uint32_t ownSlot, uint32_t slots);
 
-  // Reads all slots, and returns a problem. Opens the disk if that has to be done, also after errors.
+  // Reads all slots, and returns a problem. Opens the disk if necessary, also after errors.
   std::string Read();
-  // Writes the slot of this node, and returns a problem. Must follow a `Read` without one, which has checked that this is
-  // still the disk of the cluster.
+  // Writes this node's slot, and returns a problem. Must follow a successful `Read`, which has checked that this is
+  // still the cluster's disk.
   std::string Write(const std::string& content);
 
   const Blocks& blocks() const { return read_; }

@@ -22,7 +22,7 @@ uint64_t ChecksumOf(const Header& header) {
   return sum;
 }
 
-// A write may be torn between two sectors, so only the first sector tells who has written the block.
+// A write may be torn between two sectors, so only the first sector shows who wrote the block.
 bool IsSlot(const char* block) {
   return IsZero(block, kSectorBytes) || std::memcmp(block, kSlotMagic, sizeof kSlotMagic) == 0;
 }

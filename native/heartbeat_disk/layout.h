@@ -1,4 +1,4 @@
-// A pulse disk has 1024 blocks of 4096 bytes. Block 0 is the header, and block n belongs to the node with the id n.
+// A heartbeat disk has 1024 blocks of 4096 bytes. Block 0 is the header, and block n belongs to the node with the id n.
 // src/wire/disk-pulse.ts has the content of the other blocks.
 #pragma once
 
@@ -17,13 +17,13 @@ constexpr size_t kIdBytes = 16;
 // superblock further in: up to 64 KiB, for GFS2 and Btrfs.
 constexpr uint32_t kGuardedBlocks = 17;
 
-// Integers have the byte order of the machine, which is little endian on all that Holdfast runs on.
+// Integers are in host byte order, which is little endian on every platform that Holdfast runs on.
 struct Header {
   char magic[8];
   uint32_t version;
   uint32_t unused;
   uint8_t id[kIdBytes];  // random, so that nodes can see whether they share a disk
-  char cluster[256];     // ends with a zero byte; a longer name is cut
+  char cluster[256];     // ends with a zero byte; a longer name is truncated
   uint64_t checksum;     // of everything before it
 };
 static_assert(sizeof(Header) == 296, "the layout of the header must not depend on the compiler");

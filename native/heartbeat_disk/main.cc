@@ -1,5 +1,5 @@
-// holdfast-disk: reads and writes the pulse disk for the agent. Storage can hang for ever, and then the process hangs with
-// it, even after SIGKILL. So it has a unit of its own, and holds nothing that anybody else needs.
+// holdfast-disk: reads and writes the heartbeat disk for the agent. Storage can hang for ever, and then the process
+// hangs with it, even after SIGKILL. So it has its own unit, and holds nothing that any other process needs.
 #include <fcntl.h>
 
 #include <cstdio>
@@ -15,7 +15,7 @@ namespace {
 
 const char kUsage[] =
     "usage: holdfast-disk                         serve the socket that systemd passes\n"
-    "       holdfast-disk --socket PATH           serve this socket, for laboratories and tests\n"
+    "       holdfast-disk --socket PATH           serve this socket, for labs and tests\n"
     "       holdfast-disk --prepare DISK CLUSTER  for 'holdfast disk prepare', which checks more\n";
 
 // See sd_listen_fds(3).
@@ -49,7 +49,7 @@ int main(int argc, char** argv) {
                  argc == 1 ? "" : argv[2]);
     return 1;
   }
-  // So that `accept` never waits for an agent that has gone again.
+  // So that `accept` never blocks on an agent that has already disconnected.
   fcntl(listener.get(), F_SETFL, O_NONBLOCK);
   Server(std::move(listener), argc == 1).Run();
   return 0;

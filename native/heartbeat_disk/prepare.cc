@@ -15,7 +15,7 @@ namespace {
 
 constexpr long kGfs2Magic = 0x01161970;
 
-// Their locks travel over the network of the cluster, so they stand still exactly when pulses need them.
+// Their locking depends on the cluster network, so they freeze exactly when pulses need them.
 bool NeedsNetworkOfCluster(const std::string& path) {
   struct statfs system{};
   if (statfs(path.c_str(), &system) != 0) return false;
@@ -38,7 +38,7 @@ bool HasPartitions(dev_t device) {
 std::string WriteHeader(const Descriptor& file, const std::string& cluster, bool isFile) {
   Header header;
   if (!MakeHeader(cluster, &header)) return Failed("random");
-  // A file may have no space on its disk yet. Pulses must not need any.
+  // A file may have no blocks allocated yet. Pulses must not need to allocate any.
   std::string problem = isFile ? WriteBlocks(file, Blocks(kBlocks), 0) : "";
   if (!problem.empty()) return problem;
   const Blocks first(1);

@@ -1,4 +1,4 @@
-// Makes a pulse disk of a device, a file, or a new file in a directory. It never replaces data.
+// Prepares a device, a file, or a new file in a directory as a heartbeat disk. It never overwrites data.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// A problem is a word, with a detail after a blank: `unprepared`, `cluster office`, `write EIO`. An empty text means that
-// there is none. src/host/heartbeat-disk/problems.ts has a sentence with a remedy for each.
+// A problem is a word, with a detail after a space: `unprepared`, `cluster office`, `write EIO`. An empty string means
+// that there is none. src/host/heartbeat-disk/problems.ts has a sentence with a remedy for each.
 #pragma once
 
 #include <cerrno>
@@ -8,7 +8,7 @@
 
 namespace holdfast::pulse_disk {
 
-// Names the operation that has failed just now.
+// Names the operation that has just failed.
 inline std::string Failed(const char* operation) {
   const char* name = strerrorname_np(errno);
   return std::string(operation) + " " + (name == nullptr ? "unknown" : name);

@@ -54,13 +54,13 @@ void Server::Take(const Frame& frame) {
   const size_t end = frame.content.find('\0', 8);
   const bool isValid = frame.kind == Kind::kDisk && end != std::string::npos && ownSlot > 0 && ownSlot < slots &&
                        slots <= kBlocks;
-  // An agent of another version. If that is newer, this program is started again in its version.
+  // An agent of another version. If that is newer, this program is restarted in that version.
   if (!isValid) {
     agent_ = Connection();
     return;
   }
   disk_.emplace(frame.content.substr(end + 1), frame.content.substr(8, end - 8), ownSlot, slots);
-  told_.emplace(slots);
+  reported_.emplace(slots);
   dueNs_ = 0;
 }
 
@@ -69,13 +69,13 @@ void Server::Round() {
   dueNs_ = startNs + kRoundNs;
   std::string problem = disk_->Read();
   const int64_t readNs = BootNs() - startNs;
-  if (problem.empty()) TellChanges();
+  if (problem.empty()) ReportChanges();
   uint32_t tookUs = 0;
   if (problem.empty() && pulse_) {
     const int64_t writeFromNs = BootNs();
     problem = disk_->Write(*pulse_);
-    // So the agent is told of its own slot only if that does not read back as it was written.
-    if (problem.empty()) std::memcpy(told_->at(disk_->ownSlot()), disk_->written().data(), kBlockBytes);
+    // So the agent's own slot is reported only if it does not read back as it was written.
+    if (problem.empty()) std::memcpy(reported_->at(disk_->ownSlot()), disk_->written().data(), kBlockBytes);
     tookUs = static_cast<uint32_t>(std::min<int64_t>((readNs + BootNs() - writeFromNs) / 1'000 + 1, UINT32_MAX));
   }
   pulse_.reset();
@@ -84,11 +84,11 @@ void Server::Round() {
   Send(Kind::kRound, Encode(tookUs) + std::string(header + offsetof(Header, id), kIdBytes));
 }
 
-void Server::TellChanges() {
+void Server::ReportChanges() {
   for (uint32_t slot = 1; slot < disk_->slots(); ++slot) {
     const char* content = disk_->blocks().at(slot);
-    if (std::memcmp(content, told_->at(slot), kBlockBytes) == 0) continue;
-    std::memcpy(told_->at(slot), content, kBlockBytes);
+    if (std::memcmp(content, reported_->at(slot), kBlockBytes) == 0) continue;
+    std::memcpy(reported_->at(slot), content, kBlockBytes);
     Send(Kind::kSlot, Encode(slot) + std::string(content, kBlockBytes));
   }
 }

@@ -11,27 +11,27 @@ namespace holdfast::pulse_disk {
 
 class Server {
  public:
-  // `endsWhenIdle`: `Run` returns when the agent has gone. systemd then listens, and starts this program again, in the
-  // version that is installed by then.
+  // `endsWhenIdle`: `Run` returns when the agent has disconnected. systemd then listens, and restarts this program in
+  // the version that is installed by then.
   Server(Descriptor listener, bool endsWhenIdle) : listener_(std::move(listener)), endsWhenIdle_(endsWhenIdle) {}
   void Run();
 
  private:
   // Waits until a round is due, a pulse has come, or the agent has changed.
   void Wait();
-  // A new agent takes the place of the old one, which may hang. Returns false if there is none.
+  // A new agent replaces the old one, which may hang. Returns false if there is none.
   bool Accept();
   void Take(const Frame& frame);
-  // Reads all slots, tells the agent what is new, and writes the newest pulse.
+  // Reads all slots, reports the changed ones to the agent, and writes the newest pulse.
   void Round();
-  void TellChanges();
+  void ReportChanges();
   void Send(Kind kind, const std::string& content) { agent_.Send(kind, content, listener_.get()); }
 
   Descriptor listener_;
   bool endsWhenIdle_;
   Connection agent_;
   std::optional<Disk> disk_;
-  std::optional<Blocks> told_;        // the slots as the agent knows them
+  std::optional<Blocks> reported_;    // the slots as the agent knows them
   std::optional<std::string> pulse_;  // not written yet
   int64_t dueNs_ = 0;
 };

@@ -1,9 +1,9 @@
-// holdfast-probe: reads storage for the agent, to see whether it still answers. Storage can hang for ever, and then the
-// process hangs with it, even after SIGKILL. So each storage has a process of its own, which holds nothing that anybody
-// else needs.
+// holdfast-probe: reads storage for the agent, to check whether it still answers. Storage can hang for ever, and then
+// the process hangs with it, even after SIGKILL. So each storage has its own process, which holds nothing that any
+// other process needs.
 //
-// src/host/health/probe-client.ts has the other end. The program first writes `ready`. The agent writes a path on a line, and gets
-// a line when the storage has answered, see `Ask`. It may never get one.
+// src/host/health/probe-client.ts has the other end. The program first writes `ready`. The agent writes a path on a
+// line, and gets a line when the storage has answered, see `Ask`. It may never get one.
 #include <sys/wait.h>
 
 #include <csignal>
@@ -18,8 +18,8 @@ namespace holdfast::storage_probe {
 namespace {
 
 const char kUsage[] =
-    "usage: holdfast-probe                read the paths on standard input, which systemd connects with the agent\n"
-    "       holdfast-probe --socket PATH  serve this socket, for laboratories and tests\n";
+    "usage: holdfast-probe                read the paths on standard input, which systemd connects to the agent\n"
+    "       holdfast-probe --socket PATH  serve this socket, for labs and tests\n";
 
 void Answer() {
   std::cout << "ready" << std::endl;
@@ -54,7 +54,7 @@ int main(int argc, char** argv) {
     return 2;
   }
   Serve(argv[2]);
-  std::fprintf(stderr, "holdfast-probe: cannot listen on %s, which is too long or has no directory: name another path\n",
+  std::fprintf(stderr, "holdfast-probe: cannot listen on %s, which is too long or has no directory: choose another path\n",
                argv[2]);
   return 1;
 }

@@ -27,7 +27,7 @@ std::string ErrorName() {
 
 // Returns the path with its first symbolic link replaced; nothing if it has none.
 std::string BehindLink(const std::string& path) {
-  // Each device is asked by a process of its own, whatever its names are.
+  // Each device is read by its own process, whatever its names are.
   if (path.compare(0, 5, "/dev/") == 0) return {};
   for (size_t end = 0; end != std::string::npos;) {
     const size_t begin = end + 1;
@@ -41,7 +41,7 @@ std::string BehindLink(const std::string& path) {
   return {};
 }
 
-// Another place each time, so that a cache on the way does not have them all.
+// A different offset each time, so that no cache along the path holds them all.
 off_t SomeBlock(off_t blocks) {
   uint64_t number = 0;
   if (blocks == 0 || getrandom(&number, sizeof number, 0) < 0) return 0;
@@ -56,11 +56,11 @@ std::string ReadFile(const std::string& path, int flags) {
     // Skips the holes of a sparse file, where the file system knows them.
     const off_t place = std::max(from, lseek(file.get(), from, SEEK_DATA)) / kBlockBytes * kBlockBytes;
     alignas(kBlockBytes) static char block[kBlockBytes];
-    // Forgets what the kernel has read before, also for file systems that keep to their cache in spite of O_DIRECT.
+    // Drops what the kernel has cached, for file systems that use their cache despite O_DIRECT.
     posix_fadvise(file.get(), place, kBlockBytes, POSIX_FADV_DONTNEED);
     const ssize_t bytes = pread(file.get(), block, kBlockBytes, place);
     if (bytes < 0) return ErrorName();
-    // A hole in the file is all zeros, and nobody has to read it from the disk.
+    // A hole in the file is all zeros, and needs no read from the disk.
     const bool isHole = std::all_of(block, block + bytes, [](char byte) { return byte == 0; });
     if (!isHole) return (flags & O_DIRECT) != 0 ? "read" : "cached";
   }
@@ -87,7 +87,7 @@ std::string Read(const std::string& path) {
     closedir(directory);
     return file.empty() ? "cached" : Read(file);
   }
-  // Opening anything else can have effects: a watchdog would begin to count down.
+  // Opening anything else can have side effects: a watchdog would start counting down.
   if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)) return "ENOTBLK";
   const std::string result = ReadFile(path, O_DIRECT);
   return result == "EINVAL" ? ReadFile(path, 0) : result;
@@ -111,7 +111,7 @@ std::string ReadAsOwner(const std::string& path) {
 }  // namespace
 
 std::string Ask(const std::string& path) {
-  // The kernel would cut the path there, and take it for another one.
+  // The kernel would truncate the path there, and open a different one.
   if (path.find('\0') != std::string::npos) return "EINVAL";
   const std::string target = BehindLink(path);
   if (!target.empty()) return "link " + target;

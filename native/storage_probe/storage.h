@@ -1,4 +1,4 @@
-// Storage, asked in such a way that it has to answer itself. Each call here may hang for ever.
+// Reads storage, bypassing caches wherever possible. Any call here may hang for ever.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@ namespace holdfast::storage_probe {
 
 // Reads a block of a device, of a file, or of a file in a directory. Returns
 //   `read MS`      if the storage has answered, after so many milliseconds;
-//   `cached MS`    if a cache of this machine may have answered, which proves less;
+//   `cached MS`    if a cache on this node may have answered, which proves less;
 //   `link TARGET`  if the path leads through a symbolic link, perhaps to other storage. Nothing behind it is touched;
 //   the name of the error, such as `EIO`.
 std::string Ask(const std::string& path);

@@ -7,7 +7,7 @@ namespace holdfast {
 
 namespace {
 
-// Size of an event without its message. The lists of members are too small to matter.
+// Size of an event without its message. The member lists are too small to matter.
 constexpr size_t kEventBytes = 128;
 
 size_t SizeOf(const Event& event) {
@@ -17,9 +17,9 @@ size_t SizeOf(const Event& event) {
 
 }  // namespace
 
-// Messages that have waited longer than this are dropped. A client waits no longer for its answer
-// (agentLimits.requestMs), so they are useless. If they were kept while corosync is stopped, megabytes of them would be
-// sent at once when it continues, which disturbs the ring (observed).
+// Messages that have been queued for longer than this are dropped. No client waits longer for its answer
+// (agentLimits.requestMs), so they are of no use. If they were kept while corosync is stopped, megabytes of them would
+// be sent at once when it continues, which disturbs the ring (observed).
 constexpr std::chrono::seconds kOutboundLifetime(20);
 
 Channel::Channel(QueueLimit outbound, QueueLimit inbound)

@@ -1,4 +1,4 @@
-// The state that the JavaScript thread and the corosync thread share: a queue in each direction, the present session,
+// The state that the JavaScript thread and the corosync thread share: a queue in each direction, the current session,
 // and a bell that wakes JavaScript. One mutex protects it. It is held for a few instructions only, never during a call
 // to corosync, which may hang.
 #pragma once
@@ -51,7 +51,7 @@ class Channel {
   SendResult Send(const uint8_t* data, size_t size);
   // Returns the oldest events, all of one session. The bell rings again only after this has returned an empty list.
   std::vector<Event> Drain(size_t maxEvents, size_t maxBytes);
-  // Tells the thread to send the queued messages, leave the group and end.
+  // Asks the thread to send the queued messages, leave the group and exit.
   void Close();
   ChannelStats Stats() const;
 
@@ -65,7 +65,7 @@ class Channel {
   bool InboundHasRoom();
   // Returns whether JavaScript has fetched everything. If not, its next fetch wakes the thread.
   bool InboundFetched();
-  // Returns for how long events have waited without JavaScript fetching any; nullopt if no event is waiting.
+  // Returns how long events have been waiting without JavaScript fetching any; nullopt if no event is waiting.
   std::optional<Milliseconds> Unattended() const;
   std::optional<Bytes> NextOutbound();
   void ClearWake();
@@ -84,7 +84,7 @@ class Channel {
   bool bellRung_ = false;
   bool closing_ = false;
   bool wakeOnDrain_ = false;
-  // The present session, or 0 while not connected. JavaScript may send only after it has fetched an event of that
+  // The current session, or 0 while not connected. JavaScript may send only after it has fetched an event of that
   // session.
   uint64_t session_ = 0;
   uint64_t seenSession_ = 0;

@@ -141,7 +141,7 @@ uint32_t VotesOf(const std::vector<ClusterNode>& nodes) {
                          [](uint32_t votes, const ClusterNode& node) { return votes + node.votes; });
 }
 
-// Votequorum counts the votes of the device only with this flag. The device sets it for each ring, and it goes out when the
+// Votequorum counts the device's votes only with this flag. The device sets it for each ring. It is clear when the
 // device votes for other nodes, is silent for longer than its timeout, or has never been accepted.
 bool CastsVote(const votequorum_info& votes) { return (votes.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE) != 0; }
 

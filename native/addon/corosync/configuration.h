@@ -1,4 +1,4 @@
-// Reads the configuration of corosync: nodes, timeouts and options from cmap, the votes from votequorum.
+// Reads corosync's configuration: nodes, timeouts and options from cmap, the votes from votequorum.
 #pragma once
 
 #include <corosync/cmap.h>
@@ -27,7 +27,7 @@ class ConfigurationConnection {
   bool Stale() const { return stale_; }
   // Returns CS_ERR_TRY_AGAIN while corosync is reloading its configuration.
   Status Read(ConfigurationEvent& configuration);
-  // Only asks whether the quorum device votes for the ring of this node.
+  // Queries only whether the quorum device votes for this node's ring.
   Status ReadDeviceVote(bool& isVoting);
 
  private:

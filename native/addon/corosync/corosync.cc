@@ -53,7 +53,7 @@ Napi::Array ToArray(Napi::Env env, const std::vector<ClusterNode>& nodes) {
   return array;
 }
 
-// The part of the configuration that the port for pulses needs.
+// The part of the configuration that the pulse port needs.
 Napi::Object NetworkOf(Napi::Env env, const ConfigurationEvent& event) {
   Napi::Array nodes = Napi::Array::New(env, event.nodes.size());
   for (uint32_t i = 0; i < event.nodes.size(); i++) {
@@ -69,7 +69,7 @@ Napi::Object NetworkOf(Napi::Env env, const ConfigurationEvent& event) {
   return network;
 }
 
-// The sequence number grows by 4 with each change of membership, so it never becomes too large for a double.
+// The sequence number grows by 4 with each membership change, so it never becomes too large for a double.
 Napi::Object ToObject(Napi::Env env, const RingId& ring) {
   Napi::Object object = Napi::Object::New(env);
   object.Set("nodeId", ring.nodeId);
@@ -195,7 +195,7 @@ class CorosyncLink : public Napi::ObjectWrap<CorosyncLink> {
     Napi::Error::New(env_, std::string(call) + ": " + strerrorname_np(error)).ThrowAsJavaScriptException();
   }
 
-  // Node calls this before it ends. After that, the corosync thread must not ring the bell.
+  // Node calls this before it exits. After that, the corosync thread must not ring the bell.
   static void OnNodeEnd(void* self) {
     auto* link = static_cast<CorosyncLink*>(self);
     link->hooked_ = false;

@@ -10,8 +10,8 @@ namespace holdfast {
 
 namespace {
 
-// Corosync reports a new ring directly after the change of members. If this many events follow without a ring,
-// something was missed, and only a new connection helps.
+// Corosync reports a new ring directly after the membership change. If this many events follow without a ring,
+// something was missed, and only reconnecting helps.
 constexpr size_t kHeldEvents = 64;
 
 std::vector<GroupMember> ToMembers(const cpg_address* list, size_t count) {

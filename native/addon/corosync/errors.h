@@ -1,4 +1,4 @@
-// Names for the errors of corosync, and the outcome of a call to it.
+// Names for corosync's errors, and the outcome of a call to it.
 #pragma once
 
 #include <corosync/corotypes.h>

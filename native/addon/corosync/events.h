@@ -93,7 +93,7 @@ struct DisconnectedEvent {
   std::string reason;
 };
 
-// The last event. The thread has left the group and ends.
+// The last event. The thread has left the group and is exiting.
 struct ClosedEvent {};
 
 using Event = std::variant<ConfigurationEvent, QuorumEvent, RingEvent, GroupEvent, MessageEvent, DisconnectedEvent,

@@ -8,12 +8,12 @@ namespace holdfast {
 
 namespace {
 
-// Limit for the events that are read from one service before it is the turn of the others.
+// The most events that are read from one service before the others get their turn.
 constexpr int kDispatchBurst = 64;
 constexpr Milliseconds kFirstBackOff(5);
 constexpr Milliseconds kLastBackOff(50);
-// Interval at which the session asks whether the quorum device votes. It is shorter than any time in which the device can
-// move its vote to other nodes.
+// The interval at which the session polls the quorum device's vote. The device cannot move its vote to other nodes in
+// less time.
 constexpr Milliseconds kDeviceInterval(1000);
 // After Channel::Close, the session waits this long for the delivery of its last messages. JavaScript waits twice as
 // long for ClosedEvent.
@@ -27,7 +27,7 @@ Status DispatchBurst(Channel& channel, const pollfd& polled, Dispatch dispatchOn
     Status status = dispatchOne();
     if (status.Ok()) continue;
     if (status.error != CS_ERR_TRY_AGAIN) return status;
-    // There is nothing left to read, and the connection is closed: corosync has ended.
+    // There is nothing left to read, and the connection is closed: corosync has exited.
     if ((polled.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0) return {CS_ERR_LIBRARY, status.what};
     break;
   }
@@ -40,9 +40,9 @@ Session::Session(Channel& channel, const SessionOptions& options)
     : channel_(channel),
       options_(options),
       quorum_([this](Event event) {
-        // JavaScript has to know whether the device votes for a ring before it hears of the quorum in it. An error shows again
-        // in the next call.
-        LookAtDevice();
+        // JavaScript must know whether the device votes for a ring before it learns of that ring's quorum. An error
+        // will recur in the next call.
+        PollDevice();
         channel_.Publish(std::move(event));
       }),
       cpg_([&channel](Event event) { channel.Publish(std::move(event)); }, options.maxMessageBytes),
@@ -58,7 +58,7 @@ Status Session::Open() {
   // No event has been dispatched yet, so the configuration is the first event of the session.
   channel_.BeginSession();
   channel_.Publish(configuration_);
-  lookAtDeviceAt_ = Clock::now() + kDeviceInterval;
+  pollDeviceAt_ = Clock::now() + kDeviceInterval;
   return {};
 }
 
@@ -93,7 +93,7 @@ Status Session::Wait() {
 int Session::TimeoutMs() const {
   Milliseconds wait = Milliseconds::max();
   const Clock::time_point now = Clock::now();
-  for (const auto& instant : {refreshAt_, lookAtDeviceAt_, retryAt_, leaveBy_}) {
+  for (const auto& instant : {refreshAt_, pollDeviceAt_, retryAt_, leaveBy_}) {
     if (instant) wait = std::min(wait, std::chrono::ceil<Milliseconds>(*instant - now));
   }
   // Unattended() rounds down to whole milliseconds, and JavaScript counts as stuck only above stallLimit. Without the
@@ -118,8 +118,8 @@ Status Session::DispatchReady() {
 }
 
 Status Session::RefreshConfiguration() {
-  if (lookAtDeviceAt_ && Clock::now() >= *lookAtDeviceAt_) {
-    Status status = LookAtDevice();
+  if (pollDeviceAt_ && Clock::now() >= *pollDeviceAt_) {
+    Status status = PollDevice();
     if (!status.Ok()) return status;
   }
   if (refreshAt_ ? Clock::now() < *refreshAt_ : !configurationConnection_.Stale()) return {};
@@ -131,21 +131,21 @@ Status Session::RefreshConfiguration() {
     return {};
   }
   if (!status.Ok()) return status;
-  if (configuration.deviceVotes > 0) lookAtDeviceAt_ = Clock::now() + kDeviceInterval;
+  if (configuration.deviceVotes > 0) pollDeviceAt_ = Clock::now() + kDeviceInterval;
   if (configuration == configuration_) return {};
   configuration_ = configuration;
   channel_.Publish(std::move(configuration));
   return {};
 }
 
-// Publishes the configuration again if the quorum device has begun or stopped to vote.
-Status Session::LookAtDevice() {
-  lookAtDeviceAt_.reset();
+// Publishes the configuration again if the quorum device has started or stopped voting.
+Status Session::PollDevice() {
+  pollDeviceAt_.reset();
   if (configuration_.deviceVotes == 0) return {};
   bool isVoting = false;
   Status status = configurationConnection_.ReadDeviceVote(isVoting);
   const bool isBusy = status.error == CS_ERR_TRY_AGAIN;
-  lookAtDeviceAt_ = Clock::now() + (isBusy ? kLastBackOff : kDeviceInterval);
+  pollDeviceAt_ = Clock::now() + (isBusy ? kLastBackOff : kDeviceInterval);
   if (!status.Ok()) return isBusy ? Status{} : status;
   if (isVoting == configuration_.deviceIsVoting) return {};
   configuration_.deviceIsVoting = isVoting;

@@ -36,7 +36,7 @@ class Session {
   int TimeoutMs() const;
   Status DispatchReady();
   Status RefreshConfiguration();
-  Status LookAtDevice();
+  Status PollDevice();
   Status SendQueued();
   bool JavaScriptStuck() const;
   bool ReadyToLeave();
@@ -50,9 +50,8 @@ class Session {
   // In the order of the enum Polled.
   std::array<pollfd, 5> polled_ = {};
   std::optional<Clock::time_point> refreshAt_;
-  // The next time to ask whether the quorum device votes. Votequorum reports that it begins or stops only if that changes the
-  // quorum.
-  std::optional<Clock::time_point> lookAtDeviceAt_;
+  // When to poll the quorum device's vote next. Votequorum reports a change of that vote only if it changes the quorum.
+  std::optional<Clock::time_point> pollDeviceAt_;
   // The next message. It waits here while corosync is busy.
   std::optional<Bytes> next_;
   std::optional<Clock::time_point> retryAt_;

@@ -43,7 +43,7 @@ class Reconnector {
     // The destructor of the session may hang in corosync. By now JavaScript knows that the connection is lost.
   }
 
-  // These errors are normal while corosync is down or starting. They are not reported again and again.
+  // These errors are normal while corosync is down or starting. They are not reported repeatedly.
   static bool Ordinary(cs_error_t error) { return error == CS_ERR_LIBRARY || error == CS_ERR_TRY_AGAIN; }
 
   void Report(const Status& status, bool wasConnected) {
@@ -54,8 +54,8 @@ class Reconnector {
     channel_->Publish(DisconnectedEvent{reason});
   }
 
-  // Waits until JavaScript has seen the end of the former session. So a node whose JavaScript is stuck stays away from
-  // the group, and the inbound queue does not grow if corosync ends and restarts repeatedly.
+  // Waits until JavaScript has seen the end of the previous session. So a node whose JavaScript is stuck stays out of
+  // the group, and the inbound queue does not grow if corosync restarts repeatedly.
   void AwaitFetched() {
     while (!channel_->Closing() && !channel_->InboundFetched()) WaitForWake(-1);
   }

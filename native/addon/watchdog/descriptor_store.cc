@@ -18,7 +18,7 @@ constexpr int kDropMs = 1'000;
 // The first descriptor that systemd passes (sd_listen_fds(3)).
 constexpr int kFirstPassed = 3;
 
-// Returns the position of a name in a list that is separated by colons, or -1.
+// Returns the position of a name in a colon-separated list, or -1.
 int PositionOf(const char* name, const char* list) {
   const size_t length = std::strlen(name);
   for (int position = 0; list != nullptr; position++) {
@@ -95,7 +95,7 @@ void DescriptorStore::Send(const char* message, int fd) {
     attached->cmsg_len = CMSG_LEN(sizeof fd);
     std::memcpy(CMSG_DATA(attached), &fd, sizeof fd);
   }
-  // If this fails, the end of the process closes the device, and the next agent opens it again.
+  // If this fails, the device is closed when the process exits, and the next agent reopens it.
   if (sendmsg(socket_, &header, MSG_NOSIGNAL) < 0) return;
 }
 

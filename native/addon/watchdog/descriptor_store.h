@@ -20,8 +20,7 @@ class DescriptorStore {
   // The following functions allocate no memory and take no lock, because the keeper calls them.
   // Leaves a descriptor in the store.
   void Keep(int fd);
-  // Asks systemd to close the descriptor, and waits for that for up to a second. Returns false if systemd has not done
-  // it by then.
+  // Asks systemd to close the descriptor, and waits up to a second. Returns false if systemd has not done it by then.
   bool Drop();
 
  private:

@@ -75,7 +75,7 @@ class DeviceHandle : public Napi::ObjectWrap<DeviceHandle> {
     return out;
   }
 
-  // disarm(): errno. Closes the device by magic close. It may keep counting all the same.
+  // disarm(): errno. Closes the device with a magic close. It may keep counting regardless.
   Napi::Value Disarm(const Napi::CallbackInfo& info) {
     return Napi::Number::New(info.Env(), device_->IsOpen() ? device_->Disarm() : EBADF);
   }

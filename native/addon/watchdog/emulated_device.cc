@@ -52,7 +52,7 @@ int EmulatedDevice::Pet() { return client_.Ask(Verb::kKeepalive); }
 
 int EmulatedDevice::Disarm() {
   if (const int error = client_.Ask(Verb::kWrite, 'V')) {
-    Start();  // The emulator may have noted the V, see KernelDevice::Disarm.
+    Start();  // The emulator may have registered the V, see KernelDevice::Disarm.
     return error;
   }
   client_.Close();
@@ -65,7 +65,7 @@ int EmulatedDevice::RequestReset(const char* reason, bool) {
     if (const int error = client_.Connect(socket_)) return error;
   }
   const int error = client_.Ask(Verb::kReset, 0, reason);
-  // The emulator closes the connection after it has killed the machine.
+  // The emulator closes the connection after it has killed the node.
   if (error == ENODEV || error == EPIPE || error == ECONNRESET) client_.Close();
   return error == ENODEV ? 0 : error;
 }

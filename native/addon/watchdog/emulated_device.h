@@ -1,4 +1,4 @@
-// The watchdog of a lab, reached through a socket. It resets only the lab's simulated machine.
+// The watchdog of a lab, reached through a socket. It resets only the lab's simulated node.
 #pragma once
 
 #include "../../common/emulator_client.h"

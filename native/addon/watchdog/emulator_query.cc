@@ -8,7 +8,7 @@
 namespace holdfast {
 namespace {
 
-// Runs on a thread of libuv's pool, so that an emulator that hangs does not hold up JavaScript.
+// Runs on a thread of libuv's pool, so that a hung emulator does not block JavaScript.
 class Query : public Napi::AsyncWorker {
  public:
   Query(Napi::Env env, std::string socket)

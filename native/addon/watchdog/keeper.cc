@@ -26,8 +26,8 @@ constexpr int64_t kResetIntervalNs = kNsPerSecond;
 constexpr int kMostCounted = 10'000;
 // A reset may come this much later than the timeout: drivers count in whole seconds, and the reset itself takes time.
 constexpr int64_t kResetTimeNs = 2 * kNsPerSecond;
-// A device that was opened only to reset the machine must have done so after this time. It has the default timeout of
-// its driver, which is 60 s for most, and some devices need two timeouts.
+// A device that was opened only to reset the node must have done so after this time. It has the default timeout of its
+// driver, which is 60 s for most, and some devices need two timeouts.
 constexpr int64_t kUnarmedNs = 2 * 60 * kNsPerSecond;
 constexpr char kLeaseExpired[] = "lease expired";
 
@@ -106,7 +106,7 @@ Extension Keeper::Extend(int64_t deadlineNs, int64_t leaseNs) {
   if (deadlineNs > nowNs + leaseNs) return Extension::kTooFar;
   int64_t present = leaseNs_.load();
   do {
-    // A lease that has ended cannot be extended, even if the keeper has not noticed the end yet.
+    // An expired lease cannot be extended, even if the keeper has not noticed the expiry yet.
     if (present <= nowNs) return Extension::kExpired;
     if (deadlineNs <= present) return Extension::kIgnored;
   } while (!leaseNs_.compare_exchange_weak(present, deadlineNs));
@@ -159,9 +159,8 @@ void Keeper::Abandon() {
 
 // -- The keeper's thread --
 //
-// Everything from here on allocates no memory and takes no lock. Otherwise a thread that hangs, or a machine that has
-// run out of memory, could hold up the keeper: pets would fail on a healthy node, and the reset would come late on a
-// lost one.
+// Everything from here on allocates no memory and takes no lock. Otherwise a hung thread, or a node that has run out of
+// memory, could stall the keeper: pets would fail on a healthy node, and the reset would come late on a lost one.
 
 void* Keeper::ThreadMain(void* self) {
   // Run gets a part of the stack that no child process shares.
@@ -211,8 +210,8 @@ void Keeper::Tick() {
   }
 }
 
-// True if the machine has outlived an armed watchdog: the watchdog should have reset it by now, so it no longer counts
-// down. JavaScript can see this even while a pet hangs.
+// True if the node has outlived an armed watchdog: the watchdog should have reset it by now, so it is no longer
+// counting down. JavaScript can see this even while a pet hangs.
 bool Keeper::HasOutlived() const { return IsArmed() && BootNs() > resetDueNs_.load(); }
 
 bool Keeper::LeaseRuns() {
@@ -221,7 +220,7 @@ bool Keeper::LeaseRuns() {
     if (present == kLatched) return false;
     if (present > BootNs()) return true;
     lastLeaseNs_.store(present);
-    // If JavaScript has extended the lease in this moment, the exchange fails and the new end is checked.
+    // If JavaScript has just extended the lease, the exchange fails and the new end is checked.
   } while (!leaseNs_.compare_exchange_weak(present, kLatched));
   return false;
 }
@@ -291,7 +290,7 @@ void Keeper::RequestReset() {
   if (error == 0) return;
   if (resetError_.exchange(error) != error) Notify(kNoticeResetFailed);
   if (!isFirst || device_->IsOpen()) return;
-  // Opening a watchdog starts it, except for IPMI, and it then resets the machine. This comes after the request, because
+  // Opening a watchdog starts it, except for IPMI, and it then resets the node. This comes after the request, because
   // it can hang.
   if (device_->Open() != 0) nextResetNs_ = BootNs();
 }
@@ -325,8 +324,8 @@ int Keeper::Adopt() {
   return error;
 }
 
-// Sets the timeout. If that fails, opens the device again and retries, because the driver may have been unbound and
-// bound again. Never pets after the deadline.
+// Sets the timeout. If that fails, reopens the device and retries, because the driver may have been unbound and
+// rebound. Never pets after the deadline.
 Result Keeper::SetTimeout(int32_t* seconds, int64_t deadlineNs) {
   const int32_t wanted = *seconds;
   int error = device_->SetTimeout(seconds);
@@ -343,8 +342,8 @@ Result Keeper::SetTimeout(int32_t* seconds, int64_t deadlineNs) {
   return Finish(error, Step::kTimeout);
 }
 
-// Arms the device. If it is armed but the machine has outlived it, arms it again. The present lease then stays in
-// force, even if that fails.
+// Arms the device. If it is armed but the node has outlived it, arms it again. The current lease then stays in force,
+// even if that fails.
 Result Keeper::Arm(const Command& command) {
   const auto isAhead = [&] { return command.deadlineNs > BootNs(); };
   if (IsArmed() && !HasOutlived()) return Finish(EALREADY, Step::kState);
@@ -390,8 +389,8 @@ Result Keeper::Release() {
   return Finish(0, Step::kNone);
 }
 
-// Pets a device that cannot be stopped, without a lease. Nothing runs on this machine, so it must not be reset. The
-// long timeout gives a new agent time to start, and an orderly shutdown time to finish.
+// Pets a device that cannot be stopped, without a lease. Nothing runs on this node, so it must not be reset. The long
+// timeout gives a new agent time to start, and a clean shutdown time to finish.
 Result Keeper::Park(const Command& command) {
   if (IsArmed()) {
     if (!LeaseRuns()) {
@@ -421,7 +420,7 @@ Result Keeper::Park(const Command& command) {
   return Finish(0, Step::kNone);
 }
 
-// Sets a longer timeout before this agent ends, because nothing pets the device until the next agent has started.
+// Sets a longer timeout before this agent exits, because nothing pets the device until the next agent has started.
 Result Keeper::HandOver(const Command& command) {
   if (!IsArmed() || HasOutlived()) return Finish(EINVAL, Step::kState);
   if (!LeaseRuns()) {

@@ -1,10 +1,10 @@
-// The keeper is a thread that pets the watchdog while the lease runs. Only this thread touches the open device.
+// The keeper is a thread that pets the watchdog while the lease is valid. Only this thread touches the open device.
 //
-// When the lease has ended, it never pets again and requests a reset of the machine once a second. If that does not
-// work, the watchdog resets the machine.
+// Once the lease has expired, it never pets again and requests a reset of the node once a second. If that does not
+// work, the watchdog resets the node.
 //
-// JavaScript and the keeper share only atomics, a mailbox for one command, and the reason of a reset. There is no lock,
-// so a JavaScript thread that hangs can delay neither a pet nor the end of the lease.
+// JavaScript and the keeper share only atomics, a mailbox for one command, and the reason for a reset. There is no
+// lock, so a hung JavaScript thread can delay neither a pet nor the expiry of the lease.
 #pragma once
 
 #include <pthread.h>
@@ -24,11 +24,11 @@ namespace holdfast {
 enum class KeeperState : int {
   kIdle,     // no device is open
   kOpen,     // the device is open and may be counting, but is not petted
-  kArmed,    // the device is petted while the lease runs
+  kArmed,    // the device is petted while the lease is valid
   kFailed,   // like kArmed, but the last pet failed; the keeper keeps trying
   kExpired,  // final: the device is never petted again, and a reset is requested every second
   kParked,   // the device cannot be stopped: it has a long timeout, and is petted without a lease
-  kGone,     // like kFailed, but the machine has outlived the watchdog; only a new arming can end this
+  kGone,     // like kFailed, but the node has outlived the watchdog; only arming it again ends this
 };
 
 enum class CommandType : int { kNone, kAdopt, kArm, kRelease, kDescribe, kQuit, kPark, kHandOver };
@@ -79,8 +79,8 @@ class Keeper {
  public:
   static constexpr int kReasonBytes = 96;
 
-  // Starts the thread. Returns nullptr and sets *error to an errno if that fails. The object lives in locked memory of
-  // its own. Give it up with Abandon, never with delete.
+  // Starts the thread. Returns nullptr and sets *error to an errno if that fails. The object lives in its own locked
+  // memory. Release it with Abandon, never with delete.
   static Keeper* Start(bool emulated, const char* path, int* error);
 
   // The JavaScript thread calls the following functions. None of them blocks, except Abandon for an idle keeper.
@@ -89,7 +89,7 @@ class Keeper {
   bool Post(const Command& command);
   // Moves the end of the lease forward, to at most leaseNs from now. An earlier end is ignored.
   Extension Extend(int64_t deadlineNs, int64_t leaseNs);
-  // Ends all pets for good and resets the machine. Further calls have no effect.
+  // Stops petting for good and resets the node. Further calls have no effect.
   void Reset(const char* reason);
   // An eventfd that is readable when there are notices.
   int noticeFd() const { return noticeFd_; }
@@ -98,14 +98,14 @@ class Keeper {
   KeeperStats Stats() const;
   const Lateness& BegunLate() const { return begun_; }
   const Lateness& DoneLate() const { return done_; }
-  // Must be the last call. An idle keeper ends. Every other keeper goes on as before: an armed one pets until the lease
-  // ends and then resets the machine, a parked one pets for ever, and a device that is only open stays open.
+  // Must be the last call. An idle keeper exits. Any other keeper continues as before: an armed one pets until the
+  // lease expires and then resets the node, a parked one pets for ever, and a device that is only open stays open.
   void Abandon();
 
  private:
   enum class Slot : int { kFree, kPosted, kDone };
 
-  // Value of leaseNs_ after the lease has ended. It can then never be extended again.
+  // Value of leaseNs_ after the lease has expired. It can then never be extended again.
   static constexpr int64_t kLatched = INT64_MIN;
   // Value of leaseNs_ while the device is parked.
   static constexpr int64_t kNoLease = INT64_MAX;
@@ -172,7 +172,7 @@ class Keeper {
   std::atomic<KeeperState> state_{KeeperState::kIdle};
   std::atomic<int64_t> leaseNs_{0};        // end of the lease, kLatched or kNoLease
   std::atomic<int64_t> lastLeaseNs_{0};    // end of the lease before it was latched
-  // The latest time at which a working watchdog resets the machine, if it is not petted again.
+  // The latest time at which a working watchdog resets the node, if it is not petted again.
   std::atomic<int64_t> resetDueNs_{0};
   std::atomic<uint32_t> notices_{0};
   std::atomic<int64_t> lastPetNs_{0};

@@ -112,8 +112,8 @@ class KeeperHandle : public Napi::ObjectWrap<KeeperHandle> {
     const bool done = (notices & kNoticeResult) != 0;
     const Napi::Object self = Value();
     napi_value bell = nullptr;
-    // Nobody can be told if this object has been garbage collected and waits for its destructor, or if Node is ending
-    // and runs no more JavaScript.
+    // There is no callback to call if this object has been garbage collected and awaits its destructor, or if Node is
+    // exiting and runs no more JavaScript.
     if (self.IsEmpty() || napi_get_named_property(env, self, "bell", &bell) != napi_ok) return;
     if (done) {
       uv_unref(reinterpret_cast<uv_handle_t*>(&bell_->poll));

@@ -21,11 +21,12 @@ class KeeperMemory {
   bool locked() const { return locked_; }
   void* stack() const { return base_ + kGuardBytes; }
   void* bytes() const { return base_ + kGuardBytes + kStackBytes; }
-  // This is not a destructor, because the owner of this object may itself lie in the memory.
+  // This is not a destructor, because the owner of this object may itself live in the memory.
   void Unmap() const;
 
  private:
-  // The largest page size on any platform of Node (arm64, ppc64le), so that the stack begins on a page boundary.
+  // The largest page size on any platform that Node supports (arm64, ppc64le), so that the stack begins on a page
+  // boundary.
   static constexpr size_t kGuardBytes = 64 * 1024;
 
   char* base_ = nullptr;

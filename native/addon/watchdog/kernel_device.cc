@@ -44,7 +44,7 @@ int OpenSysrq() {
 
 }  // namespace
 
-// Looks at the path now, so that a reset works even if the device has gone by then.
+// Checks the path now, so that a reset works even if the device is gone by then.
 KernelDevice::KernelDevice(const char* path) {
   std::snprintf(path_, sizeof path_, "%s", path);
   Verify();
@@ -99,7 +99,7 @@ int KernelDevice::Reopen() {
   // Otherwise systemd would keep the old descriptor beside the new one.
   store_.Drop();
   const int error = Open();
-  // A watchdog was open, so this object may reset the machine, whatever the path leads to now.
+  // A watchdog was open, so this object may reset the node, whatever the path leads to now.
   verified_ = true;
   if (error == EBUSY) {
     store_.Keep(old);
@@ -128,7 +128,7 @@ int KernelDevice::Describe(DeviceInfo* info) {
 }
 
 int KernelDevice::SetTimeout(int32_t* seconds) {
-  // A pretimeout may cause a panic. With kernel.panic=0, softdog never resets a machine after a panic.
+  // A pretimeout may cause a panic. With kernel.panic=0, softdog never resets a node after a panic.
   int pretimeout = 0;
   if (ioctl(fd_, WDIOC_GETPRETIMEOUT, &pretimeout) == 0 && pretimeout != 0) {
     pretimeout = 0;
@@ -158,8 +158,8 @@ int KernelDevice::Disarm() {
   }
   if (write(fd_, "V", 1) != 1) {
     const int error = errno;
-    // The driver may have noted the V although the write failed. It would then stop the watchdog when this process dies.
-    // Every other byte makes it forget the V.
+    // The driver may have registered the V although the write failed. It would then stop the watchdog when this process
+    // dies. Any other byte cancels the V.
     Start();
     store_.Keep(fd_);
     return error;
@@ -172,16 +172,16 @@ int KernelDevice::Disarm() {
 int KernelDevice::RequestReset(const char*, bool isLast) {
   if (!verified_) return ENOTTY;
   if (sysrq_ < 0) sysrq_ = OpenSysrq();
-  // If this write returns, the machine was not reset, even if the write reports success: another file may be mounted
-  // over sysrq-trigger.
+  // If this write returns, the node was not reset, even if the write reports success: another file may be mounted over
+  // sysrq-trigger.
   const int written = sysrq_ >= 0 ? Errno(static_cast<int>(write(sysrq_, "b", 1))) : EACCES;
   const int sysrq = written != 0 ? written : EPERM;
   // reboot(2) first stops softdog and iTCO (stop_on_reboot). It may then hang in the shutdown function of some driver
-  // while processes go on running.
+  // while processes keep running.
   if (!isLast) return sysrq;
   if (reboot(RB_AUTOBOOT) == 0) return 0;
-  // The sandbox forbids reboot(2), but systemd reboots the machine when it gets this signal (systemd(1)). Without
-  // systemd, PID 1 ignores it.
+  // The sandbox forbids reboot(2), but systemd reboots the node when it gets this signal (systemd(1)). Without systemd,
+  // PID 1 ignores it.
   return kill(1, SIGRTMIN + 15) == 0 ? 0 : sysrq;
 }
 

@@ -1,5 +1,4 @@
-// A watchdog of the kernel, /dev/watchdog*. To reset the machine, it uses sysrq, and reboot(2) or systemd as a last
-// resort.
+// A kernel watchdog, /dev/watchdog*. To reset the node, it uses sysrq, and reboot(2) or systemd as a last resort.
 #pragma once
 
 #include <sys/types.h>
@@ -29,13 +28,13 @@ class KernelDevice : public WatchdogDevice {
  private:
   int Verify();
 
-  // While the agent is restarted, systemd keeps the device open. So no other program can take it, and the end of the
+  // While the agent is restarted, systemd keeps the device open. So no other program can take it, and the exit of the
   // old agent does not close it, which would pet it.
   DescriptorStore store_{"watchdog"};
   char path_[kPathBytes];
   int fd_ = -1;
   int sysrq_ = -1;
-  // True once the path has proved to be a watchdog. Until then this object never resets the machine.
+  // True once the path has proved to be a watchdog. Until then this object never resets the node.
   bool verified_ = false;
   dev_t rdev_ = 0;
   uint32_t bootStatus_ = 0;

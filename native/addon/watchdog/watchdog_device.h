@@ -1,4 +1,4 @@
-// The interface of a watchdog. It can also reset the machine at once. KernelDevice and EmulatedDevice implement it. An
+// The interface of a watchdog. It can also reset the node at once. KernelDevice and EmulatedDevice implement it. An
 // open device is used by one thread only.
 #pragma once
 
@@ -28,8 +28,8 @@ class WatchdogDevice {
 
   // Opens the device without petting it or setting its timeout. Returns ENOTTY if it is not a watchdog.
   virtual int Open() = 0;
-  // Opens the device again after its descriptor has failed: the driver may have been unbound and bound again, and the
-  // old descriptor then never works again. Returns EBUSY and keeps the descriptor if that still belongs to the device.
+  // Reopens the device after its descriptor has failed: the driver may have been unbound and rebound, and the old
+  // descriptor then never works again. Returns EBUSY and keeps the descriptor if that still belongs to the device.
   virtual int Reopen() = 0;
   virtual bool IsOpen() const = 0;
   virtual int Describe(DeviceInfo* info) = 0;
@@ -38,11 +38,11 @@ class WatchdogDevice {
   // Pets for the first time, by a write, because some drivers only start then.
   virtual int Start() = 0;
   virtual int Pet() = 0;
-  // Closes the device by magic close. With nowayout it keeps counting all the same. If this fails, the device stays open,
-  // and the end of the process does not stop it.
+  // Closes the device with a magic close. With nowayout it keeps counting regardless. If this fails, the device stays
+  // open, and the exit of the process does not stop it.
   virtual int Disarm() = 0;
-  // Resets the machine at once. Returns only if that failed or has not taken effect yet. `isLast` permits means that stop
-  // the watchdog first. The keeper uses them only when the watchdog will not reset the machine.
+  // Resets the node at once. Returns only if that failed or has not taken effect yet. `isLast` permits methods that
+  // stop the watchdog first. The keeper uses them only when the watchdog will not reset the node.
   virtual int RequestReset(const char* reason, bool isLast) = 0;
 };
 
