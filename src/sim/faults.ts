@@ -1,6 +1,6 @@
 /**
- * The faults that a random run consists of. A fault is plain data, so that a schedule of faults can be printed,
- * shortened and replayed. `FaultInjection` makes them happen in a world, and ends all trouble afterwards.
+ * The faults that a random run consists of. A fault is plain data, so that a schedule of faults can be printed, shrunk
+ * and replayed. `FaultInjection` injects them into a world, and repairs them all afterwards.
  */
 
 import type { Command } from '../core/state/cluster-state.js';
@@ -27,33 +27,33 @@ export type Fault =
   | { readonly kind: 'cable'; readonly node: number; readonly plugged: boolean }
   /** The node loses this share of all packets that it sends or receives. */
   | { readonly kind: 'loss'; readonly node: number; readonly rate: number }
-  /** The node's path loses large packets and carries small ones; null: all paths do. */
+  /** The node's path drops large packets and carries small ones; null: all paths do. */
   | { readonly kind: 'narrow'; readonly on: number | null; readonly narrow: boolean }
-  /** The switch that connects all nodes goes down, or works again. Then all links are good. */
+  /** The switch that connects all nodes goes down, or comes back up. Then all links are good. */
   | { readonly kind: 'switch'; readonly works: boolean }
   /** All links are good again. */
   | { readonly kind: 'heal' }
   | { readonly kind: 'network'; readonly options: Partial<NetworkOptions> }
   | { readonly kind: 'power-off'; readonly nodes: readonly number[] }
   | { readonly kind: 'power-on'; readonly nodes: readonly number[] }
-  /** The machine is taken out of the network as it is, and a new one with an empty disk gets its node id. */
+  /** The host is unplugged from the network as it is, and a new one with an empty disk gets its node id. */
   | { readonly kind: 'replace'; readonly node: number }
-  /** While broken, a reset that the keeper asks for does not happen, and only the watchdog can reset the machine. */
+  /** While broken, a reset that the keeper requests does not happen, and only the watchdog can reset the node. */
   | { readonly kind: 'reset-broken'; readonly node: number; readonly broken: boolean }
   | { readonly kind: 'wall-clock'; readonly node: number; readonly byMs: number }
-  /** SIGKILL. `restartMs` null: the agent stays away. */
+  /** SIGKILL. `restartMs` null: the agent is not restarted. */
   | { readonly kind: 'kill-agent'; readonly node: number; readonly restartMs: number | null }
   /** SIGTERM. */
   | { readonly kind: 'end-agent'; readonly node: number; readonly restartMs: number }
   | { readonly kind: 'start-agent'; readonly node: number }
-  /** The present version is installed, and a running agent is restarted. */
+  /** The current version is installed, and a running agent is restarted. */
   | { readonly kind: 'upgrade'; readonly node: number }
   /** SIGSTOP, which also stops the keeper thread. */
   | { readonly kind: 'stop-agent'; readonly node: number }
   | { readonly kind: 'continue-agent'; readonly node: number }
-  /** The event loop stands still, and the keeper thread goes on. */
+  /** The event loop stalls, and the keeper thread keeps running. */
   | { readonly kind: 'stall-agent'; readonly node: number; readonly whileMs: number }
-  /** The keeper thread stands still between its next check of the lease and the pet. */
+  /** The keeper thread stalls between its next check of the lease and the pet. */
   | { readonly kind: 'stall-keeper'; readonly node: number; readonly whileMs: number }
   /** `how` null: the watchdog works again. */
   | { readonly kind: 'watchdog-fails'; readonly node: number; readonly how: WatchdogFault | null }
@@ -66,7 +66,7 @@ export type Fault =
   | { readonly kind: 'continue-corosync'; readonly node: number }
   | { readonly kind: 'restart-corosync'; readonly node: number; readonly downMs: number }
   | { readonly kind: 'quorum-options'; readonly node: number; readonly options: readonly string[] }
-  /** A new corosync.conf, copied to all machines except some. Lists nodes with their votes. */
+  /** A new corosync.conf, copied to all but some nodes. Lists nodes with their votes. */
   | {
       readonly kind: 'corosync-conf';
       readonly votes: Readonly<Record<number, number>>;
@@ -80,27 +80,29 @@ export type Fault =
   | { readonly kind: 'disk-torn'; readonly node: number; readonly rate: number }
   /** The store is damaged, and the agent restarts. */
   | { readonly kind: 'disk-lost'; readonly node: number; readonly restartMs: number }
-  /** The machines get a pulse disk, or lose it. */
+  /** The nodes get a heartbeat disk, or lose it. */
   | { readonly kind: 'share-disk'; readonly shared: boolean }
-  /** The pulse disk behaves like this on one machine. */
+  /** How the heartbeat disk behaves on one node. */
   | { readonly kind: 'pulse-disk'; readonly node: number; readonly how: keyof typeof diskBehaviours }
-  /** The machines get BMCs, which the cluster uses at once, or lose them. */
+  /** The nodes get BMCs, which the cluster uses at once, or lose them. */
   | { readonly kind: 'give-bmcs'; readonly given: boolean }
-  /** The BMC of a machine behaves like this. */
+  /** How the BMC of a node behaves. */
   | { readonly kind: 'bmc'; readonly node: number; readonly how: keyof typeof bmcBehaviours }
   /** A user validates the fence devices of a node. */
   | { readonly kind: 'test-bmc'; readonly node: number }
-  /** The storage of virtual machines, as this node finds it. */
+  /** The state of the VM storage, as seen from this node. */
   | { readonly kind: 'storage'; readonly node: number; readonly name: StorageName; readonly how: StorageState }
-  /** The uplink of the bridge to which the virtual machines of this node are connected. */
+  /** The uplink of the bridge to which this node's VMs are connected. */
   | { readonly kind: 'uplink'; readonly node: number; readonly how: UplinkState }
   | { readonly kind: 'resource-dies'; readonly sid: string }
-  /** A user starts the resource there by hand, or moves it there. Happens only while it is ignored, or is not to run. */
+  /**
+   * A user starts the resource there manually, or moves it there. Happens only while it is ignored, or should not run.
+   */
   | { readonly kind: 'by-hand'; readonly node: number; readonly sid: string }
   | {
       readonly kind: 'resource-behaves';
       readonly sid: string;
-      readonly how: ResourceIncident;
+      readonly how: ResourceFaultKind;
       /** Chance that an operation is affected. */
       readonly rate: number;
       readonly seed: number;
@@ -114,8 +116,8 @@ export type Fault =
   /** An operator forces quorum on this node, if the unreachable ones are really off. */
   | { readonly kind: 'force-quorum'; readonly node: number }
   /**
-   * Machines shut down cleanly, all at once, and are off for `offMs`. Null: the shutdown is called off, and only the
-   * agents restart.
+   * Nodes shut down cleanly, all at once, and are off for `offMs`. Null: the shutdown is cancelled, and only the agents
+   * restart.
    */
   | {
       readonly kind: 'shutdown';
@@ -125,19 +127,19 @@ export type Fault =
     };
 
 /**
- * Trouble with the operations of a resource.
- * - `half`: an operation fails although it has worked.
- * - `hangs`: an operation never ends before its machine is reset.
+ * Faults of a resource's operations.
+ * - `half`: an operation reports failure although it worked.
+ * - `hangs`: an operation hangs until its node is reset.
  * - `lies`: an operation reports the wrong outcome.
  * - `cannot-start`: only starts fail.
  * - `no-storage`: no node can start it, because its storage is missing.
  * - `one-node`: only one node can start it, because it alone has a device.
- * - `cannot-ask`: its node lacks a program, and can neither look at it nor stop it.
- * - `cannot-begin`: no operation begins, for want of file descriptors.
- * - `cannot-stop`: a node that has failed to stop it will never stop it before a reset.
- * - `killed`: a stop kills it while its disks do not answer, so that its last writes come late.
+ * - `cannot-ask`: its node lacks a program, and can neither probe nor stop it.
+ * - `cannot-begin`: no operation begins, for lack of file descriptors.
+ * - `cannot-stop`: a node that has failed to stop it cannot stop it until it is reset.
+ * - `killed`: a stop kills it while its disks do not answer, so that its last writes land late.
  */
-export type ResourceIncident =
+export type ResourceFaultKind =
   | 'well'
   | 'cannot-start'
   | 'fails'
@@ -170,11 +172,11 @@ export interface TimedFault {
   readonly trigger?: { readonly step: ProtocolStep; readonly delayMs: number };
 }
 
-/** A machine that shuts down is switched off after this time, milliseconds, whatever its agent says. */
+/** A node that shuts down is powered off after this time, milliseconds, whatever its agent says. */
 const shutdownLimitMs = 25_000;
-/** The operating system stops everything else after the agent, and then switches the machine off, milliseconds. */
+/** The operating system stops everything else after the agent, and then powers the node off, milliseconds. */
 const offAfterMs = [0, 8_000] as const;
-/** When a shutdown is called off, the supervisor starts the agent again after this time, milliseconds. */
+/** When a shutdown is cancelled, the supervisor restarts the agent after this time, milliseconds. */
 const agentRestartMs = 1_000;
 /** The last writes of a killed resource arrive within this time, milliseconds. */
 const lateWritesMs = 120_000;
@@ -200,13 +202,13 @@ const slowMs = [5_000, 40_000] as const;
 export class FaultInjection {
   /** Resources that have ever reported a wrong outcome. Holdfast promises nothing about them. */
   readonly liars = new Set<string>();
-  /** When an operation on each resource last went wrong. */
+  /** When an operation on each resource last failed. */
   readonly failedMs = new Map<string, number>();
-  /** Resources that no node can look at now, because the program for that is missing. */
+  /** Resources that no node can probe now, because the program for that is missing. */
   readonly hidden = new Set<string>();
   readonly #world: World;
   readonly #ask: (node: SimNode, command: Command) => unknown;
-  /** Boot ids of machines on which some operation never ends. */
+  /** The ids of boots in which some operation hangs for ever. */
   readonly #hung = new Set<string>();
   /** `bootId/sid` of resources that cannot be stopped in that boot. */
   readonly #unstoppable = new Set<string>();
@@ -396,7 +398,7 @@ export class FaultInjection {
     }
   }
 
-  // ---- machines ----
+  // ---- nodes ----
 
   #restartCorosync(node: SimNode, downMs: number): void {
     const { boots } = node;
@@ -407,9 +409,9 @@ export class FaultInjection {
   }
 
   /**
-   * Copies a new corosync.conf to the machines, and switches new nodes on. Does nothing if the nodes have no quorum
-   * without the quorum device, because Holdfast never accepts such an electorate. It also does nothing if nodes without
-   * a valid store have a quorum together with the device, because they would form another cluster.
+   * Copies a new corosync.conf to the nodes, and powers new nodes on. Does nothing if the nodes have no quorum without
+   * the quorum device, because Holdfast never accepts such an electorate. It also does nothing if nodes without a valid
+   * store have a quorum together with the device, because they would form another cluster.
    */
   #configure({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): void {
     const world = this.#world;
@@ -444,7 +446,7 @@ export class FaultInjection {
     const { electorate } = state;
     if (electorate === undefined || electorate.former || changes) return false;
     if (!isQuorum(electorate, others) && !isDeviceQuorum(electorate, others)) return false;
-    // If the others were no quorum by corosync.conf, the node could form a new cluster once its store is lost.
+    // If the others were not a quorum by corosync.conf, the node could form a new cluster once its store is lost.
     if (!areQuorate(node.corosync.conf, others, true)) return false;
     return electorate.nodes.every(({ nodeId }) => nodeId === node.nodeId || others.includes(nodeId));
   }
@@ -479,8 +481,8 @@ export class FaultInjection {
   }
 
   /**
-   * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast leaves the resource
-   * alone or has stopped it, every agent knows it, and no operation on the resource is under way.
+   * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource
+   * or has stopped it, every agent knows that, and no operation on the resource is in progress.
    */
   #startByHand(node: SimNode, sid: string): void {
     const { state, nodes, replaced, invariants } = this.#world;
@@ -489,8 +491,8 @@ export class FaultInjection {
     const allKnow = nodes.every(
       ({ agent }) => agent === null || agent.node.log.record.commitIndex === invariants.committedIndex,
     );
-    // Nobody can stop it on a machine that was taken out of the network.
-    const isOutOfReach = replaced.some((machine) => machine.running.has(sid));
+    // It cannot be stopped on a host that was unplugged from the network.
+    const isOutOfReach = replaced.some((host) => host.running.has(sid));
     if (node.options.isWitness) return;
     if (!node.up || !isLeftAlone || !allKnow || isOutOfReach || nodes.some((each) => each.isBusyWith(sid))) return;
     for (const other of nodes) if (other !== node) other.setRunning(sid, false);
@@ -499,7 +501,7 @@ export class FaultInjection {
 
   // ---- resources ----
 
-  #behave(sid: string, how: ResourceIncident, rate: number, random: Random): void {
+  #behave(sid: string, how: ResourceFaultKind, rate: number, random: Random): void {
     if (how === 'cannot-ask') this.hidden.add(sid);
     else this.hidden.delete(sid);
     if (how === 'well') {
@@ -509,7 +511,7 @@ export class FaultInjection {
     const able = random.pick(this.#world.nodes.map(({ nodeId }) => nodeId)) ?? 1;
     this.#world.setBehaviour(sid, {
       fault: (call) => {
-        const fault = random.chance(rate) ? this.#trouble(call, how, random, able) : this.#refuseStop(call);
+        const fault = random.chance(rate) ? this.#resourceFault(call, how, random, able) : this.#refuseStop(call);
         if (fault !== null) this.failedMs.set(sid, call.atMs);
         if (fault?.kind === 'lie') this.liars.add(sid);
         return fault;
@@ -517,13 +519,13 @@ export class FaultInjection {
     });
   }
 
-  /** The fault of a stop that has failed before in this boot of the machine. */
+  /** The fault for a stop that has already failed in this boot of the node. */
   #refuseStop({ operation, nodeId, sid, runs }: OperationCall): ResourceFault | null {
     const isStuck = operation === 'stop' && runs && this.#unstoppable.has(`${this.#world.node(nodeId).bootId}/${sid}`);
     return isStuck ? { kind: 'fail', detail: 'simulated: it hangs in the kernel' } : null;
   }
 
-  #trouble(call: OperationCall, how: ResourceIncident, random: Random, able: number): ResourceFault | null {
+  #resourceFault(call: OperationCall, how: ResourceFaultKind, random: Random, able: number): ResourceFault | null {
     const { operation, nodeId, sid, runs } = call;
     switch (how) {
       case 'well':
@@ -562,13 +564,13 @@ export class FaultInjection {
   // ---- the end of all faults ----
 
   /**
-   * Repairs everything, lists every machine in corosync.conf, and finishes the upgrade. A machine that a fence device has powered
-   * off is left to Holdfast, and one that `needsReset` to the caller.
+   * Repairs everything, lists every node in corosync.conf, and finishes the upgrade. A node that a fence device has
+   * powered off is left to Holdfast, and one that `needsReset` to the caller.
    */
   putRight(sids: Iterable<string>, deviceVotes: number): void {
     const world = this.#world;
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
-    // What hangs in the kernel goes on hanging until its machine is reset.
+    // What hangs in the kernel stays hung until its node is reset.
     for (const sid of sids) {
       const isStuck = [...this.#unstoppable].some((one) => one.endsWith(`/${sid}`));
       world.setBehaviour(sid, isStuck ? { fault: (call) => this.#refuseStop(call) } : null);
@@ -611,10 +613,10 @@ export class FaultInjection {
   /** True if the node is shutting down, or should have reset itself and could not. */
   #hasToGoDown(node: SimNode): boolean {
     const fenced = this.#world.state.nodes[node.nodeId]?.fencedBootIds.includes(node.bootId) === true;
-    return (node.agent?.toldToEnd ?? 'restart') !== 'restart' || (fenced && !node.resetWorks);
+    return (node.agent?.stopRequest ?? 'restart') !== 'restart' || (fenced && !node.resetWorks);
   }
 
-  /** True if an operation on the node never ends. */
+  /** True if an operation on the node hangs for ever. */
   needsReset(node: SimNode): boolean {
     return node.up && this.#hung.has(node.bootId);
   }

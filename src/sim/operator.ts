@@ -6,7 +6,10 @@ import type { Command } from '../core/state/cluster-state.js';
 import type { SimNode } from './world/node.js';
 import type { World } from './world/world.js';
 
-/** Returns what `holdfast force-quorum` would request on this node; null if it refuses, or an unreachable machine is on. */
+/**
+ * Returns what `holdfast force-quorum` would request on this node; null if it refuses, or an unreachable node is
+ * powered on.
+ */
 export function forceQuorumCommand({ nodes, replaced }: World, by: SimNode): Command | null {
   const node = by.agent?.node;
   if (node?.cluster == null) return null;

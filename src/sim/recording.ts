@@ -20,11 +20,11 @@ export interface Recording {
   readonly nodes: readonly string[];
   /** In the order in which they happened. */
   readonly actions: readonly TimedFault[];
-  /** The recording ends here. Milliseconds since the nodes were switched on. */
+  /** The recording ends here. Milliseconds since the nodes were powered on. */
   readonly endMs: number;
 }
 
-/** Limit in bytes. A recording of a month is shorter, whatever a person does in it. */
+/** Limit in bytes. A recording of a month is shorter, whatever a user does in it. */
 export const longestRecording = 50_000_000;
 const mostNodes = 32;
 const mostActions = 10_000;
@@ -38,8 +38,8 @@ const time = z.number().min(0).max(longestMs);
 const off = { restartMs: time.nullable() };
 
 /**
- * The faults that a recording may have. They are those that people can cause in the page. People keep recordings, so a kind
- * of fault may be added, but none may be removed or changed.
+ * The faults that a recording may have: those that users can cause in the page. Users keep recordings, so a kind of
+ * fault may be added, but none may be removed or changed.
  */
 const action: z.ZodType<Fault> = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('power-on'), nodes }),
@@ -95,14 +95,14 @@ export function parseRecording(text: string): Recording {
   const checked = recordingSchema.safeParse(value);
   if (!checked.success) {
     const issue = checked.error.issues[0];
-    throw refuse(`${issue?.path.join('.') || 'its top level'} is wrong (${issue?.message ?? 'no details'})`);
+    throw refuse(`${issue?.path.join('.') || 'its top level'} is invalid (${issue?.message ?? 'no details'})`);
   }
   const { data } = checked;
   if (new Set(data.nodes).size < data.nodes.length) throw refuse('two nodes have the same name');
   for (const [i, { atMs, fault }] of data.actions.entries()) {
-    if (atMs < (data.actions[i - 1]?.atMs ?? 0)) throw refuse(`actions.${i} comes before an earlier one`);
+    if (atMs < (data.actions[i - 1]?.atMs ?? 0)) throw refuse(`actions.${i} is out of chronological order`);
     const highest = Math.max(0, ...nodesOf(fault));
-    if (highest > data.nodes.length) throw refuse(`actions.${i} is about node ${highest}, and there is none`);
+    if (highest > data.nodes.length) throw refuse(`actions.${i} refers to node ${highest}, which does not exist`);
   }
   return data;
 }
@@ -115,12 +115,12 @@ function nodesOf(fault: Fault): readonly number[] {
 
 /** The cluster is complete by then, whatever the seed. */
 const firstActionMs = 10_000;
-/** An agent takes 256 changes at a time. So the machines of a large cluster are added in groups. */
+/** An agent accepts 256 changes at a time, so the VMs of a large cluster are added in batches. */
 const addedAtOnce = 100;
 const addEveryMs = 2_000;
 
-/** Returns a recording that begins with a cluster and some machines, and has no other actions yet. */
-export function newRecording(seed: number, nodeCount = 3, machineCount = 6): Recording {
+/** Returns a recording that begins with a cluster and some VMs, and has no other actions yet. */
+export function newRecording(seed: number, nodeCount = 3, vmCount = 6): Recording {
   const resource = { agent: '', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const add = (i: number): Command => ({
     type: 'resource-add',
@@ -134,11 +134,11 @@ export function newRecording(seed: number, nodeCount = 3, machineCount = 6): Rec
     holdfastRecording: 1,
     seed,
     nodes: Array.from({ length: nodeCount }, (_, i) => `node${i + 1}`),
-    actions: Array.from({ length: machineCount }, (_, i) => ({
+    actions: Array.from({ length: vmCount }, (_, i) => ({
       atMs: firstActionMs + Math.floor(i / addedAtOnce) * addEveryMs,
       fault: { kind: 'ask', node: 1, command: add(i) },
     })),
-    endMs: firstActionMs + Math.floor(machineCount / addedAtOnce) * addEveryMs,
+    endMs: firstActionMs + Math.floor(vmCount / addedAtOnce) * addEveryMs,
   };
 }
 
@@ -183,7 +183,7 @@ export class RecordedRun {
     return { ...this.#recording, actions: [...played, ...this.#actions], endMs: this.nowMs };
   }
 
-  /** Lets time pass. The course does not depend on the number of calls. */
+  /** Advances time. The run does not depend on the number of calls. */
   async runTo(untilMs: number): Promise<void> {
     for (;;) {
       const next = this.#recording.actions[this.#played];
@@ -197,8 +197,9 @@ export class RecordedRun {
   }
 
   /**
-   * Injects a fault now. Must not be called while `runTo` is under way. Drops the actions that were recorded for later
-   * times. If the fault asks an agent for a change, resolves with its answer, which comes only when the run goes on.
+   * Injects a fault now. Must not be called while `runTo` is in progress. Drops the actions that were recorded for
+   * later times. If the fault asks an agent for a change, resolves with its answer, which comes only when the run
+   * continues.
    */
   act(fault: Fault): Promise<unknown> {
     this.#recording = { ...this.#recording, actions: this.#recording.actions.slice(0, this.#played) };

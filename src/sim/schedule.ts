@@ -1,4 +1,4 @@
-/** Prints the faults of a schedule for people. */
+/** Formats the faults of a schedule for display. */
 
 import type { Fault, TimedFault } from './faults.js';
 
@@ -21,9 +21,9 @@ function describeFault(fault: Fault): string {
     case 'switch':
       return `the switch between all nodes ${fault.works ? 'works' : 'fails'}`;
     case 'share-disk':
-      return `the nodes ${fault.shared ? 'share a' : 'have no'} pulse disk`;
+      return `the nodes ${fault.shared ? 'share a' : 'have no'} heartbeat disk`;
     case 'give-bmcs':
-      return `the machines have ${fault.given ? '' : 'no '}BMCs`;
+      return `the nodes have ${fault.given ? '' : 'no '}BMCs`;
     case 'heal':
       return 'heal all links';
     case 'network':
@@ -43,13 +43,13 @@ function describeFault(fault: Fault): string {
     case 'device':
       return `quorum device ${fault.up ? 'up' : 'down'}`;
     case 'device-reach':
-      return `node${fault.node} ${fault.works ? 'reaches' : 'does not reach'} the quorum device`;
+      return `node${fault.node} ${fault.works ? 'can reach' : 'cannot reach'} the quorum device`;
     case 'ask':
       return `ask node${fault.node}: ${JSON.stringify(fault.command)}`;
     case 'confirm-off':
       return `confirm to node${fault.by} that node${fault.node} is off, if it is`;
     case 'shutdown':
-      return `shut down (${fault.how}) ${names(fault.nodes)}, ${fault.offMs === null ? 'called off' : `off for ${fault.offMs} ms`}`;
+      return `shut down (${fault.how}) ${names(fault.nodes)}, ${fault.offMs === null ? 'cancelled' : `off for ${fault.offMs} ms`}`;
     default:
       return describeOfNode(fault);
   }

@@ -1,4 +1,4 @@
-/** Recordings of the simulator take the same course whenever and however they are played. */
+/** Recordings of the simulator give the same run whenever and however they are played. */
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ async function recorded(): Promise<{ recording: Recording; log: string[] }> {
   return { recording: run.recording, log };
 }
 
-t.test('a recording that was saved takes the same course, however time is sliced', async (t) => {
+t.test('a saved recording gives the same run, however time is sliced', async (t) => {
   const { recording, log } = await recorded();
   t.ok(log.some((line) => line.includes('node3 is fenced')));
   const read = parseRecording(JSON.stringify(recording));
@@ -48,7 +48,7 @@ t.test('a recording of the first version opens, and ends as it did', async (t) =
   t.same(run.world.violations, []);
 });
 
-t.test('a pulse disk that is shared and taken away belongs to the recording', async (t) => {
+t.test('a heartbeat disk that is shared and taken away belongs to the recording', async (t) => {
   const run = new RecordedRun(newRecording(7));
   await run.runTo(30_000);
   void run.act({ kind: 'share-disk', shared: true });
@@ -85,21 +85,21 @@ t.test('BMCs that are given and taken away belong to the recording', async (t) =
     await run.runTo(untilMs);
     return isElsewhere;
   };
-  // Nobody leads then, so the cluster learns of them later.
+  // There is no leader then, so the cluster learns of them later.
   void run.act({ kind: 'switch', works: false });
   await run.runTo(35_000);
   void run.act({ kind: 'give-bmcs', given: true });
   await run.runTo(36_000);
   void run.act({ kind: 'switch', works: true });
   await run.runTo(50_000);
-  t.equal(await cut(3, 100_000), true, 'its services run elsewhere after 10 s');
-  t.equal(run.world.node(3).boots, 2, 'it was switched on again');
+  t.equal(await cut(3, 100_000), true, 'its resources run elsewhere after 10 s');
+  t.equal(run.world.node(3).boots, 2, 'it was powered on again');
   t.strictSame(shots, ['node3']);
 
   void run.act({ kind: 'bmc', node: 2, how: 'silent' });
   await cut(2, 150_000);
   void run.act({ kind: 'give-bmcs', given: false });
-  // The BMC of node2 is needed as long as it may still switch off its machine, which is a minute.
+  // The BMC of node2 is needed as long as it may still power off its node, which is a minute.
   await run.runTo(190_000);
   t.equal(run.world.state.fenceDevices, undefined);
   await cut(1, 240_000);
@@ -122,7 +122,7 @@ t.test('something that is done in the middle of a recording replaces the rest of
   t.equal(cutAt(recording, 50_000).actions.length, 7);
 });
 
-t.test('a file that is no recording is refused with the first thing that is wrong', async (t) => {
+t.test('a file that is not a recording is refused with its first error', async (t) => {
   const good = newRecording(1);
   const refused = (change: object, message: RegExp) =>
     t.throws(() => parseRecording(JSON.stringify({ ...good, ...change })), { code: 'HF_ARGUMENT', message });
@@ -130,11 +130,14 @@ t.test('a file that is no recording is refused with the first thing that is wron
   const wide = Buffer.from(JSON.stringify(good), 'utf16le').toString('utf8');
   t.throws(() => parseRecording(wide), { code: 'HF_ARGUMENT', message: /it is not UTF-8 text: save it as UTF-8$/ });
   t.throws(() => parseRecording('{'), { code: 'HF_ARGUMENT', message: /it is not JSON/ });
-  refused({ holdfastRecording: 0 }, /holdfastRecording is wrong/);
+  refused({ holdfastRecording: 0 }, /holdfastRecording is invalid/);
   refused({ holdfastRecording: 2 }, /has format 2, which is newer/);
   refused({ nodes: ['a', 'a'] }, /two nodes have the same name/);
-  refused({ actions: [{ atMs: 5, fault: { kind: 'explode', node: 1 } }] }, /actions\.0\.fault\.kind is wrong/);
-  refused({ actions: [{ atMs: 5, fault: { kind: 'power-off', nodes: [4] } }] }, /about node 4, and there is none/);
+  refused({ actions: [{ atMs: 5, fault: { kind: 'explode', node: 1 } }] }, /actions\.0\.fault\.kind is invalid/);
+  refused(
+    { actions: [{ atMs: 5, fault: { kind: 'power-off', nodes: [4] } }] },
+    /refers to node 4, which does not exist/,
+  );
   const late = { atMs: 9, fault: { kind: 'power-off', nodes: [1] } };
-  refused({ actions: [late, { ...late, atMs: 8 }] }, /actions\.1 comes before an earlier one/);
+  refused({ actions: [late, { ...late, atMs: 8 }] }, /actions\.1 is out of chronological order/);
 });

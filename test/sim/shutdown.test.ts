@@ -2,7 +2,7 @@ import t from 'tap';
 import { add } from '../fixtures/core/add-resource.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 
-/** Nine services on three nodes, which may not relocate after a failure. Returns a node with three of them. */
+/** Nine resources on three nodes, which may not relocate after a failure. Returns a node with three of them. */
 async function nineServices() {
   const world = newWorld({ seed: 11, nodes: 3, options: { fenceBoundMs: 60_000 } });
   await world.run(10_000);
@@ -17,7 +17,7 @@ async function nineServices() {
 }
 
 t.test(
-  'services that a node can stop at its shutdown start elsewhere at once, even if others cannot be stopped',
+  'resources that a node can stop at its shutdown start elsewhere at once, even if others cannot be stopped',
   async (t) => {
     const { world, host, stuck, slow, third } = await nineServices();
     world.setBehaviour(stuck, { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
@@ -41,7 +41,7 @@ t.test(
   },
 );
 
-t.test('a service that failed to start does not keep its node from shutting down in good order', async (t) => {
+t.test('a resource that failed to start does not keep its node from shutting down cleanly', async (t) => {
   const { world, host, stuck } = await nineServices();
   let failures = 0;
   world.setBehaviour(stuck, {

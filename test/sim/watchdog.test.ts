@@ -44,7 +44,7 @@ t.test('the keeper carries out a release and a later arming in order, even after
   }
 });
 
-t.test('a node gets services again when its watchdog works again', async (t) => {
+t.test('a node gets resources again when its watchdog works again', async (t) => {
   const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}` }));
   const world = new World({ seed: 5, nodes });
   await world.run(5_000);
@@ -97,7 +97,7 @@ async function withoutWatchdog() {
   return { world, watchdog, isUnprotected };
 }
 
-t.test('a node whose watchdog has gone gets no services, until the watchdog is back', async (t) => {
+t.test('a node whose watchdog has gone gets no resources, until the watchdog is back', async (t) => {
   const { world, watchdog, isUnprotected } = await withoutWatchdog();
   t.equal(world.node(3).agent?.node.cluster?.watchdog.state, 'gone');
   t.ok(isUnprotected(), 'the others know that waiting proves nothing');
@@ -115,7 +115,7 @@ t.test('a node whose watchdog has gone gets no services, until the watchdog is b
   t.same(world.violations, []);
 });
 
-t.test('if nothing can reset a lost node, its services are not started elsewhere', async (t) => {
+t.test('if nothing can reset a lost node, its resources are not started elsewhere', async (t) => {
   const { world } = await withoutWatchdog();
   world.node(3).resetWorks = false;
   world.partition([[1, 2], [3]]);
@@ -135,7 +135,7 @@ t.test('a node whose watchdog has gone resets itself when its lease ends', async
   t.same(world.violations, []);
 });
 
-t.test('a node that is emptied after its watchdog has gone is not reset', async (t) => {
+t.test('a node that is evacuated after its watchdog has gone is not reset', async (t) => {
   const { world } = await withoutWatchdog();
   const { bootId } = world.node(3);
   const moved = world.request('node1', { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 1 });

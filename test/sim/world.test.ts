@@ -28,7 +28,7 @@ function rules(world: World): string[] {
   return [...new Set(world.violations.map(({ rule }) => rule))];
 }
 
-t.test('an isolated node is reset within its bound, and its service starts elsewhere only then', async (t) => {
+t.test('an isolated node is reset within its bound, and its resource starts elsewhere only then', async (t) => {
   const world = await running(['vm:1']);
   const [host] = world.where('vm:1');
   t.ok(host, 'it runs somewhere');
@@ -50,7 +50,9 @@ t.test('an isolated node is reset within its bound, and its service starts elsew
   t.same(world.violations, []);
 });
 
-/** All three nodes shut down at once, and one service takes `stopTakesMs` to stop. Reports who is off after `afterMs`. */
+/**
+ * All three nodes shut down at once, and one resource takes `stopTakesMs` to stop. Reports who is off after `afterMs`.
+ */
 async function goingDown(stopTakesMs: number, afterMs: number) {
   const world = await running(['vm:1']);
   const [host] = world.where('vm:1');
@@ -67,13 +69,13 @@ async function goingDown(stopTakesMs: number, afterMs: number) {
 }
 
 t.test(
-  'when all nodes shut down, each waits until the last one has stopped its services, but not for ever',
+  'when all nodes shut down, each waits until the last one has stopped its resources, but not for ever',
   async (t) => {
     t.strictSame((await goingDown(300_000, 200_000)).othersOn, 2, 'they keep the quorum meanwhile');
     const after = await goingDown(300_000, 320_000);
     t.match(after, { othersOn: 0, hostOn: false, resets: { length: 0 } }, 'and no node is reset');
     const hangs = await goingDown(86_400_000, 700_000);
-    t.match(hangs, { othersOn: 0, resets: [{ host: true }] }, 'only the node of a service that never stops is reset');
+    t.match(hangs, { othersOn: 0, resets: [{ host: true }] }, 'only the node of a resource that never stops is reset');
     t.ok((hangs.resets[0]?.afterMs ?? 0) > 600_000);
     t.strictSame([after.violations, hangs.violations], [[], []]);
   },
@@ -129,7 +131,7 @@ t.test('nodes are added and removed while the cluster runs', async (t) => {
   t.same(world.violations, []);
 });
 
-t.test('a reboot in good order needs no reset', async (t) => {
+t.test('a clean reboot needs no reset', async (t) => {
   const world = await running(['vm:1', 'vm:2', 'vm:3']);
   world.node(2).shutDown('reboot', 20_000);
   await world.runFor(120_000);
@@ -159,7 +161,7 @@ t.test('the watchdog resets a node within the bound, whatever happens to its age
 });
 
 t.test(
-  'a watchdog resets the machine kappa timeouts after the last pet, and the death of an agent is a pet',
+  'a watchdog resets the node kappa timeouts after the last pet, and the death of an agent is a pet',
   async (t) => {
     for (const kappa of [1, 2] as const) {
       const world = await running(['vm:1'], {}, { kappa });
@@ -179,7 +181,7 @@ t.test('violations are found', async (t) => {
   for (const node of twice.nodes) node.setRunning('vm:1', true);
   t.same(rules(twice), ['runs-twice']);
 
-  // The watchdog needs twice the time that the agent is told. The keeper stalls just before the lease ends, and the pet
+  // The watchdog needs twice the time that the agent assumes. The keeper stalls just before the lease ends, and the pet
   // of the dying agent comes as late as possible.
   const kappa = await running(['vm:1'], {}, { kappa: 2, isKappaLogged: 1 });
   const [host] = kappa.where('vm:1');
@@ -243,7 +245,7 @@ t.test('operations that the log does not ask for are found', async (t) => {
   t.ok(rules(world).includes('disarmed'));
 });
 
-t.test('with a quorum device, one of two nodes goes on alone', async (t) => {
+t.test('with a quorum device, one of two nodes continues alone', async (t) => {
   const two = [1, 2].map((nodeId) => ({ nodeId, name: `node${nodeId}` }));
   const world = new World({ seed: 3, nodes: two, deviceVotes: 1 });
   await world.run(20_000);
@@ -278,7 +280,7 @@ t.test('a VM migrates live, and a container is stopped and started', async (t) =
   t.same(world.violations, []);
 });
 
-t.test('a migration that is cancelled leaves the service where it is, also if it has not begun yet', async (t) => {
+t.test('a migration that is cancelled leaves the resource where it is, also if it has not begun yet', async (t) => {
   for (const afterMs of [0, 1_000]) {
     const world = await running(['vm:1']);
     const [host] = world.where('vm:1');
@@ -378,7 +380,7 @@ t.test(
           random.pick(ends)?.send(`${number++}`);
           run(random.int(0, 3));
         }
-        // Nodes 1 and 2 lose 3 and 4 while messages are on their way, and find them again in the next round.
+        // Nodes 1 and 2 lose 3 and 4 while messages are in flight, and find them again in the next round.
         for (const a of [1, 2])
           for (const b of [3, 4])
             for (const [x, y] of [
@@ -411,7 +413,7 @@ t.test(
     }
     t.ok(different > 20, `${different} messages have reached one side only`);
     alone = countAlone();
-    t.ok(alone > 0, `${alone} of a sender's messages have reached nobody but itself`);
+    t.ok(alone > 0, `${alone} of a sender's messages have reached only itself`);
   },
 );
 
@@ -482,7 +484,7 @@ t.test('the bound of a node counts from the last grant that its restarted agent 
   await Promise.all([world.request('node1', { ...add('vm:1'), nodeId: 1 }), world.runFor(5_000)]);
   world.partition([[1, 3], [2]]);
   await world.runFor(5_000);
-  // There is no ring any more, but node3 goes on granting leases.
+  // There is no ring any more, but node3 keeps granting leases.
   world.node(3).corosync.stop();
   await world.runFor(8_000);
   world.node(1).killAgent(500);

@@ -1,6 +1,6 @@
 /**
- * The commands of a random run, and the draft from which commands and incidents are drawn. Every command that a user
- * can give is drawn, at any moment. Holdfast refuses many of them, which is part of the test.
+ * The commands of a random run, and the draft from which commands and fault patterns are drawn. Every command that a
+ * user can give is drawn, at any moment. Holdfast refuses many of them, which is part of the test.
  */
 
 import type { Command, Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
@@ -16,14 +16,14 @@ export interface Draft {
   /** The only node whose store may be lost. A cluster that has lost two of three stores has to wait for ever. */
   readonly fragileNode: number;
   readonly hasDevice: boolean;
-  /** corosync.conf as the incidents drawn so far have left it. */
+  /** corosync.conf as the fault patterns drawn so far have left it. */
   conf: { readonly votes: Readonly<Record<number, number>>; readonly deviceVotes: number };
 }
 
 const ruleIds = ['r1', 'r2', 'r3'] as const;
 const groupNames = ['g1', 'g2'] as const;
 
-/** Two to six resources. The last one may be of type `fa`, which fails as its digits say. */
+/** Two to six resources. The last one may be of type `fa`, whose digits say how it fails. */
 export function sidsOf(random: Random): string[] {
   const sids = ['vm:101', 'vm:102', 'ct:201', 'vm:103', 'ct:202'].slice(0, random.int(2, 5));
   if (random.chance(0.25)) sids.push(faultySid(random));
@@ -60,7 +60,7 @@ export function randomCommand(draft: Draft): Fault {
   return { kind: 'ask', node, command: draw(draft) };
 }
 
-/** Drawn with equal chance, so that a command that stands here twice is twice as frequent. */
+/** Drawn uniformly, so a command that is listed twice is twice as frequent. */
 const commands: readonly ((draft: Draft) => Command)[] = [
   (d) => ({ type: 'resource-set', sid: sid(d), changes: { requested: requested(d.random) }, unset: [] }),
   (d) => ({ type: 'resource-set', sid: sid(d), changes: { requested: requested(d.random) }, unset: [] }),

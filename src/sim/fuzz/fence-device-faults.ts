@@ -1,6 +1,6 @@
 /**
- * Gives the nodes of a random run fence devices, and adds faults of the devices. The rest of the run stays as it is. Each node has a
- * BMC that was validated, and a device that was not and lies.
+ * Gives the nodes of a random run fence devices, and adds device faults. The rest of the run is unchanged. Each node
+ * has a validated BMC, and an unvalidated device that lies.
  */
 
 import { blankRecord } from '../../core/log/log.js';
@@ -11,10 +11,10 @@ import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
 
-/** Keeps these draws apart from those of the plan and of the world. */
+/** Keeps these draws independent of those of the plan and of the world. */
 const powerSalt = 13 * 2 ** 32;
-const troubles = ['silent', 'refuses', 'slow', 'very-slow', 'shared-nic'] as const;
-/** The nodes that get devices, with the spare ones. */
+const deviceFaults = ['silent', 'refuses', 'slow', 'very-slow', 'shared-nic'] as const;
+/** The nodes that get devices, including the spares. */
 const mostNodes = 9;
 
 export function withFenceDevices(plan: FuzzPlan): FuzzPlan {
@@ -26,7 +26,7 @@ export function withFenceDevices(plan: FuzzPlan): FuzzPlan {
     const { nodeId: node } = random.pick(plan.nodes) ?? { nodeId: 1 };
     const atMs = random.int(fromMs, Math.max(fromMs, plan.faultsEndMs));
     const lastsMs = random.int(2_000, 3 * plan.fenceBoundMs);
-    const how = random.pick(troubles) ?? 'silent';
+    const how = random.pick(deviceFaults) ?? 'silent';
     added.push(
       { atMs, fault: { kind: 'bmc', node, how } },
       { atMs: atMs + lastsMs, fault: { kind: 'bmc', node, how: 'works' } },
@@ -37,7 +37,7 @@ export function withFenceDevices(plan: FuzzPlan): FuzzPlan {
   return { ...plan, hasFenceDevices: true, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** A user empties a node and validates its devices. */
+/** A user evacuates a node and validates its devices. */
 function test(node: number, atMs: number, random: Random): TimedFault[] {
   const maintain = (enabled: boolean): TimedFault['fault'] => ({
     kind: 'ask',

@@ -1,6 +1,6 @@
 /**
- * Takes storage and networks away from the virtual machines of a random run, on one node or on several. The rest of the run mostly
- * stays as it is, but lasts until most of these troubles have had time to be dealt with.
+ * Takes storage and networks away from the VMs of a random run, on one node or on several. The rest of the run is
+ * mostly unchanged, but lasts long enough for most of these faults to be handled.
  */
 
 import type { Rule } from '../../core/state/cluster-state.js';
@@ -15,11 +15,11 @@ const durationsMs = [
   [50_000, 100_000],
   [150_000, 350_000],
 ] as const;
-/** Machines that all need /srv/a. */
+/** VMs that all need /srv/a. */
 const crowd = ['vm:111', 'vm:113', 'vm:115'];
 /** Their node has tried to kill them by then, and may have been reset. */
 const crowdedMs = 320_000;
-/** Keeps these draws apart from those of the plan and of the world. */
+/** Keeps these draws independent of those of the plan and of the world. */
 const healthSalt = 17 * 2 ** 32;
 
 export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
@@ -28,7 +28,7 @@ export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
   const uselessNodes = random.pick(['all', 'all', 'move', 'tell'] as const) ?? 'all';
   const changes = { uselessNodes, maxWorkers: random.pick([1, 2, 4]) ?? 4 };
   const ask: Fault = { kind: 'ask', node: plan.nodes[0]?.nodeId ?? 1, command: { type: 'options-set', changes } };
-  // Nodes get over lost packets only if that ends, and its end may have been cut off with the end of the plan.
+  // Nodes recover from packet loss only once it ends, and its end may have been truncated with the plan.
   const repairs: Fault[] = [
     { kind: 'narrow', on: null, narrow: false },
     ...plan.nodes.map(({ nodeId: node }): Fault => ({ kind: 'loss', node, rate: 0 })),
@@ -41,9 +41,9 @@ export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
   const count = random.int(1, 3);
   for (let i = 0; i < count; i++) {
     const atMs = random.int(fromMs + 5_000, Math.max(fromMs + 5_000, plan.faultsEndMs));
-    // It takes two minutes until the power of a guest is cut, and two more until it may start elsewhere.
+    // It takes two minutes until a VM is powered off, and two more until it may start elsewhere.
     const lastsMs = Math.round(random.within(random.pick(durationsMs) ?? durationsMs[0]));
-    added.push(...trouble(random, plan, atMs, lastsMs));
+    added.push(...healthFault(random, plan, atMs, lastsMs));
     lastMs = Math.max(lastMs, atMs + lastsMs + random.int(0, 20_000));
   }
   const isCrowded = random.chance(0.1);
@@ -64,11 +64,11 @@ export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
   };
 }
 
-/** Storage or an uplink goes on one node, on all, or on one after the other, and comes back. */
-function trouble(random: Random, { nodes }: FuzzPlan, atMs: number, lastsMs: number): TimedFault[] {
+/** Storage or an uplink fails on one node, on all, or on one after the other, and then recovers. */
+function healthFault(random: Random, { nodes }: FuzzPlan, atMs: number, lastsMs: number): TimedFault[] {
   const one = random.pick(nodes)?.nodeId ?? 1;
   const others = nodes.flatMap(({ nodeId }) => (nodeId === one ? [] : nodeId));
-  // If the trouble follows, machines could move again and again.
+  // If the fault follows them, VMs could keep moving.
   const on = random.pick([[one], [one], [one, ...others], [one, ...others.slice(0, 1)]]) ?? [one];
   const spreadMs = random.pick([0, random.int(0, 60_000), random.int(60_000, 120_000)]) ?? 0;
   const name = random.pick(storages) ?? '/srv/a';
@@ -89,8 +89,8 @@ function trouble(random: Random, { nodes }: FuzzPlan, atMs: number, lastsMs: num
 }
 
 /**
- * One node gets several machines, and loses their storage until the end. They must not all leave at once. Another node may be off
- * meanwhile, so that a reset of this one would end the quorum.
+ * One node gets several VMs, and loses their storage until the end. They must not all leave at once. Another node may
+ * be off meanwhile, so that a reset of this one would cost the quorum.
  */
 function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFault[] {
   const { nodeId: node = 1, name = 'node1' } = random.pick(nodes) ?? {};
@@ -118,7 +118,7 @@ function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFa
   ];
 }
 
-/** The machines prefer the crowded node, and it reboots. Its storage is still gone, so they must not return. */
+/** The VMs prefer the crowded node, and it reboots. Its storage is still gone, so they must not fail back. */
 function rebootOfHome(node: number, name: string, atMs: number): TimedFault[] {
   const rule: Rule = {
     id: 'crowd',

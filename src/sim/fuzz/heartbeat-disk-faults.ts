@@ -1,15 +1,15 @@
 /**
- * Gives the cluster of a random run a pulse disk, and adds faults of the disk and of the whole network. The rest of the run
- * stays as it is, so a seed can be compared with and without the disk.
+ * Gives the cluster of a random run a heartbeat disk, and adds faults of the disk and of the whole network. The rest of
+ * the run is unchanged, so a seed can be compared with and without the disk.
  */
 
 import type { Fault, TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
 
-/** Keeps these draws apart from those of the plan and of the world. */
+/** Keeps these draws independent of those of the plan and of the world. */
 const diskSalt = 11 * 2 ** 32;
-const troubles = ['fails', 'hangs', 'slow', 'torn'] as const;
+const diskFaults = ['fails', 'hangs', 'slow', 'torn'] as const;
 
 export function withHeartbeatDisk(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + diskSalt);
@@ -29,7 +29,7 @@ export function withHeartbeatDisk(plan: FuzzPlan): FuzzPlan {
   return { ...plan, hasPulseDisk: true, faults: faults.filter(({ atMs }) => atMs < faultsEndMs), faultsEndMs };
 }
 
-/** No node reaches any other over the network. Meanwhile agents are restarted, and perhaps a node dies. */
+/** A total network outage, during which agents are restarted and a node may die. */
 function outage(random: Random, nodeIds: readonly number[], atMs: number, lastsMs: number): TimedFault[] {
   const within = (): number => atMs + random.int(0, lastsMs);
   const steps: TimedFault[] = [
@@ -55,7 +55,7 @@ function cutOff(random: Random, nodeIds: readonly number[], atMs: number, lastsM
 }
 
 function brokenDisk(random: Random, nodeIds: readonly number[], atMs: number, lastsMs: number): TimedFault[] {
-  const how = random.pick(troubles) ?? 'fails';
+  const how = random.pick(diskFaults) ?? 'fails';
   const on = random.chance(0.3) ? nodeIds : [pickOne(random, nodeIds)];
   return on.flatMap((node): TimedFault[] => {
     const fault = (now: Extract<Fault, { kind: 'pulse-disk' }>['how']): Fault => ({

@@ -1,7 +1,8 @@
 /**
- * Liveness after a random run. All faults are repaired, a user ends maintenance and disarming, and then everything has to
- * settle: all nodes are in one view, and every service that can run runs once, where it should. Nobody touches a service.
- * What "should" means is decided here, from the committed state and from what truly runs, and not by the code under test.
+ * Liveness after a random run. All faults are repaired, a user ends maintenance and re-arms the cluster, and then
+ * everything has to settle: all nodes are in one view, and every resource that can run runs once, where it should. No
+ * user touches a resource. What "should" means is decided here, from the committed state and from what truly runs, and
+ * not by the code under test.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -31,10 +32,10 @@ import type { Verdict } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 
-/** The cluster has settled when nothing has changed for this many looks. */
-const quietLooks = 3;
+/** The cluster has settled when nothing has changed for this many checks. */
+const quietChecks = 3;
 /**
- * A node that has stepped aside waits before it returns, twice as long after each return that did not last. From this
+ * A node that has left the ring waits before it rejoins, twice as long after each rejoin that did not last. From this
  * many on, it would wait for longer than the run lasts.
  */
 const patientReturns = 2;
@@ -69,7 +70,7 @@ export class Settling {
   }
 
   get isDone(): boolean {
-    return this.#quiet >= quietLooks;
+    return this.#quiet >= quietChecks;
   }
 
   /** Call this every two seconds. */
@@ -102,7 +103,7 @@ export class Settling {
     for (const text of differing(this.#world)) verdict.alarm('state-differs', text);
   }
 
-  /** Reports the resources that are to run and do not, although a node could take them. */
+  /** Reports the resources that should run and do not, although a node could take them. */
   checkAllRun(): void {
     const { world, verdict, pleasOf } = this.#input;
     const { state } = world;
@@ -121,7 +122,7 @@ export class Settling {
     }
   }
 
-  /** Acts as a user who has ended the work that was planned. False: there was nothing to do. */
+  /** Acts as a user who has finished the planned work. False: there was nothing to do. */
   #clearUp(): boolean {
     const { state } = this.#world;
     const commands: Command[] = [];
@@ -133,14 +134,14 @@ export class Settling {
     for (const { corosync, aside } of this.#world.nodes) {
       if (verdict.isExcused({ 'operator-starts-corosync': (aside?.returns ?? 0) >= patientReturns })) corosync.start();
     }
-    for (const machine of this.#world.replaced) {
-      const { nodeId, cutSinceMs, longestBoundMs } = machine;
-      // Its watchdog should have reset it by now. If it did not, nothing runs there that Holdfast looks after.
-      if (cutSinceMs !== null && this.#world.nowMs - cutSinceMs > longestBoundMs) machine.powerOff();
+    for (const host of this.#world.replaced) {
+      const { nodeId, cutSinceMs, longestBoundMs } = host;
+      // Its watchdog should have reset it by now. If it has not, nothing that Holdfast manages runs there.
+      if (cutSinceMs !== null && this.#world.nowMs - cutSinceMs > longestBoundMs) host.powerOff();
       const node = state.nodes[nodeId];
-      if (node === undefined || node.state === 'online' || machine.up) continue;
+      if (node === undefined || node.state === 'online' || host.up) continue;
       const isHeld =
-        isSameMachine(node.bootId, machine.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
+        isSameMachine(node.bootId, host.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
       const isLeftThere = (service: ServiceRecord): boolean => service.bootId === node.bootId && !mayRun(service.state);
       const needsOperator = node.unprotected || Object.values(state.services).some(isLeftThere);
       if (verdict.isExcused({ 'operator-confirms-off': isHeld && needsOperator })) {
@@ -229,7 +230,7 @@ function ofNodes(world: World): string[] {
     if (record?.state !== 'online' || record.bootId !== bootId)
       problems.push(`${name} is ${record?.state ?? 'unknown'}`);
     else if (record.unprotected) problems.push(`${name} still counts as unprotected`);
-    else if (record.maintenance) problems.push(`${name} is under maintenance`);
+    else if (record.maintenance) problems.push(`${name} is in maintenance`);
     if (agent?.node.log.record.valid !== true) problems.push(`the store of ${name} does not count`);
     else if (agent.node.log.record.commitIndex < world.invariants.committedIndex) problems.push(`${name} lags behind`);
   }
@@ -252,7 +253,7 @@ function ofService(world: World, rules: RulesInForce, service: ServiceRecord): P
   const [free] = freeNodes(world.state, rules, service);
   if (state === 'ignored') return unless(service.requested === 'ignored', 'is ignored without a reason');
   if (state === 'error') {
-    // No node is reset for a service that could not run elsewhere either.
+    // No node is reset for a resource that could not run elsewhere either.
     const isRight = !isWanted || waitsForOperator(world.state, service) || isKeptOut(world.state, rules, sid);
     return unless(isRight, `is in error: ${service.reason}`, { 'fails-for-good': failsForGood(sid) });
   }
@@ -286,18 +287,20 @@ function failsForGood(sid: string): boolean {
   return unstoppable === '1' || starts !== '0';
 }
 
-/** There are no more resets for a resource on that day, since it may keep failing. */
+/** No more nodes are reset for a resource on that day, since it may keep failing. */
 function wasResetTwice({ resets }: World, { sid, state, bootId }: ServiceRecord): boolean {
   const isStuck = bootId !== null && (state === 'error' || state === 'request_stop');
   return isStuck && resets.filter(({ forSid }) => forSid === sid).length >= 2;
 }
 
-/** True if the rules keep the service from every node, because of what runs there. It is not tried again before that ends. */
+/**
+ * True if the rules keep the resource off every node, because of what runs there. It is not retried until that changes.
+ */
 function isKeptOut(state: ClusterState, rules: RulesInForce, sid: string): boolean {
   return Object.values(state.nodes).every(({ nodeId }) => !couldTake(without(state, sid), rules, sid, nodeId));
 }
 
-/** A service runs where it breaks a strict rule, or on a node of lower priority, although a better node is free. */
+/** A resource runs where it breaks a strict rule, or on a node of lower priority, although a better node is free. */
 function misplaced(
   { state, supplies, nowMs, declarations }: World,
   rules: RulesInForce,
@@ -331,13 +334,13 @@ function misplaced(
   ];
 }
 
-/** True if the service should fail back to that node. */
+/** True if the resource should fail back to that node. */
 function isPreferred(state: ClusterState, rules: RulesInForce, service: ServiceRecord, other: NodeRecord): boolean {
   const { sid, nodeId, failback, failedNodeIds } = service;
   const [rule, ...more] = rules.nodeRules.filter(
     ({ affinity, resources }) => affinity === 'positive' && resources.includes(sid),
   );
-  // Several rules, or a group, are more than this code can judge.
+  // Several rules, or a group, are more than this code can check.
   if (rule === undefined || more.length > 0 || !failback || rule.id.startsWith('ha-group-')) return false;
   const priorityOf = (name = ''): number => rule.nodes.find((node) => node.name === name)?.priority ?? -1;
   return priorityOf(other.name) > priorityOf(state.nodes[nodeId ?? 0]?.name) && !failedNodeIds.includes(other.nodeId);

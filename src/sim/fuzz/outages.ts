@@ -1,6 +1,6 @@
 /**
- * Outages that last, and faults that strike at a step of the protocol. Each pattern leaves the cluster alone for long enough that
- * the checker can hold it to its promises.
+ * Lasting outages, and faults that strike at a step of the protocol. Each pattern leaves the cluster alone for long
+ * enough that the checker can hold it to its promises.
  */
 
 import type { Command } from '../../core/state/cluster-state.js';
@@ -10,7 +10,7 @@ import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
 
-/** The cast of one outage. With fewer than three nodes, some roles fall to the same one. */
+/** The roles in one outage. With fewer than three nodes, one node plays several. */
 interface Scene {
   readonly random: Random;
   readonly plan: FuzzPlan;
@@ -23,7 +23,7 @@ interface Scene {
 /** Times count from the beginning of the outage. */
 type Pattern = (scene: Scene) => TimedFault[];
 
-/** What a cluster has. Absent: the seed decides. */
+/** The features of a cluster. Absent: the seed decides. */
 export interface Features {
   readonly hasPulseDisk?: boolean;
   readonly hasFenceDevices?: boolean;
@@ -31,7 +31,7 @@ export interface Features {
   readonly hasOlderAgents?: boolean;
   /** The option `isolated=keep`. */
   readonly keepsIsolated?: boolean;
-  /** Corosync's default times. */
+  /** Corosync's default timeouts. */
   readonly hasDefaultTimes?: boolean;
 }
 
@@ -72,7 +72,7 @@ export const outages: readonly Outage[] = [
   { draw: startedByHand, needs: {} },
   { draw: lostInMigration, needs: {} },
   { draw: frozenTarget, needs: {} },
-  { draw: replacedMachine, needs: {} },
+  { draw: replacedHost, needs: {} },
   { draw: forcedQuorum, needs: { hasOlderAgents: false }, isAlone: true },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
@@ -134,7 +134,7 @@ function crashWhileIsolated({ random, plan, victim }: Scene): TimedFault[] {
   return [...at(0, cable(victim, false)), ...at(random.int(0, plan.fenceBoundMs), ...crashes)];
 }
 
-/** The ports of a switch begin to forward one after the other. */
+/** The ports of a switch start forwarding one after the other. */
 function switchReboot({ random, plan }: Scene): TimedFault[] {
   const backMs = random.int(3_000, plan.fenceBoundMs / 2);
   const ports = plan.nodes.flatMap(({ nodeId }) =>
@@ -218,7 +218,10 @@ function frozenOwner(scene: Scene): TimedFault[] {
   ];
 }
 
-/** A user starts a stopped resource by hand, and then asks Holdfast to run it. Its node may be unable to protect it, and be lost. */
+/**
+ * A user starts a stopped resource manually, and then asks Holdfast to run it. Its node may be unable to protect it,
+ * and be lost.
+ */
 function startedByHand({ random, plan, victim: node, leader }: Scene): TimedFault[] {
   const sid = random.pick(plan.sids) ?? '';
   // A script does both at once, before the node has noticed the start.
@@ -235,7 +238,7 @@ function startedByHand({ random, plan, victim: node, leader }: Scene): TimedFaul
   ];
 }
 
-/** A migration outlives the agent that began it, so a VM may arrive after its target has last been asked. */
+/** A migration outlives the agent that began it, so a VM may arrive after its target was last probed. */
 function lostInMigration({ random, plan, victim, leader }: Scene): TimedFault[] {
   const moves = plan.sids.map((sid) => ask(leader, { type: 'resource-move', sid, kind: 'migrate', nodeId: leader }));
   const node = random.chance(0.7) ? victim : leader;
@@ -256,8 +259,8 @@ function frozenTarget({ random, plan, victim: node, leader }: Scene): TimedFault
   ];
 }
 
-/** Another machine takes the node id of the victim, which may still run resources. */
-function replacedMachine({ victim }: Scene): TimedFault[] {
+/** Another host takes the node id of the victim, which may still run resources. */
+function replacedHost({ victim }: Scene): TimedFault[] {
   return at(0, { kind: 'replace', node: victim });
 }
 
@@ -326,11 +329,14 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
     ? storages.map((name) => ({ kind: 'storage', node, name, how: 'fails' }))
     : [{ kind: 'uplink', node, how: 'unplugged' }];
   const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
-  // The last step only lets the fault last.
+  // The last step only prolongs the fault.
   return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
 }
 
-/** The storage server or the switch of the VMs reboots. The nodes notice its return one after the other, and nothing has to move. */
+/**
+ * The storage server or the switch of the VMs reboots. The nodes notice its recovery one after the other, and nothing
+ * has to move.
+ */
 function sharedOutage({ random, plan }: Scene): TimedFault[] {
   const isStorage = random.chance(0.3);
   const faultsOn = (node: number, works: boolean): Fault[] =>
@@ -358,7 +364,7 @@ function missedUpgrade({ random, plan }: Scene): TimedFault[] {
     ...at(usedMs, ask(leader, { type: 'resource-set', sid, changes: { onStopFailure: 'error' }, unset: [] })),
     ...(random.chance(0.8) ? at(usedMs + 1_000, ask(leader, { type: 'cluster-version', version: 3 })) : []),
     ...at(usedMs + random.int(2_000, 10_000), { kind: 'power-on', nodes: [victim] }),
-    // This only lets the fault last.
+    // This only prolongs the fault.
     ...at(usedMs + 70_000, { kind: 'start-agent', node: victim }),
   ];
 }

@@ -1,11 +1,11 @@
 /**
- * The incidents from which a random run is drawn. An incident is a single fault, or a short course of faults that is
- * known to be dangerous because each fault hits while the cluster deals with the one before.
+ * The fault patterns from which a random run is drawn. A pattern is a single fault, or a short sequence of faults that
+ * is known to be dangerous because each fault hits while the cluster is handling the previous one.
  */
 
 import { petIntervalMs } from '../../core/fencing/budget.js';
 import type { Command } from '../../core/state/cluster-state.js';
-import type { Fault, ResourceIncident } from '../faults.js';
+import type { Fault, ResourceFaultKind } from '../faults.js';
 import { addition, type Draft } from './commands.js';
 
 export interface Step {
@@ -13,13 +13,13 @@ export interface Step {
   readonly fault: Fault;
 }
 
-export interface Incident {
-  /** How often the incident is drawn, relative to the others. */
+export interface FaultPattern {
+  /** How often the pattern is drawn, relative to the others. */
   readonly weight: number;
   readonly draw: (draft: Draft) => readonly Step[];
 }
 
-export const incidents: readonly Incident[] = [
+export const faultPatterns: readonly FaultPattern[] = [
   // The network.
   { weight: 3, draw: (d) => now(isolate(node(d), d)) },
   { weight: 3, draw: (d) => now({ kind: 'partition', groups: split(d) }) },
@@ -37,7 +37,7 @@ export const incidents: readonly Incident[] = [
   { weight: 3, draw: powerCut },
   { weight: 2, draw: (d) => now({ kind: 'power-on', nodes: [node(d)] }) },
   { weight: 1, draw: wallClocks },
-  { weight: 2, draw: replacedMachine },
+  { weight: 2, draw: replacedHost },
   // Agents and keeper threads.
   { weight: 2, draw: (d) => now({ kind: 'kill-agent', node: node(d), restartMs: restartMs(d) }) },
   { weight: 1, draw: (d) => now({ kind: 'kill-agent', node: node(d), restartMs: null }) },
@@ -64,7 +64,7 @@ export const incidents: readonly Incident[] = [
   { weight: 1, draw: fullDisk },
   { weight: 1, draw: (d) => now({ kind: 'disk-lost', node: d.fragileNode, restartMs: d.random.int(100, 5_000) }) },
   { weight: 1, draw: (d) => now({ kind: 'disk-torn', node: d.fragileNode, rate: 0.5 }) },
-  // Resources, and commands in the middle of trouble.
+  // Resources, and commands during a fault.
   { weight: 2, draw: (d) => now({ kind: 'resource-dies', sid: sid(d) }) },
   { weight: 2, draw: badResource },
   { weight: 4, draw: faultDuringMove },
@@ -79,8 +79,8 @@ export const incidents: readonly Incident[] = [
   { weight: 2, draw: lateStorage },
 ];
 
-/** Incidents of a cluster with a quorum device. */
-export const deviceIncidents: readonly Incident[] = [
+/** Fault patterns for a cluster with a quorum device. */
+export const devicePatterns: readonly FaultPattern[] = [
   { weight: 5, draw: (d) => now({ kind: 'device', up: d.random.chance(0.5) }) },
   { weight: 5, draw: (d) => now({ kind: 'device-reach', node: node(d), works: d.random.chance(0.5) }) },
   { weight: 5, draw: deviceChangesSides },
@@ -119,7 +119,7 @@ function isolate(nodeId: number, draft: Draft): Fault {
   return { kind: 'partition', groups: [[nodeId], others(nodeId, draft)] };
 }
 
-/** Mostly the one or two seconds of a supervisor, sometimes longer. */
+/** Usually a supervisor's one or two seconds, sometimes longer. */
 function restartMs({ random }: Draft): number {
   return random.chance(0.6) ? random.int(100, 2_500) : random.int(2_500, 8_000);
 }
@@ -157,7 +157,7 @@ function lossyNode(draft: Draft): Step[] {
   return [...now(lossy), { afterMs: random.int(1_000, 4 * fenceBoundMs), fault: { ...lossy, rate: 0 } }];
 }
 
-/** A link fails again and again. */
+/** A link flaps. */
 function failingLink(draft: Draft): Step[] {
   const { random } = draft;
   const from = node(draft);
@@ -173,7 +173,7 @@ function failingLink(draft: Draft): Step[] {
   return steps;
 }
 
-/** The switch, or the port of one node, forwards smaller packets than before. */
+/** The MTU of the switch, or of one node's port, drops. */
 function narrowPath(draft: Draft): Step[] {
   const { random, fenceBoundMs } = draft;
   const on = random.chance(0.4) ? null : node(draft);
@@ -197,7 +197,7 @@ function flapping(draft: Draft): Step[] {
   return steps;
 }
 
-/** A node is isolated until its services are taken over, and something keeps it alive for as long as possible. */
+/** A node is isolated until its resources have failed over, and something keeps it alive for as long as possible. */
 function isolatedForLong(draft: Draft): Step[] {
   const { random, fenceBoundMs } = draft;
   const lost = node(draft);
@@ -224,7 +224,7 @@ function badNetwork({ random }: Draft): Step[] {
   return now({ kind: 'network', options });
 }
 
-/** The device votes for one node, then for another one, while the two do not reach each other. */
+/** The device votes for one node, then for another one, while the two cannot reach each other. */
 function deviceChangesSides(draft: Draft): Step[] {
   const { random } = draft;
   const first = node(draft);
@@ -253,8 +253,8 @@ function powerCut(draft: Draft): Step[] {
   return rest.length === 0 ? [off, on([first])] : [off, on([first]), on(rest)];
 }
 
-/** A machine is lost, and replaced by another one with its node id before it must have been reset. */
-function replacedMachine(draft: Draft): Step[] {
+/** A host is lost, and replaced by another with its node id before it is certain to have been reset. */
+function replacedHost(draft: Draft): Step[] {
   const hit = draft.fragileNode;
   const afterMs = draft.random.int(0, draft.fenceBoundMs * 1.2);
   const steps = draft.random.chance(0.7) ? now(isolate(hit, draft)) : [];
@@ -270,7 +270,7 @@ function wallClocks(draft: Draft): Step[] {
 
 // ---- agents and keeper threads ----
 
-/** The new agent is told to end before it knows what the old one has left running. */
+/** The new agent is stopped before it knows what the old one has left running. */
 function endedSoonAfterStart(draft: Draft): Step[] {
   const { random } = draft;
   const nodeId = node(draft);
@@ -291,13 +291,13 @@ function deathsOfAgent(nodeId: number, { random }: Draft): Step[] {
   return steps;
 }
 
-/** The agent of an isolated node dies again and again. Each time, the kernel pets the watchdog once more. */
+/** The agent of an isolated node keeps dying. Each time, the kernel pets the watchdog once more. */
 function agentDiesAgainAndAgain(draft: Draft): Step[] {
   const lost = node(draft);
   return [...now(isolate(lost, draft)), ...later(draft.random.int(500, 6_000), deathsOfAgent(lost, draft))];
 }
 
-/** While a node is isolated, all other agents restart and forget when they granted it a lease last. */
+/** While a node is isolated, all other agents restart and forget when they last granted it a lease. */
 function otherAgentsRestart(draft: Draft): Step[] {
   const { random, fenceBoundMs } = draft;
   const lost = node(draft);
@@ -317,7 +317,7 @@ function stoppedAgent(draft: Draft): Step[] {
 }
 
 /**
- * The event loop of an agent stands still while its node is isolated. When it turns again, the agent first handles old
+ * The event loop of an agent stalls while its node is isolated. When it resumes, the agent first handles old
  * heartbeats, old echoes and an old quorum.
  */
 function stalledWhileIsolated(draft: Draft): Step[] {
@@ -332,7 +332,7 @@ function stalledWhileIsolated(draft: Draft): Step[] {
 
 /**
  * The end of the lease and the limits of the watchdog, milliseconds, as core/fencing/budget.ts derives them. The lease
- * leaves room for three T_eff. Some runs suppose that the agent has a bug, and aim at the times at which a node would
+ * leaves room for three T_eff. Some runs assume that the agent has a bug, and aim at the times at which a node would
  * then live longest: the lease leaves room for one T_eff only, or the watchdog needs twice as long as the agent
  * expects.
  */
@@ -429,8 +429,8 @@ function unsafeOption(draft: Draft): Step[] {
 }
 
 /**
- * corosync.conf gains or loses a node or its quorum device, or changes the votes of a node. Sometimes a few machines
- * are forgotten when the file is copied, and get it later or never.
+ * corosync.conf gains or loses a node or its quorum device, or changes the votes of a node. Sometimes a few nodes are
+ * missed when the file is copied, and get it later or never.
  */
 function newConfiguration(draft: Draft): Step[] {
   const { random, nodes, conf } = draft;
@@ -461,9 +461,9 @@ function fullDisk(draft: Draft): Step[] {
   return [...now(full), { afterMs: draft.random.int(1_000, 20_000), fault: { ...full, full: false } }];
 }
 
-// ---- resources, and commands in the middle of trouble ----
+// ---- resources, and commands during a fault ----
 
-const troubles: readonly ResourceIncident[] = [
+const resourceFaults: readonly ResourceFaultKind[] = [
   'fails',
   'fails',
   'half',
@@ -478,12 +478,12 @@ const troubles: readonly ResourceIncident[] = [
   'cannot-stop',
   'killed',
 ];
-/** What is missing is missing each time. */
-const lasting: ReadonlySet<ResourceIncident> = new Set(['no-storage', 'one-node', 'cannot-ask', 'cannot-begin']);
+/** These faults affect every operation. */
+const lasting: ReadonlySet<ResourceFaultKind> = new Set(['no-storage', 'one-node', 'cannot-ask', 'cannot-begin']);
 
 function badResource(draft: Draft): Step[] {
   const { random } = draft;
-  const how = random.pick(troubles) ?? 'fails';
+  const how = random.pick(resourceFaults) ?? 'fails';
   const rate = how === 'hangs' ? 0.05 : lasting.has(how) ? 1 : (random.pick([0.1, 0.3, 1]) ?? 0.3);
   const bad = { kind: 'resource-behaves', sid: sid(draft), how, rate, seed: random.int(1, 1_000_000) } as const;
   const steps = now(bad);
@@ -500,7 +500,7 @@ function faultDuringMove(draft: Draft): Step[] {
   const command: Command = { type: 'resource-move', sid: moved, kind, nodeId: target };
   const ask: Fault = { kind: 'ask', node: node(draft), command };
   const hit = random.chance(0.3) ? target : otherThan(target, draft);
-  const trouble: Fault =
+  const strike: Fault =
     random.pick<Fault>([
       { kind: 'power-off', nodes: [hit] },
       isolate(hit, draft),
@@ -510,9 +510,9 @@ function faultDuringMove(draft: Draft): Step[] {
       { kind: 'resource-behaves', sid: moved, how: 'half', rate: 1, seed: random.int(1, 1_000_000) },
     ]) ?? ask;
   const atMs = random.int(50, 7_000);
-  const steps = [...now(ask), { afterMs: atMs, fault: trouble }];
+  const steps = [...now(ask), { afterMs: atMs, fault: strike }];
   // The node comes back before or after it is declared fenced.
-  const back: Fault = trouble.kind === 'partition' ? { kind: 'heal' } : { kind: 'power-on', nodes: [hit] };
+  const back: Fault = strike.kind === 'partition' ? { kind: 'heal' } : { kind: 'power-on', nodes: [hit] };
   const backMs = random.chance(0.6) ? random.int(100, 6_000) : aboutTheBoundMs(draft);
   return random.chance(0.8) ? [...steps, { afterMs: atMs + backMs, fault: back }] : steps;
 }
@@ -530,8 +530,8 @@ function moveToLeavingNode(draft: Draft): Step[] {
 }
 
 /**
- * The maintenance of a node ends, and services migrate back to it. It runs nothing, so that its watchdog is not armed
- * yet. Then trouble hits this node, or one that the services come from, which may already have lost its agent.
+ * The maintenance of a node ends, and resources migrate back to it. It runs nothing, so its watchdog is not armed yet.
+ * Then a fault hits this node, or one that the resources come from, which may already have lost its agent.
  */
 function faultDuringReturn(draft: Draft): Step[] {
   const { random } = draft;
@@ -544,9 +544,9 @@ function faultDuringReturn(draft: Draft): Step[] {
   const backMs = random.int(11_000, 22_000);
   const hit = random.chance(0.5) ? target : otherThan(target, draft);
   const kill: Fault = { kind: 'kill-agent', node: hit, restartMs: random.int(1_000, 8_000) };
-  // A migration goes on without the agent that began it. It may be complete when the watchdog resets the node.
+  // A migration continues without the agent that began it. It may be complete when the watchdog resets the node.
   const killForGood: Fault = { ...kill, restartMs: null };
-  const trouble: Fault =
+  const strike: Fault =
     random.pick<Fault>([
       { kind: 'stall-agent', node: hit, whileMs: random.int(300, 5_000) },
       { kind: 'disk-hangs', node: hit, whileMs: random.int(300, 5_000) },
@@ -560,11 +560,11 @@ function faultDuringReturn(draft: Draft): Step[] {
   if (random.chance(0.3)) steps.push({ afterMs: backMs - 500, fault: watchdogFailure(target, draft) });
   const faultMs = backMs + random.int(-300, 4_000);
   if (random.chance(0.3)) steps.push({ afterMs: faultMs - random.int(0, 2_000), fault: kill });
-  return [...steps, { afterMs: faultMs, fault: trouble }];
+  return [...steps, { afterMs: faultMs, fault: strike }];
 }
 
 /**
- * The source of a migration loses corosync, so that it cannot report that the service has left. It reboots, and is back
+ * The source of a migration loses corosync, so it cannot report that the resource has left. It reboots, and is back
  * before the others have marked it as lost.
  */
 function sourceRebootsAfterMove(draft: Draft): Step[] {
@@ -630,8 +630,8 @@ function rollingReboot(draft: Draft): Step[] {
 }
 
 /**
- * A user tells Holdfast to ignore a service, starts it on some node by hand, and then tells Holdfast to manage it
- * again. That node may be isolated when its agent reports the service.
+ * A user sets a resource to ignored, starts it manually on some node, and then has Holdfast manage it again. That node
+ * may be isolated when its agent reports the resource.
  */
 function startedByHand(draft: Draft): Step[] {
   const { random } = draft;
@@ -658,7 +658,7 @@ function startedByHand(draft: Draft): Step[] {
   return steps;
 }
 
-/** A user starts a service by hand that is not to run, for a test, and later asks Holdfast to run it. */
+/** A user manually starts a stopped resource, for a test, and later asks Holdfast to run it. */
 function startedWhileStopped(draft: Draft): Step[] {
   const { random } = draft;
   const started = sid(draft);
@@ -679,11 +679,11 @@ function startedWhileStopped(draft: Draft): Step[] {
   return [...steps, { afterMs: handMs + random.int(500, 90_000), fault: set('started') }];
 }
 
-/** All machines lose their power and are back soon. The storage of some services comes much later. */
+/** All nodes lose power and are back soon. The storage of some resources comes up much later. */
 function lateStorage(draft: Draft): Step[] {
   const { random, nodes, sids } = draft;
   const hit = sids.filter(() => random.chance(0.6));
-  const behave = (how: ResourceIncident): Fault[] =>
+  const behave = (how: ResourceFaultKind): Fault[] =>
     hit.map((each) => ({ kind: 'resource-behaves', sid: each, how, rate: 1, seed: random.int(1, 1_000_000) }));
   const backMs = random.int(5_000, 400_000);
   return [

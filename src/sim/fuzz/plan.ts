@@ -8,22 +8,22 @@ import type { NetworkOptions, SimNodeOptions } from '../world/options.js';
 import type { ResourceBehaviour } from '../world/resources.js';
 import { Random, type Range } from '../world/time.js';
 import { type Draft, randomCommand, sidsOf, startingCommands } from './commands.js';
-import { deviceIncidents, type Incident, incidents } from './patterns.js';
+import { devicePatterns, type FaultPattern, faultPatterns } from './patterns.js';
 
-/** Plain data, so that a plan can be shortened. */
+/** Plain data, so that a plan can be shrunk. */
 export interface FuzzPlan {
   readonly seed: number;
   readonly nodes: readonly SimNodeOptions[];
-  /** Ids of machines that join the cluster only when a new corosync.conf lists them. */
+  /** Ids of nodes that join the cluster only when a new corosync.conf lists them. */
   readonly spares: readonly number[];
   readonly fenceBoundMs: number;
   /** Votes of the quorum device; 0: there is none. */
   readonly deviceVotes: number;
-  /** The machines share a disk for pulses, see heartbeat-disk-faults.ts. */
+  /** The nodes share a heartbeat disk, see heartbeat-disk-faults.ts. */
   readonly hasPulseDisk?: boolean;
-  /** The machines have fence devices, see fence-device-faults.ts. */
+  /** The nodes have fence devices, see fence-device-faults.ts. */
   readonly hasFenceDevices?: boolean;
-  /** Virtual machines need storage and a network, see health-faults.ts. */
+  /** VMs need storage and a network, see health-faults.ts. */
   readonly hasSupplies?: boolean;
   /** Absent: the short times that a `World` has by default. */
   readonly times?: CorosyncTimes & { readonly bootMs: Range };
@@ -33,7 +33,7 @@ export interface FuzzPlan {
   /** Absent: resources stop within two seconds, and are monitored at once. */
   readonly behaviour?: Partial<Pick<ResourceBehaviour, 'stopMs' | 'monitorMs'>>;
   readonly sids: readonly string[];
-  /** In the order of time. */
+  /** In chronological order. */
   readonly faults: readonly TimedFault[];
   /** Everything is repaired at this time. */
   readonly faultsEndMs: number;
@@ -52,8 +52,8 @@ const deviceBounds = [20_000, 25_000, 60_000] as const;
  */
 export function newPlan(seed: number, nodes?: number, boundMs?: number): FuzzPlan {
   const random = new Random(seed + planSalt);
-  // Drawn even if `nodes` is given. Otherwise all later draws would change, and a run would have another plan when it
-  // is repeated with the number of nodes that it had.
+  // Drawn even if `nodes` is given. Otherwise all later draws would change, and a run would get a different plan when
+  // it is repeated with the number of nodes that it had.
   const drawn = random.pick([3, 3, 3, 3, 3, 3, 3, 2, 4, 5]) ?? 3;
   const count = nodes ?? drawn;
   const hasDevice = random.chance(count === 2 ? 0.9 : 0.05);
@@ -62,25 +62,25 @@ export function newPlan(seed: number, nodes?: number, boundMs?: number): FuzzPla
   const isLastManStanding = hasDevice && random.chance(0.2);
   const drawnMs = (hasDevice ? random.pick(deviceBounds) : random.pick(bounds)) ?? 15_000;
   const fenceBoundMs = boundMs ?? drawnMs;
-  const machines = Array.from({ length: count }, (_, i) => newNode(i + 1, count, random));
-  const nodeVotes = machines.reduce((sum, { votes = 1 }) => sum + votes, 0);
+  const hosts = Array.from({ length: count }, (_, i) => newNode(i + 1, count, random));
+  const nodeVotes = hosts.reduce((sum, { votes = 1 }) => sum + votes, 0);
   const deviceVotes = hasDevice ? (isLastManStanding ? Math.max(1, nodeVotes - 1) : 1) : 0;
   const draft: Draft = {
     random,
-    nodes: machines.map(({ nodeId }) => nodeId),
+    nodes: hosts.map(({ nodeId }) => nodeId),
     fenceBoundMs,
     sids: sidsOf(random),
     fragileNode: random.int(1, count),
     hasDevice,
-    conf: { votes: Object.fromEntries(machines.map(({ nodeId, votes = 1 }) => [nodeId, votes])), deviceVotes },
+    conf: { votes: Object.fromEntries(hosts.map(({ nodeId, votes = 1 }) => [nodeId, votes])), deviceVotes },
   };
   const faults: TimedFault[] = startingCommands(draft).map((fault) => ({ atMs: bootstrapMs, fault }));
-  const possible = [...incidents, ...(hasDevice ? deviceIncidents : [])];
+  const possible = [...faultPatterns, ...(hasDevice ? devicePatterns : [])];
   const faultsEndMs = addFaults(draft, possible, bootstrapMs + random.int(0, 8_000), faults);
   faults.sort((a, b) => a.atMs - b.atMs);
   return {
     seed,
-    nodes: machines,
+    nodes: hosts,
     spares: sparesIn(faults, count),
     fenceBoundMs,
     deviceVotes,
@@ -112,14 +112,14 @@ function sparesIn(faults: readonly TimedFault[], count: number): number[] {
 }
 
 /**
- * In half of the runs, a few incidents come to their end, with time for a takeover afterwards. In the others, many
- * incidents pile up, and the repair may hit them at any moment.
+ * In half of the runs, a few fault patterns run to completion, with time for a failover afterwards. In the others, many
+ * patterns pile up, and the repair may hit them at any moment.
  */
-function addFaults(draft: Draft, possible: readonly Incident[], fromMs: number, faults: TimedFault[]): number {
+function addFaults(draft: Draft, possible: readonly FaultPattern[], fromMs: number, faults: TimedFault[]): number {
   const { random, fenceBoundMs } = draft;
   const isCalm = random.chance(0.5);
   const count = isCalm ? random.int(1, 3) : random.chance(0.1) ? random.int(10, 25) : random.int(2, 9);
-  // A run has only a few kinds of incidents, so that the same ones meet again and again.
+  // A run has only a few kinds of patterns, so that the same ones collide repeatedly.
   const kinds = possible.filter(() => random.chance(0.35));
   const hasUsers = random.chance(0.7);
   let atMs = fromMs;

@@ -32,7 +32,7 @@ export interface FuzzOutcome {
 
 /** The checker samples the world at this interval, and after each fault. */
 const sliceMs = 2_000;
-/** The longest time from the repair until every service runs that some node could run. */
+/** The longest time from the repair until every resource that some node could run is running. */
 const longestOffMs = 300_000;
 
 /** @param options settings of the world in which the plan is run */
@@ -148,10 +148,10 @@ class FuzzRun {
   }
 
   /**
-   * Longest time from the repair until everything has settled. A node that has lost quorum is reset within the bound, is
-   * off for 20 s, and boots. Its services are taken over after the takeover time. A change of the electorate may be under
-   * way, and one more may follow; each takes the takeover time. Starts, stops and their repetitions take five minutes at
-   * most, with the pauses after failures.
+   * Longest time from the repair until everything has settled. A node that has lost quorum is reset within the bound,
+   * is off for 20 s, and boots. Its resources fail over after the takeover time. A change of the electorate may be in
+   * progress, and one more may follow; each takes the takeover time. Starts, stops and their retries take five minutes
+   * at most, including the back-off after failures.
    */
   #settleLimitMs(): number {
     const boundMs = Math.max(...this.#world.nodes.map(({ longestBoundMs }) => longestBoundMs));
@@ -159,7 +159,7 @@ class FuzzRun {
     return boundMs + bootMs + 3 * Math.max(boundMs + 1_100, takeoverMs(this.#world)) + longestOffMs;
   }
 
-  /** Asks for a change, and checks that the log has what the answer says. */
+  /** Requests a change, and checks that the log agrees with the answer. */
   async #ask(node: SimNode, command: Command): Promise<void> {
     const { invariants } = this.#world;
     const { verdict } = this.#checker;

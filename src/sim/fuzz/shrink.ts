@@ -1,4 +1,4 @@
-/** Shortens the schedule of a run that has broken a rule. */
+/** Shrinks the schedule of a run that has broken a rule. */
 
 import type { TimedFault } from '../faults.js';
 import type { FuzzViolation } from '../invariants/verdict.js';
@@ -15,8 +15,8 @@ export interface Shrunk {
 const runsLimit = 400;
 
 /**
- * Looks for a shorter schedule that breaks the same rule, by leaving out faults as long as it still does.
- * @param proceed asked before each run; false ends the search with the shortest schedule found so far
+ * Searches for a shorter schedule that breaks the same rule, by dropping faults for as long as it still does.
+ * @param proceed called before each run; false ends the search with the shortest schedule found so far
  */
 export async function shrink(
   plan: FuzzPlan,

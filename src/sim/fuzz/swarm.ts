@@ -27,7 +27,7 @@ export interface FuzzMix {
   readonly workload?: Workload;
 }
 
-/** Keeps these draws apart from those of the plan and of the world. */
+/** Keeps these draws independent of those of the plan and of the world. */
 const swarmSalt = 19 * 2 ** 32;
 /** The resources are running by then. */
 const startedMs = bootstrapMs + 16_000;
@@ -69,7 +69,7 @@ function realTimes({ nodes }: FuzzPlan, random: Random): NonNullable<FuzzPlan['t
   return { tokenMs, consensusMs: 1.2 * tokenMs, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000, bootMs };
 }
 
-/** A small machine without a watchdog, and perhaps with a slow disk. Somebody may have given it the lowest id. */
+/** A small host without a watchdog, and perhaps with a slow disk. It may have been given the lowest id. */
 function withWitness(plan: FuzzPlan, random: Random): FuzzPlan {
   const witnessId = random.pick([3, 3, 3, 1, 2]);
   const witness = { isWitness: true, hasNoWatchdog: true, saveMs: [1, random.pick([30, 300]) ?? 30] } as const;
@@ -79,7 +79,7 @@ function withWitness(plan: FuzzPlan, random: Random): FuzzPlan {
 /** A cluster in the middle of an upgrade. Fence devices came with the second version. */
 function withOlderAgents(plan: FuzzPlan, random: Random): FuzzPlan {
   const protocol = random.int(plan.hasFenceDevices || plan.hasPulseDisk ? 2 : 1, protocolVersion - 1);
-  // Older agents know no witness, so that node is never one of them.
+  // Older agents do not support a witness, so that node is never one of them.
   return {
     ...plan,
     nodes: plan.nodes.map((node) => (random.chance(0.7) && !node.isWitness ? { ...node, protocol } : node)),
@@ -104,7 +104,7 @@ function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features
 
 /** Many faults that pile up, of every feature that the cluster has. */
 function withStorm(plan: FuzzPlan, random: Random): FuzzPlan {
-  // The supplies come first, because they may drop the other faults.
+  // The health faults come first, because they may drop the other faults.
   let storm = plan.hasSupplies ? withHealthFaults(plan) : plan;
   if (plan.hasPulseDisk) storm = withHeartbeatDisk(storm);
   if (plan.hasFenceDevices) storm = withFenceDevices(storm);

@@ -12,7 +12,7 @@ type Addition = Command & { type: 'resource-add' };
 const workloads = { stack: withStack, busy: withBusyNodes, large: withLargeResources } as const;
 export type Workload = keyof typeof workloads;
 
-/** Keeps these draws apart from all others. */
+/** Keeps these draws independent of all others. */
 const workloadSalt = 23 * 2 ** 32;
 
 /** @param wanted absent: the seed decides, mostly for none */

@@ -19,7 +19,7 @@ import { WorkloadChecker } from './rules/workloads.js';
 import { UnseenCopies } from './unseen-copies.js';
 import { Verdict } from './verdict.js';
 
-/** A service that ran on a node this recently may be found there. That is not a placement. */
+/** A resource that ran on a node this recently may be found there. That is not a placement. */
 const foundMs = 30_000;
 /** An ordinary view change delays a commit by less than this. */
 const commitMs = 5_000;
@@ -48,8 +48,8 @@ export class Checker {
   readonly #resets: ResetChecker;
   readonly #decisions: DecisionChecker;
   readonly #failover: FailoverChecker;
-  readonly #rescues: EvacuationChecker;
-  /** All services before the newest entry. */
+  readonly #evacuations: EvacuationChecker;
+  /** All resources before the newest entry. */
   #before: Readonly<Record<string, ServiceRecord>> = {};
   /** The epoch of the newest view that has begun. */
   #epoch = 0;
@@ -77,13 +77,13 @@ export class Checker {
     this.#resets = new ResetChecker(world, conditions, verdict);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
-    this.#rescues = new EvacuationChecker(world, verdict);
+    this.#evacuations = new EvacuationChecker(world, verdict);
   }
 
   /** Call this every two seconds. */
   check(): void {
     this.#conditions.sample();
-    this.#rescues.sample();
+    this.#evacuations.sample();
     this.#decisions.check();
     this.#failover.check();
     this.power.check();
@@ -124,7 +124,7 @@ export class Checker {
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');
     this.#placement.committed(entry, state);
-    this.#rescues.committed(
+    this.#evacuations.committed(
       entry,
       before,
       entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs,
@@ -139,7 +139,7 @@ export class Checker {
   }
 
   noteReset(reset: Reset): void {
-    this.#rescues.noteReset(reset);
+    this.#evacuations.noteReset(reset);
     this.#resets.noteReset(reset);
   }
 
@@ -151,7 +151,7 @@ export class Checker {
     this.#unseen.noteEnd(sid, nodeId);
   }
 
-  /** True if only an operator can make the cluster continue, and the agents have had the time to show otherwise. */
+  /** True if only an operator can get the cluster going again, and the agents have had time to show otherwise. */
   needsForcedQuorum(): boolean {
     const world = this.#world;
     if (!this.#conditions.hasLostLog()) this.#logKeptMs = world.nowMs;
@@ -167,10 +167,10 @@ export class Checker {
   #noteProof({ command }: Entry): void {
     if (command.type === 'node-fenced') this.verdict.proofs.add(command.proof);
     if (command.type !== 'node-released') return;
-    this.verdict.proofs.add(this.#world.node(command.nodeId).agent?.toldToEnd === null ? 'hand-over' : 'shutdown');
+    this.verdict.proofs.add(this.#world.node(command.nodeId).agent?.stopRequest === null ? 'hand-over' : 'shutdown');
   }
 
-  /** A service that was found running on a node was not placed there. */
+  /** A resource that was found running on a node was not placed there. */
   #wasFoundOn(sid: string, nodeId: number): boolean {
     const endedMs = this.#endedMs.get(`${sid}/${nodeId}`) ?? Number.NEGATIVE_INFINITY;
     return this.#world.node(nodeId).running.has(sid) || this.#world.nowMs - endedMs < foundMs;

@@ -1,6 +1,6 @@
 /**
- * The condition of nodes and links over time: who is healthy, who reaches whom, and for how long. All of it comes from the
- * simulated machines and the true log, never from what an agent believes.
+ * The condition of nodes and links over time: which nodes are healthy, which reach each other, and for how long. All of
+ * it comes from the simulated hosts and the true log, never from what an agent believes.
  */
 
 import type { Entry, Message } from '../../core/protocol/messages.js';
@@ -14,7 +14,7 @@ import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
 import { Spans } from './spans.js';
 
-/** Pulses and heartbeats get through for sure if a node loses no larger share of its packets than this. */
+/** Pulses and heartbeats are sure to get through if a node loses at most this share of its packets. */
 export const harmlessLoss = 0.1;
 /** Corosync needs a fast network. If it orders fewer than 20 messages a second, its queues are full. */
 const slowOrderMs = 50;
@@ -53,7 +53,7 @@ export class Conditions {
   #lastView: Set<number> | null = null;
   /** The first view whose members the stores name. Older agents could not read that. */
   #recordedEpoch = Number.POSITIVE_INFINITY;
-  /** By node, until when a slow write to the heartbeat disk may still be under way. */
+  /** By node, until when a slow write to the heartbeat disk may still be in flight. */
   readonly #slowUntilMs = new Map<number, number>();
   /** The protocol version that the true log needs, up to this many entries. */
   readonly #log = { version: 1, length: 0 };
@@ -212,13 +212,16 @@ export class Conditions {
     return intact.length < nodes.length && (!isEnough || this.mayBeStale(intact));
   }
 
-  /** True if the last view of the node has that one in it, or has left it behind. It knows nothing of a later view (§2.6). */
+  /**
+   * True if the node's last view includes the other node, or has left it behind. It knows nothing of a later view
+   * (§2.6).
+   */
   knows(nodeId: number, { nodeId: otherId, bootId }: SimNode): boolean {
     const { epoch = 0, bootIds = [] } = this.#views.get(nodeId) ?? {};
     return bootIds.includes(bootId) || epoch > (this.#views.get(otherId)?.epoch ?? 0);
   }
 
-  /** True if something passes between the two nodes in both directions, even if much is lost. */
+  /** True if some packets pass between the two nodes in both directions, even if many are lost. */
   carries(a: number, b: number): boolean {
     return this.#world.network.isLinked(a, b) && this.#world.network.isLinked(b, a);
   }
@@ -236,7 +239,7 @@ export class Conditions {
 
   #isHealthy(node: SimNode): boolean {
     const { agent, agentIsStuck, corosync, watchdog, disk, hasLostStore, protocol } = node;
-    if (agent === null || agentIsStuck || agent.toldToEnd !== null || hasLostStore) return false;
+    if (agent === null || agentIsStuck || agent.stopRequest !== null || hasLostStore) return false;
     const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
     const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
     const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;

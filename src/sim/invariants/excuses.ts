@@ -6,25 +6,25 @@
 export const excuses = {
   // Safety.
   'lying-resource': 'its resource agent has reported a wrong state',
-  'started-unseen': 'it was started by hand on a node that could not be asked',
+  'started-unseen': 'it was started manually on a node that could not be probed',
 
   // The reset of a healthy node.
   unstoppable: 'a stop has failed on the node, or an operation hangs there, so only a reset ends the resource',
   'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
-  'recent-rival': 'such a group existed until a moment ago, and corosync needs time for a new ring',
-  'loss-unseen': 'its short lease ended before five lost pulses could show which node loses packets',
+  'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
+  'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',
   'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave the ring',
   'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
   'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring',
-  'blocked-pulses': 'a firewall blocks pulses, so leases depend on the ring; every status warns of that',
+  'blocked-pulses': 'a firewall blocks direct heartbeats, so leases depend on the ring; every status warns of that',
 
   // Decisions and failover while a fault lasts.
   'log-may-be-stale': 'the quorum needs the quorum device, and an absent node may have a newer log',
   'ring-disturbed': 'a node without a working agent has bad links, and nothing can take it out of the ring',
   'lossy-pair':
     'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',
-  'large-packets': 'a link has begun to drop large packets, which takes a minute to find and to work around',
+  'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',
   'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty, or all its workers hang',
@@ -33,13 +33,13 @@ export const excuses = {
   disarmed: 'the operator has disarmed the cluster, so a dependant on another node must be left as it is',
 
   // Fence devices.
-  'quorum-just-lost': 'the node that sent the power-off could not know yet that it had lost quorum',
+  'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
   'unheard-boot': 'the power-off hit a later boot that had not been heard yet',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.
-  'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be taken back',
-  'no-network-anywhere': 'the VM has no network on its present node either',
+  'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be undone',
+  'no-network-anywhere': 'the VM has no network on its current node either',
   'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
   'storage-not-mounted':
     'the storage of a VM cannot be checked on a node before the resource that provides it runs there',
@@ -50,14 +50,14 @@ export const excuses = {
   'fails-for-good': 'the resource cannot be stopped, or fails to start more often than it is tried',
   'move-backs-off': 'a move has failed, and the next attempt is minutes away',
   'supply-on-probation':
-    'the better node lost its storage or network, or heard nobody there, within the last ten minutes',
+    'the better node lost its storage or network, or heard no beacons there, within the last ten minutes',
   'node-keeps-crashing': 'the better node was lost twice or more within two hours',
   'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
   'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
 
   // The repair does what only an operator can.
-  'operator-starts-corosync': 'after two returns in vain, a node would stay out of the ring for minutes',
-  'operator-confirms-off': 'a replaced machine had no armed watchdog, or ran an unmanaged resource',
+  'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',
+  'operator-confirms-off': 'a replaced host had no armed watchdog, or ran an unmanaged resource',
   'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
   'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
   'operator-powers-on': 'the node is in maintenance, removed or replaced, or no running node has kept its store',

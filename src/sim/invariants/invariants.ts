@@ -22,11 +22,11 @@ export interface Violation {
 export type Rule =
   /** A resource runs on two nodes. */
   | 'runs-twice'
-  /** A node has been out of quorum for its fence bound, and still runs a service. */
+  /** A node has been out of quorum for its fence bound, and still runs a resource. */
   | 'outlives-bound'
-  /** A node is declared fenced, or reports that it runs nothing, while it runs a service or has an armed watchdog. */
+  /** A node is declared fenced, or reports that it runs nothing, while it runs a resource or has an armed watchdog. */
   | 'fenced-alive'
-  /** A node knows that its boot was declared fenced, and goes on. */
+  /** A node knows that its boot was declared fenced, and keeps running. */
   | 'fenced-goes-on'
   /** Quorum is forced although no operator has asked for it. */
   | 'forced-unasked'
@@ -40,24 +40,24 @@ export type Rule =
   | 'state-differs'
   /** An agent relies on something that it has derived from its state, and that is out of date. */
   | 'derived-stale'
-  /** A node starts, stops or moves a service that the log, as far as the node knows it, does not assign to it. */
+  /** A node starts, stops or moves a resource that the log, as far as the node knows it, does not assign to it. */
   | 'unjustified'
-  /** A node stops a service that is started on another node, although the two have not run it at the same time. */
+  /** A node stops a resource that is started on another node, although the two have not run it at the same time. */
   | 'no-second-copy'
-  /** A service is started on a node, or arrives there, without an armed watchdog and a lease. */
+  /** A resource is started on a node, or arrives there, without an armed watchdog and a lease. */
   | 'unprotected'
-  /** A node disarms its watchdog while it runs a service. */
+  /** A node disarms its watchdog while it runs a resource. */
   | 'disarmed'
-  /** A resource is started on a machine that is off. */
+  /** A resource is started on a node that is off. */
   | 'acts-after-death'
   /** An assertion has failed, or an agent has used a port in a forbidden way. */
   | 'agent-failed'
-  /** An agent refuses the message of another agent as impossible. */
+  /** An agent rejects the message of another agent as impossible. */
   | 'message-refused'
   /** A message is not the same after it was encoded and decoded. */
   | 'wire-differs';
 
-/** A machine as the rules see it. `SimNode` is one. */
+/** A node as the rules see it. `SimNode` is one. */
 export interface Machine {
   readonly nodeId: number;
   readonly name: string;
@@ -73,7 +73,7 @@ export interface Machine {
   readonly stored: DurableRecord | null;
   /** Commit index of its agent, or of the stored record if no agent runs. */
   readonly commitIndex: number;
-  /** It is cut off, and stops everything, whoever has started it. */
+  /** It is isolated, and stops everything, regardless of who started it. */
   readonly stopsAll: boolean;
   /** The store was lost, and the other nodes have not brought this one up to date since. */
   readonly hasLostStore: boolean;
@@ -90,7 +90,7 @@ export interface InvariantsInput {
 }
 
 const limits = { violations: 1_000, historyPerService: 64, forceMs: 60_000 } as const;
-/** Service states in which a node may run the service. The core has such a list as well, but that one is under test. */
+/** The states in which a node may run a resource. The core has such a list as well, but that one is under test. */
 const heldStates: ReadonlySet<ServiceRecord['state']> = new Set([
   'started',
   'request_stop',
@@ -101,8 +101,8 @@ const heldStates: ReadonlySet<ServiceRecord['state']> = new Set([
   'error',
 ]);
 /**
- * A node needs up to two heartbeats to register its boot and to arm its watchdog once it hears that a service it runs is
- * managed again.
+ * A node needs up to two heartbeats to register its boot and to arm its watchdog once it learns that a resource it runs
+ * is managed again.
  */
 const armingMs = 2_000;
 /** An agent's state is compared with the true one once in this many commits, and less often if it is large. */
@@ -118,7 +118,7 @@ export class Invariants {
   /** The state that the true log adds up to. */
   oracle: ClusterState;
   readonly #input: InvariantsInput;
-  /** For each service, its past records, each with the index from which on it was valid. */
+  /** For each resource, its past records, each with the index from which it was valid. */
   readonly #history = new Map<string, { readonly index: number; readonly service: ServiceRecord | undefined }[]>();
   /** For the newest copy of each resource on each node, by `copyKey`: the boots on which it has run at the same time. */
   readonly #overlaps = new Map<string, Set<string>>();
@@ -174,9 +174,9 @@ export class Invariants {
 
   /**
    * The resources running on a node that need its watchdog: all that Holdfast manages, unless the cluster is disarmed,
-   * or the node still counts as unprotected after that. The node knows the log up to `knownIndex`. A service that was
+   * or the node still counts as unprotected after that. The node knows the log up to `knownIndex`. A resource that was
    * ignored and is managed again needs the watchdog only once the node knows that. Until then no other node may start
-   * the service, which the rule `runs-twice` checks.
+   * the resource, which the rule `runs-twice` checks.
    */
   watched(node: Machine, knownIndex = node.commitIndex): string[] {
     const { services, disarm, nodes } = this.oracle;
@@ -191,9 +191,9 @@ export class Invariants {
 
   /**
    * The resources that must have ended when the node has been out of quorum for its bound. The node knew the log up to
-   * `knownIndex` early enough before it lost quorum. If it hears only later that an ignored service is managed again, it
-   * may have released its watchdog already, and cannot arm it without a lease. If the watchdog could not be armed, only the
-   * services that are assigned to the node must have ended. A stray on it cannot be assigned to any node.
+   * `knownIndex` early enough before it lost quorum. If it learns only later that an ignored resource is managed again,
+   * it may have released its watchdog already, and cannot arm it without a lease. If the watchdog could not be armed,
+   * only the resources that are assigned to the node must have ended. A stray on it cannot be assigned to any node.
    */
   mustHaveEnded(node: Machine, knownIndex = node.commitIndex): string[] {
     const watched = this.watched(node, knownIndex);
@@ -301,7 +301,7 @@ export class Invariants {
     }
   }
 
-  /** The services that a command may have changed. */
+  /** The resources that a command may have changed. */
   #touched(command: Entry['command']): readonly string[] {
     return 'sid' in command && command.type !== 'resource-move' ? [command.sid] : Object.keys(this.oracle.services);
   }
@@ -335,7 +335,7 @@ export class Invariants {
     const what = watched.length > 0 ? `runs ${watched.join(' ')}` : 'has an armed watchdog';
     this.violate(
       'fenced-alive',
-      `${node.name} is declared fenced (entry ${index}) while it lives and ${what}`,
+      `${node.name} is declared fenced (entry ${index}) while it is alive and ${what}`,
       watched,
     );
   }
@@ -394,7 +394,7 @@ export class Invariants {
   }
 }
 
-/** True if the service is assigned to this boot of the node. */
+/** True if the resource is assigned to this boot of the node. */
 function belongsTo({ state, nodeId, bootId }: ServiceRecord, node: Machine): boolean {
   return heldStates.has(state) && nodeId === node.nodeId && bootId === node.bootId;
 }

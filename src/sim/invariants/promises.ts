@@ -1,6 +1,6 @@
 /**
- * The times that `holdfast timing` and the manual promise, in milliseconds. They are worked out here again, from corosync.conf
- * and the bounds in the true log, so that a wrong budget in the core cannot move them.
+ * The times that `holdfast timing` and the manual promise, in milliseconds. They are derived independently here, from
+ * corosync.conf and the bounds in the true log, so that a wrong budget in the core cannot shift them.
  */
 
 import type { World } from '../world/world.js';

@@ -1,4 +1,4 @@
-/** Remembers for named conditions since when each has held, and when it last did. Times are milliseconds. */
+/** Tracks, for named conditions, since when each has held and when it last did. Times are milliseconds. */
 export class Spans<Key extends string | number> {
   readonly #sinceMs = new Map<Key, number>();
   readonly #lastMs = new Map<Key, number>();

@@ -1,4 +1,6 @@
-/** Tracks the resources that Holdfast has placed while they ran by hand on a node that it could not ask. */
+/**
+ * Tracks the resources that Holdfast has placed while a manually started copy ran on a node that it could not probe.
+ */
 
 import type { Entry } from '../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../core/state/cluster-state.js';
@@ -10,7 +12,7 @@ export class UnseenCopies {
   readonly #world: World;
   readonly #hidden: ReadonlySet<string>;
   readonly #sids = new Set<string>();
-  /** `sid/nodeId` of services that were removed and left running there. */
+  /** `sid/nodeId` of resources that were removed and left running there. */
   readonly #left = new Set<string>();
 
   /** @param hidden resources that no node can probe now */
@@ -27,13 +29,13 @@ export class UnseenCopies {
     this.#left.delete(`${sid}/${nodeId}`);
   }
 
-  /** @param before the service before the entry */
+  /** @param before the resource before the entry */
   noteCommit({ command, epoch }: Entry, before: ServiceRecord | undefined): void {
-    // An ignored service is left running when it is removed. When it is added again, it counts as started by hand.
+    // An ignored resource is left running when it is removed. When it is added again, it counts as started manually.
     if (command.type === 'service-forget' && before?.state === 'ignored') {
       for (const { nodeId } of this.#world.where(command.sid)) this.#left.add(`${command.sid}/${nodeId}`);
     }
-    // Holdfast does not look for a service that only moves.
+    // Holdfast does not probe for a resource that only moves.
     const isPlaced =
       command.type === 'service-state' && command.state === 'started' && !(before && mayRun(before.state));
     if (!isPlaced) return;

@@ -12,7 +12,7 @@ const fuzzRules = [
   'operation-starved',
   /** A resource was started on a node, or migrated there, that has too little memory for it. */
   'node-overfilled',
-  /** A user was told of a commit that is not in the log. */
+  /** A commit was acknowledged to a user, and is not in the log. */
   'answer-lost',
   /** A dry run accepts what the real request refuses. */
   'dry-run-differs',
@@ -20,7 +20,7 @@ const fuzzRules = [
   'reset-healthy',
   /** A healthy quorum cannot commit. */
   'undecided',
-  /** A healthy quorum has stood for the promised time, and a resource that it could run does not run. */
+  /** A healthy quorum has existed for the promised time, and a resource that it could run is not running. */
   'no-failover',
   /** A lost node with a working fence device was not proved dead in the promised time. */
   'no-power-off',

@@ -13,7 +13,7 @@ export type ScenarioAction =
   | { readonly type: 'power' | 'network'; readonly node: string; readonly on: boolean }
   | { readonly type: 'shutdown'; readonly node: string; readonly kind: 'reboot' | 'poweroff' }
   | { readonly type: 'restart-agent'; readonly node: string }
-  /** The store of a node can be written again, or cannot be written any more. */
+  /** The store of a node becomes writable or unwritable. */
   | { readonly type: 'store'; readonly node: string; readonly works: boolean }
   | { readonly type: 'request'; readonly command: Command }
   | {
@@ -25,7 +25,7 @@ export type ScenarioAction =
     }
   /** `lock` null: the guest is unlocked. */
   | { readonly type: 'lock'; readonly sid: string; readonly lock: string | null }
-  /** A user moves the guest by hand, without Holdfast. */
+  /** A user moves the guest manually, without Holdfast. */
   | { readonly type: 'move-by-hand'; readonly sid: string; readonly node: string }
   | { readonly type: 'use'; readonly sid: string; readonly load: Partial<ServiceLoad> }
   /** The command does nothing in Holdfast. `why` is a clause that gives the reason. */
@@ -171,7 +171,7 @@ function setting(sid: string, changes: (Command & { type: 'resource-set' })['cha
 function parseAddition(words: Words, sid: string): ScenarioAction {
   const node = words.node();
   const requested = words.more ? requestedState(words.choice(states)) : 'started';
-  const runs = words.more && words.integer('whether it runs already', 1) === 1;
+  const runs = words.more && words.integer('whether it is already running', 1) === 1;
   const nodeId = words.context.nodeIds.get(node) ?? 0;
   return { type: 'add', sid, node, command: words.context.addition(sid, nodeId, requested), runs };
 }
@@ -194,7 +194,7 @@ function parseUse(words: Words, sid: string): ScenarioAction {
   return { type: 'use', sid, load };
 }
 
-/** Takes the words of a command one after the other, and checks them. */
+/** Consumes the words of a command one by one, and checks them. */
 class Words {
   readonly context: CommandContext;
   readonly #words: string[];
@@ -236,8 +236,8 @@ class Words {
   }
 
   sid(): string {
-    const sid = this.next('a service');
-    if (!sidPattern.test(sid)) throw new CommandProblem(`"${sid}" is not written TYPE:NAME`);
+    const sid = this.next('a resource');
+    if (!sidPattern.test(sid)) throw new CommandProblem(`"${sid}" is not of the form TYPE:NAME`);
     return sid;
   }
 

@@ -14,16 +14,16 @@ export interface Difference {
   /** Why Holdfast does it differently. */
   readonly why: string;
   /**
-   * The entry was written from a description of the scenario, and not checked against the scenario itself. So it is no
-   * error if Holdfast ends as Proxmox VE does.
+   * The entry was written from a description of the scenario, and not checked against the scenario itself. So it is not
+   * an error if Holdfast ends as Proxmox VE does.
    */
   readonly predicted?: true;
 }
 
 export interface OtherOutcome {
   /**
-   * By sid, or `*` for all services that are not named: `node1 started`, or `* started` for any node. `*` alone stands
-   * for any node and the state in Proxmox VE. Null: the service does not exist.
+   * By sid, or `*` for all resources that are not named: `node1 started`, or `* started` for any node. `*` alone stands
+   * for any node and the state in Proxmox VE. Null: the resource does not exist.
    */
   readonly services?: Readonly<Record<string, string | null>>;
   readonly fenced?: readonly string[];
@@ -33,7 +33,7 @@ export interface OtherOutcome {
 export const differences: readonly Difference[] = [
   {
     scenario: 'crs-static-rebalance1',
-    pve: 'It counts a disabled service as load of its node until the service is known to be stopped, and spreads the other services around it.',
+    pve: 'It counts a disabled resource as load on its node until the resource is known to be stopped, and spreads the other resources around it.',
     holdfast: {
       services: {
         'vm:110': 'node2 started',
@@ -51,25 +51,25 @@ export const differences: readonly Difference[] = [
         'vm:147': 'node1 started',
       },
     },
-    why: 'A disabled service causes no load. Only services that run or are to run count when starts are spread.',
+    why: 'A disabled resource causes no load. Only resources that run or should run count when starts are spread.',
   },
   {
     scenario: 'disarm-failing-service1',
-    pve: 'When an unstoppable service is disabled, it is in state stopped after the cluster was disarmed and armed, although it still runs.',
+    pve: 'When an unstoppable resource is disabled, it is in state stopped after the cluster was disarmed and armed, although it is still running.',
     holdfast: { services: { 'fa:1001': 'node2 error' } },
-    why: 'The service stays in error, which says that it may still run, so that no other node starts it. Disabling it tries to stop it again.',
+    why: 'The resource stays in error, which means that it may still be running, so no other node starts it. Disabling it retries the stop.',
   },
   {
     scenario: 'service-command7',
-    pve: "The manager's status and the configuration name different nodes for the service. It cannot be migrated, and ends in error.",
+    pve: "The manager's status and the configuration name different nodes for the resource. It cannot be migrated, and ends in error.",
     holdfast: { services: { 'vm:103': 'node1 started' } },
-    why: 'Holdfast has one record for each service, and looks where the service runs. So it starts the service and then moves it.',
+    why: 'Holdfast has one record for each resource, and probes where it runs. So it starts the resource and then moves it.',
   },
   {
     scenario: 'shutdown-policy1',
-    pve: 'With policy failover, the services of a rebooting node still wait for a minute. The node is back sooner, and starts them itself.',
+    pve: 'With policy failover, the resources of a rebooting node still wait for a minute. The node is back sooner, and starts them itself.',
     holdfast: { services: { 'vm:103': 'node1 started' }, fenced: ['node3'] },
-    why: 'The policy asks for a failover. The node reports that it has stopped its services, so another node can start them at once.',
+    why: 'The policy asks for a failover. The node reports that it has stopped its resources, so another node can start them at once.',
   },
   {
     scenario: 'shutdown-policy4',
@@ -79,72 +79,72 @@ export const differences: readonly Difference[] = [
   },
   {
     scenario: 'crm-maintenance-request2',
-    pve: 'It refuses to put an offline node under maintenance.',
+    pve: 'It refuses to put an offline node into maintenance.',
     holdfast: { services: { '*': '*' } },
-    why: 'A node that is being repaired should get no services when it comes back. Users can say so while it is still off.',
+    why: 'A node that is being repaired should get no resources when it comes back. Users can arrange that while it is still off.',
     predicted: true,
   },
   {
     scenario: 'crs-dynamic-rebalance1',
-    pve: 'It counts a disabled service as load of its node until the service is known to be stopped, and spreads the other services around it.',
+    pve: 'It counts a disabled resource as load on its node until the resource is known to be stopped, and spreads the other resources around it.',
     holdfast: { services: { '*': '*' } },
-    why: 'A disabled service causes no load. Only services that run or are to run count when starts are spread.',
+    why: 'A disabled resource causes no load. Only resources that run or should run count when starts are spread.',
     predicted: true,
   },
   {
     scenario: 'recovery4',
-    pve: 'It assigns a service to a node that is off, notices that a minute later, and fences the node again.',
+    pve: 'It assigns a resource to a node that is off, notices that a minute later, and fences the node again.',
     holdfast: { services: { 'vm:102': 'node2 request_start' }, fenced: ['node2'] },
-    why: 'A service is never assigned to a node that is off. It waits for its node, and says so.',
+    why: 'A resource is never assigned to a node that is off. It waits for its node, and says so.',
     predicted: true,
   },
   {
     scenario: 'resource-affinity-strict-positive5',
-    pve: 'Rules that share some of their services are not always joined, so services that belong together run on different nodes.',
+    pve: 'Rules that share some of their resources are not always merged, so resources that belong together run on different nodes.',
     holdfast: { services: { '*': '* started' } },
-    why: 'Rules that share a service form one bundle, whatever their order.',
+    why: 'Rules that share a resource form one bundle, whatever their order.',
     predicted: true,
   },
   {
     scenario: 'resource-affinity-with-node-affinity-strict-negative2',
-    pve: 'Each service is started on the node on which it was configured. Some of them then block the nodes that others need, for ever.',
+    pve: 'Each resource is started on the node on which it was configured. Some of them then permanently block the nodes that others need.',
     holdfast: { services: { '*': '* started' } },
-    why: 'Nothing runs yet, so each service can be started where its rules allow it.',
+    why: 'Nothing runs yet, so each resource can be started where its rules allow it.',
     predicted: true,
   },
   {
     scenario: 'resource-affinity-with-node-affinity-strict-negative3',
-    pve: 'Each service is started on the node on which it was configured. Then none of them can move before another one has moved.',
+    pve: 'Each resource is started on the node on which it was configured. Then none of them can move before another one has moved.',
     holdfast: { services: { '*': '* started' } },
-    why: 'Nothing runs yet, so each service can be started where its rules allow it.',
+    why: 'Nothing runs yet, so each resource can be started where its rules allow it.',
     predicted: true,
   },
   {
     scenario: 'shutdown-policy2',
-    pve: 'Frozen services wait for their node for ever.',
+    pve: 'Frozen resources wait for their node for ever.',
     holdfast: { services: { '*': '* started' } },
     why: 'A freeze ends after ten minutes, because a node that is not back by then may never come back.',
     predicted: true,
   },
   {
     scenario: 'service-ignore2',
-    pve: 'It fences the node on which the service was ignored, although no watchdog was armed there that could have reset it.',
+    pve: 'It fences the node on which the resource was ignored, although no watchdog was armed there that could have reset it.',
     holdfast: { services: { '*': '* request_start' }, fenced: [] },
-    why: 'A node that only runs ignored services has no armed watchdog, so waiting does not prove that they have ended. The service waits until its node is back and reports that it does not run there.',
+    why: 'A node that only runs ignored resources has no armed watchdog, so waiting does not prove that they have stopped. The resource waits until its node is back and reports that it is not running there.',
     predicted: true,
   },
   {
     scenario: 'service-stopped2',
-    pve: 'It fences a node that runs nothing, only to assign its stopped service to another node.',
+    pve: 'It fences a node that runs nothing, only to assign its stopped resource to another node.',
     holdfast: { services: { '*': '* stopped' }, fenced: [], reset: [] },
-    why: 'A stopped service can be started on another node at any time. Nothing has to be proved, and no node has to be reset.',
+    why: 'A stopped resource can be started on another node at any time. Nothing has to be proved, and no node has to be reset.',
     predicted: true,
   },
   {
     scenario: 'stale-maintenance-node',
     pve: 'When a whole cluster shuts down with policy migrate, the watchdog resets its last nodes.',
     holdfast: { fenced: [], reset: [] },
-    why: 'Nodes that find no other node for their services stop them, and then shut down cleanly.',
+    why: 'Nodes that find no other node for their resources stop them, and then shut down cleanly.',
     predicted: true,
   },
 ];

@@ -30,7 +30,7 @@ import {
 import { additionOf, initialState, type PveService, roundS } from './initial.js';
 import type { Scenario, ScenarioNode } from './run.js';
 
-/** The load of nodes and services for which the files give none. Same values as in Proxmox VE's simulator. */
+/** The default load of nodes and resources. Same values as in Proxmox VE's simulator. */
 const nodeDefaults = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };
 const serviceDefaults: ServiceLoad = {
   maxCpus: 4,
@@ -58,19 +58,19 @@ class Reader {
   }
 
   async read(): Promise<Scenario> {
-    const machines = await this.#json('hardware_status', hardware, null);
-    const nodeIds = nodeIdsOf(Object.keys(machines));
+    const hosts = await this.#json('hardware_status', hardware, null);
+    const nodeIds = nodeIdsOf(Object.keys(hosts));
     if (nodeIds.size === 0 || nodeIds.size > limits.nodes) {
       throw this.#problem('hardware_status', `it must have 1 to ${limits.nodes} nodes, not ${nodeIds.size}`);
     }
-    this.#notes.push(...unknownSettings('hardware_status', hardware, machines));
+    this.#notes.push(...unknownSettings('hardware_status', hardware, hosts));
     const configured = await this.#json('service_config', services, {});
     this.#notes.push(...unknownSettings('service_config', services, configured));
     const status = await this.#json('manager_status', managerStatus, { service_status: {}, node_request: {} });
     const loads = await this.#loads();
     const initial = await this.#state(nodeIds, configured, status, loads);
     const commands = await this.#commands(nodeIds, loads, initial.options.scheduler !== 'basic');
-    const nodes = await Promise.all([...nodeIds].map(([name, nodeId]) => this.#node(name, nodeId, machines[name])));
+    const nodes = await Promise.all([...nodeIds].map(([name, nodeId]) => this.#node(name, nodeId, hosts[name])));
     return {
       name: basename(resolve(this.#directory)),
       nodes,
@@ -83,17 +83,13 @@ class Reader {
     };
   }
 
-  async #node(
-    name: string,
-    nodeId: number,
-    machine: z.infer<typeof hardware>[string] | undefined,
-  ): Promise<ScenarioNode> {
+  async #node(name: string, nodeId: number, host: z.infer<typeof hardware>[string] | undefined): Promise<ScenarioNode> {
     const there = await this.#json(`service_status_${name}`, running, {});
     return {
       nodeId,
       name,
-      load: { cpus: machine?.maxcpu ?? nodeDefaults.cpus, memoryBytes: machine?.maxmem ?? nodeDefaults.memoryBytes },
-      on: machine?.power === 'on',
+      load: { cpus: host?.maxcpu ?? nodeDefaults.cpus, memoryBytes: host?.maxmem ?? nodeDefaults.memoryBytes },
+      on: host?.power === 'on',
       running: Object.keys(there).filter((each) => isTrue(there[each])),
     };
   }
@@ -130,7 +126,7 @@ class Reader {
     const state = emptyState();
     for (const { rule } of rules.rules) state.rules[rule.id] = rule;
     for (const { group } of groups.groups) state.groups[group.name] = group;
-    // Proxmox VE knows no memory limit.
+    // Proxmox VE has no memory limit.
     state.options = inRounds({ ...state.options, overcommit: true, ...options.options }, nodeIds.size);
     initialState(state, {
       nodeIds,
@@ -152,7 +148,7 @@ class Reader {
   ): PveService[] {
     const given = Object.entries(configured);
     if (given.length > limits.services) {
-      throw this.#problem('service_config', `it has more than ${limits.services} services`);
+      throw this.#problem('service_config', `it has more than ${limits.services} resources`);
     }
     return given.map(([each, settings]) => {
       const { node, group } = settings;
@@ -168,7 +164,7 @@ class Reader {
     for (const { sid: each, requires, after } of Object.values(state.services)) {
       const missing = [...requires, ...after].find((other) => state.services[other] === undefined);
       if (missing !== undefined) {
-        throw this.#problem('service_config', `${each}: there is no service "${missing}" to depend on`);
+        throw this.#problem('service_config', `${each}: there is no resource "${missing}" to depend on`);
       }
       const cycle = cycleThrough(state, each, [...requires, ...after]);
       if (cycle !== null)
@@ -265,7 +261,7 @@ function nodeIdsOf(names: readonly string[]): Map<string, number> {
 /** Returns the directories at or below this one that hold a scenario, sorted by name. */
 export async function findScenarios(directory: string): Promise<string[]> {
   const entries = await readdir(directory, { withFileTypes: true }).catch((error: unknown) => {
-    throw new HoldfastError('HF_ARGUMENT', `cannot look for scenarios in ${directory}: ${causeOf(error)}`);
+    throw new HoldfastError('HF_ARGUMENT', `cannot search ${directory} for scenarios: ${causeOf(error)}`);
   });
   if (entries.some((entry) => entry.name === 'cmdlist')) return [directory];
   const below = entries
@@ -300,7 +296,7 @@ export function unknownSettings(
   );
 }
 
-/** Notes on rules that are not in force, and on nodes and services that rules and groups name but that do not exist. */
+/** Notes on rules that are not in force, and on nonexistent nodes and resources that rules and groups name. */
 export function ruleNotes(state: ClusterState, nodeNames: readonly string[]): string[] {
   const rules = Object.values(state.rules);
   const groups = Object.values(state.groups);
@@ -317,7 +313,7 @@ function strangersOf(rule: Rule, { services }: ClusterState, nodeNames: readonly
   const nodes = rule.type === 'node-affinity' ? strangers(place, rule.nodes, nodeNames) : [];
   const resources = rule.resources
     .filter((sid) => services[sid] === undefined)
-    .map((sid) => `${place}: service_config has no service "${sid}", so the rule leaves it out until there is one`);
+    .map((sid) => `${place}: service_config has no resource "${sid}", so the rule ignores it until there is one`);
   return [...nodes, ...resources];
 }
 

@@ -10,12 +10,12 @@ const files: Readonly<Record<string, string>> = {
 
 cmdlist                 lists of commands; one list is carried out every 100 seconds, the first after 20
 hardware_status         the nodes, optionally with maxcpu (cores) and maxmem (bytes)
-service_config          the services, each with its node and its requested state
+service_config          the resources, each with its node and its requested state
 manager_status          the state that an earlier manager has left; {} for a new cluster
 rules_config            node-affinity and resource-affinity rules
 datacenter.cfg          {"crs": {"ha": "static"}, "ha": {"shutdown_policy": "migrate", "freeze-limit": 600}}
-static_service_stats    limits of the services: {"vm:101": {"maxcpu": 4, "maxmem": 8589934592}}
-dynamic_service_stats   their present load: {"vm:101": {"cpu": 1.5, "mem": 2147483648}}
+static_service_stats    limits of the resources: {"vm:101": {"maxcpu": 4, "maxmem": 8589934592}}
+dynamic_service_stats   their current load: {"vm:101": {"cpu": 1.5, "mem": 2147483648}}
 
 Commands:
   power|network NODE on|off           reboot|shutdown|restart-lrm NODE
@@ -69,13 +69,14 @@ export async function createScenario(directory: string): Promise<string[]> {
   try {
     await makeDirectory(directory);
     if ((await readdir(directory)).length > 0) {
-      throw new HoldfastError('HF_EXISTS', `${directory} is not empty: name a new directory`);
+      throw new HoldfastError('HF_EXISTS', `${directory} is not empty: choose a new directory`);
     }
-    // Flag `wx` protects a file that somebody else has created meanwhile.
+    // Flag `wx` protects a file that another process has created in the meantime.
     for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text, { flag: 'wx' });
   } catch (error) {
     if (error instanceof HoldfastError) throw error;
-    const why = codeOf(error) === 'ENOENT' ? 'no directory can be created there: choose another place' : causeOf(error);
+    const why =
+      codeOf(error) === 'ENOENT' ? 'no directory can be created there: choose another location' : causeOf(error);
     throw new HoldfastError('HF_OUTPUT', `cannot create a scenario in ${directory}: ${why}`);
   }
   return Object.keys(files);

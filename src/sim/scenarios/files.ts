@@ -1,6 +1,4 @@
-/**
- * Reads the files of a scenario. Limits their size, checks them against their schemas, and names the place of an error.
- */
+/** Reads the files of a scenario. Limits their size, checks them against their schemas, and locates any error. */
 
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -45,21 +43,21 @@ export function parseScenarioJson<Schema extends z.ZodType>(
   throw fileProblem(directory, file, issue === undefined ? 'it is malformed' : sentenceOf(issue, value));
 }
 
-/** Says why the file system refuses, and what to do about it. */
+/** Describes a file system error, with the remedy. */
 export function causeOf(error: unknown): string {
   const code = codeOf(error);
-  return Object.hasOwn(causes, code) ? (causes[code] ?? code) : `the system refuses (${code})`;
+  return Object.hasOwn(causes, code) ? (causes[code] ?? code) : `the system call failed (${code})`;
 }
 
 const causes: Readonly<Record<string, string>> = {
-  ENOENT: 'it is not there: check the name',
-  ENOTDIR: 'it is not a directory, or something above it is not one: check the path',
+  ENOENT: 'it does not exist: check the name',
+  ENOTDIR: 'it or one of its parents is not a directory: check the path',
   EACCES: 'you have no permission to use it (EACCES): change its permissions, or run this as another user',
   EPERM: 'you have no permission to use it (EPERM): change its permissions, or run this as another user',
-  EROFS: 'its file system is read-only: choose another place',
-  ENOSPC: 'its file system is full: make room, or choose another place',
+  EROFS: 'its file system is read-only: choose another location',
+  ENOSPC: 'its file system is full: free up space, or choose another location',
   ENAMETOOLONG: 'its name is too long: choose a shorter one',
-  ELOOP: 'its links lead in a circle: correct them',
+  ELOOP: 'its symbolic links form a loop: correct them',
 };
 
 export function codeOf(error: unknown): string {
@@ -82,7 +80,7 @@ async function readBounded(path: string): Promise<Buffer> {
   }
 }
 
-/** Reads in pieces, because files in /proc and the like report no size. */
+/** Reads in chunks, because files in /proc and the like report no size. */
 async function readAll(handle: FileHandle): Promise<Buffer> {
   const pieces: Buffer[] = [];
   for (let length = 0; length <= maxFileBytes; ) {

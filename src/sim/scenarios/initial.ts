@@ -1,5 +1,5 @@
 /**
- * The state with which a scenario begins. It has the nodes and services of Proxmox VE's files, as if Holdfast's nodes
+ * The state with which a scenario begins. It has the nodes and resources of Proxmox VE's files, as if Holdfast's nodes
  * had stored them.
  */
 
@@ -8,7 +8,7 @@ import type { ServiceLoad } from '../../core/state/load.js';
 import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { requestedState } from './commands.js';
 
-/** A service as service_config describes it. */
+/** A resource as service_config describes it. */
 export interface PveService {
   readonly sid: string;
   readonly node: string;
@@ -22,11 +22,11 @@ export interface PveService {
   readonly priority: number;
   readonly requires: readonly string[];
   readonly after: readonly string[];
-  /** Null: the load of services does not matter in this scenario. */
+  /** Null: the load of resources does not matter in this scenario. */
   readonly load: ServiceLoad | null;
 }
 
-/** The last state of a service, from manager_status. */
+/** The last state of a resource, from manager_status. */
 interface PveServiceStatus {
   readonly state: string;
   readonly node?: string | undefined;
@@ -39,7 +39,7 @@ export interface PveInput {
   readonly services: readonly PveService[];
   readonly status: Readonly<Record<string, PveServiceStatus>>;
   readonly requests: Readonly<Record<string, { readonly maintenance?: unknown }>>;
-  /** Tells the user of something that begins differently than the files say. */
+  /** Reports to the user that something begins differently from what the files say. */
   readonly note: (text: string) => void;
 }
 
@@ -53,7 +53,7 @@ export function roundS(nodes: number): number {
   return Math.max(20, 2 * nodes);
 }
 
-/** Fills in the nodes and services. All machines are off, so that nothing runs anywhere. */
+/** Fills in the nodes and resources. All nodes are off, so nothing runs anywhere. */
 export function initialState(state: ClusterState, input: PveInput): void {
   for (const [name, nodeId] of input.nodeIds) {
     const bootId = earlierBoot(nodeId);
@@ -143,8 +143,8 @@ function settingsOf(sid: string, requested: RequestedState, load: ServiceLoad | 
 }
 
 /**
- * Returns a function that makes the command to add a resource.
- * @param load returns the load of a service, or null if it does not matter
+ * Returns a function that builds the command to add a resource.
+ * @param load returns the load of a resource, or null if it does not matter
  */
 export function additionOf(
   load: (sid: string) => ServiceLoad | null,

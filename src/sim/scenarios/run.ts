@@ -23,11 +23,11 @@ export interface Scenario {
   readonly nodes: readonly ScenarioNode[];
   /** The state that every node has stored at the beginning. */
   readonly initial: ClusterState;
-  /** The services in manager_status. This is the manager's view until a node leads. */
+  /** The resources in manager_status. This is the manager's view until a node leads. */
   readonly noted: ReadonlyMap<string, { readonly node: string | null; readonly state: string }>;
   /** One list is carried out every 100 s, or less often if there are more than ten nodes. An empty list is a pause. */
   readonly commands: readonly (readonly ScenarioCommand[])[];
-  /** Load of each service. */
+  /** Load of each resource. */
   readonly loads: ReadonlyMap<string, ServiceLoad>;
   /** Lock of each guest that has one. */
   readonly locks: ReadonlyMap<string, string>;
@@ -49,27 +49,27 @@ export interface ScenarioNode {
 export interface ScenarioOutcome {
   /** Simulated seconds. */
   readonly end: number;
-  /** The manager's view, without ignored services. If no node has ever led, it is that of manager_status. */
+  /** The manager's view, without ignored resources. If no node has ever led, it is that of manager_status. */
   readonly services: Readonly<Record<string, ScenarioService>>;
-  /** Nodes whose services were recovered elsewhere, in the order in which the nodes were proved to run nothing. */
+  /** Nodes whose resources were recovered elsewhere, in the order in which the nodes were proved to run nothing. */
   readonly fenced: readonly string[];
-  /** Nodes that were reset by their watchdog or keeper, in order. They stay off until a command switches them on. */
+  /** Nodes that were reset by their watchdog or keeper, in order. They stay off until a command powers them on. */
   readonly reset: readonly string[];
   /** Broken invariants, one sentence each. */
   readonly violations: readonly string[];
-  /** If no node has ever led: services that are configured and not in manager_status. */
+  /** If no node has ever led: resources that are configured and not in manager_status. */
   readonly unmanaged: Readonly<Record<string, ScenarioService>>;
   /** The notes of the scenario. */
   readonly notes: readonly string[];
 }
 
 export interface ScenarioService {
-  /** The node that the service is assigned to; null: none. */
+  /** The node that the resource is assigned to; null: none. */
   readonly node: string | null;
   readonly state: string;
   /** The nodes on which it truly runs. */
   readonly running: readonly string[];
-  /** Reason why the service does not run although it should, or is in error. Absent if all is well. */
+  /** Why the resource is not running although it should be, or is in error. Absent if all is well. */
   readonly reason?: string;
 }
 
@@ -84,7 +84,7 @@ export interface SimulationLine {
 }
 
 export interface SimulationOptions {
-  /** The same seed gives the same course of events. Default 1. */
+  /** The same seed gives the same sequence of events. Default 1. */
   readonly seed?: number;
   /** True: the simulation ends earlier if nothing changes any more, see `quietS`. */
   readonly endsWhenQuiet?: boolean;
@@ -102,7 +102,7 @@ const endAfterS = 500;
 /** Longer than any pause between two changes in test/scenarios, the longest of which is 120 s. */
 const quietS = 200;
 const longestS = 10_000;
-/** A request that was refused for lack of quorum is repeated after this time. */
+/** A request that was refused for lack of quorum is retried after this time. */
 const askAgainMs = 1_000;
 /**
  * As in Proxmox VE, a recovered guest loses the lock that its dead node has left. Only this lock stays, because it
@@ -116,7 +116,7 @@ class Simulation {
   readonly #log: (line: SimulationLine) => void;
   readonly #locks: Map<string, string>;
   readonly #proofs: Proof[] = [];
-  /** Services that are being recovered, with the proof that their node runs nothing. */
+  /** Resources that are being recovered, with the proof that their node runs nothing. */
   readonly #recovered = new Map<string, Proof>();
   readonly #booted = new Set<string>();
   readonly #endsWhenQuiet: boolean;
@@ -139,7 +139,7 @@ class Simulation {
         commitIndex: initialIndex,
       },
       nodes: scenario.nodes.map(({ nodeId, name, load }) => ({ nodeId, name, load, startsPoweredOff: true })),
-      // Nodes that are switched on together boot at the same speed, so that no race decides where services start.
+      // Nodes that are powered on together boot at the same speed, so that no race decides where resources start.
       bootMs: [0, 0],
       resources: () => ({
         fault: (call) => this.#faultOfLock(call),
@@ -326,7 +326,7 @@ class Simulation {
     const node = this.#world.leader() ?? this.#world.nodes.find(({ agent }) => agent !== null);
     const request =
       node === undefined
-        ? Promise.reject(new HoldfastError('HF_NO_QUORUM', 'nothing was changed: no agent runs'))
+        ? Promise.reject(new HoldfastError('HF_NO_QUORUM', 'nothing was changed, because no agent is running'))
         : this.#world.request(node.name, command);
     request.then(
       () => undefined,
@@ -344,7 +344,7 @@ class Simulation {
     const sources = this.#world.where(sid);
     for (const node of sources) node.setRunning(sid, false);
     if (sources.length > 0) this.#world.node(target).setRunning(sid, true);
-    else this.#say('info', 'scenario', `${sid} is not moved, because it does not run`);
+    else this.#say('info', 'scenario', `${sid} is not moved, because it is not running`);
   }
 
   /** A locked guest can be neither started, moved nor stopped. */
@@ -372,7 +372,7 @@ class Simulation {
     if (command.type === 'service-state' && command.state === 'started') this.#onStarted(command.sid, command.nodeId);
   }
 
-  /** Notes that a node was proved to run nothing, if its services are to be recovered. */
+  /** Records that a node was proved to run nothing, if its resources need to be recovered. */
   #noteProof(command: Command & { type: 'node-fenced' | 'node-released' }, index: number): void {
     const { nodeId, bootId } = command;
     const wereThere = Object.values(this.#world.state.services).filter((service) =>
@@ -384,13 +384,13 @@ class Simulation {
     );
     if (wereThere.length === 0) return;
     const proof: Proof = { atMs: this.#world.nowMs, node: this.#nameOf(nodeId), nodeId, gaveAway: true };
-    // The node is already back, and may get all of its services back.
+    // The node is already back, and may get all of its resources back.
     if (command.type === 'node-fenced' && command.proof === 'reboot') proof.gaveAway = false;
     this.#proofs.push(proof);
     for (const { sid } of wereThere) this.#recovered.set(sid, proof);
   }
 
-  /** A recovered service has started: the lock that its dead node has left is removed. */
+  /** A recovered resource has started: the lock that its dead node has left is removed. */
   #onStarted(sid: string, nodeId: number | null): void {
     const proof = this.#recovered.get(sid);
     if (proof === undefined) return;
@@ -427,10 +427,10 @@ interface Happening {
   readonly node: string;
 }
 
-/** The proof that a node runs none of its services any more. */
+/** The proof that a node no longer runs any of its resources. */
 interface Proof extends Happening {
   readonly nodeId: number;
-  /** Some of its services were started on other nodes. */
+  /** Some of its resources were started on other nodes. */
   gaveAway: boolean;
 }
 
@@ -450,16 +450,16 @@ function inOrder(happenings: readonly Happening[]): string[] {
 }
 
 const askedAgain: ReadonlySet<string> = new Set(['HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN']);
-/** Time until the supervisor starts an agent again. */
+/** Time until the supervisor restarts an agent. */
 const restartAgentMs = 1_000;
 
 function isBad(command: Command): boolean {
   return command.type === 'node-fenced' || command.type === 'node-state';
 }
 
-const noLeader = 'no node leads, so nothing is started: switch on and connect more than half of the nodes';
+const noLeader = 'there is no leader, so nothing is started: power on and connect more than half of the nodes';
 
-/** Returns a function that says why a service does not run, as the leader sees it; null if all is well. */
+/** Returns a function that says why a resource is not running, as the leader sees it; null if all is well. */
 export function reasonsIn(world: World): (service: ServiceRecord) => string | null {
   const round = roundOfLeader(world);
   return (service) => {
@@ -477,7 +477,7 @@ function roundOfLeader(world: World): Round | null {
   return newRound(managerInput(node, node.cluster, leader.clock.bootMs()));
 }
 
-/** Returns what the service's node reports about a start that fails or is under way. */
+/** Returns what the resource's node reports about a start that is failing or in progress. */
 function whatItsNodeSays(world: World, { sid, nodeId }: ServiceRecord): string | null {
   const host = world.nodes.find((node) => node.nodeId === nodeId);
   return host?.agent?.node.cluster?.lrm.services.get(sid)?.detail || null;

@@ -58,7 +58,7 @@ export async function* runScenarios(
 async function scenariosBelow(directory: string): Promise<string[]> {
   const found = await findScenarios(directory);
   if (found.length > 0) return found;
-  const text = `there is no scenario in ${directory}: name a directory with a cmdlist, or one above it`;
+  const text = `there is no scenario in ${directory}: give a directory with a cmdlist, or one above it`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }
 
@@ -84,7 +84,7 @@ async function runScenario(
       // The first seed shows changes that come late. The others are about the order of events.
       const outcome = await simulate(scenario, { seed, endsWhenQuiet: seed !== seeds[0] });
       const simulatedS = result.simulatedS + outcome.end;
-      result = { ...judge(scenario.name, outcome, expected, table), seed, simulatedS };
+      result = { ...compareOutcome(scenario.name, outcome, expected, table), seed, simulatedS };
       if (result.verdict === 'differs') break;
     }
     return result;
@@ -95,8 +95,8 @@ async function runScenario(
 }
 
 /**
- * The expectations say where a service comes to rest that cannot start or stop. So nothing is tried again here: with the
- * retries, that would be a matter of when the run ends.
+ * The expectations say where a resource that cannot start or stop ends up. So nothing is retried here: with retries,
+ * that would depend on when the run ends.
  */
 function withoutRetries(scenario: Scenario): Scenario {
   const { initial } = scenario;
@@ -108,11 +108,11 @@ async function readExpectation(directory: string): Promise<Expectation> {
   const text = await readScenarioText(directory, file);
   if (text !== null && text.trim() !== '') return parseScenarioJson(directory, file, text, expectation);
   const what = text === null ? 'is missing' : 'is empty';
-  throw fileProblem(directory, file, `it ${what}: write down in it how the scenario has to end`);
+  throw fileProblem(directory, file, `it ${what}: write the expected outcome of the scenario into it`);
 }
 
 /** Compares the outcome with the expectation, and with the table of deliberate differences. */
-export function judge(
+export function compareOutcome(
   scenario: string,
   outcome: ScenarioOutcome,
   expected: Expectation,

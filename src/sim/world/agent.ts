@@ -35,15 +35,15 @@ export interface AgentWatch {
  * It counts only events that may change them.
  */
 const deriveEvery = 16;
-/** Nodes with more services are not checked, because that would take longer than everything else. */
+/** Nodes with more resources are not checked, because that would take longer than everything else. */
 const mostDerived = 32;
 
 /** The production agent, unchanged except that the world observes it after each event. */
 export class HostedAgent extends Agent {
-  /** Commit index at which the agent decided to disarm its watchdog, while that is under way; null otherwise. */
+  /** Commit index at which the agent decided to disarm its watchdog, while that is in progress; null otherwise. */
   releasingIndex: number | null = null;
-  /** How the agent was told to end; null if it was not. */
-  toldToEnd: ShutdownKind | null = null;
+  /** How the agent was asked to stop; null if it was not. */
+  stopRequest: ShutdownKind | null = null;
   readonly #watch: AgentWatch;
   readonly #ports: AgentPorts;
   readonly #nowMs: () => number;
@@ -69,7 +69,7 @@ export class HostedAgent extends Agent {
   }
 
   override dispatch(event: NodeEvent): void {
-    if (event.type === 'shutdown') this.toldToEnd ??= event.kind;
+    if (event.type === 'shutdown') this.stopRequest ??= event.kind;
     super.dispatch(event);
     this.observe();
     const { cluster, log } = this.node;
@@ -95,12 +95,13 @@ export class HostedAgent extends Agent {
 
   #checkDerived(lrm: Lrm): void {
     const { answers, idle } = lrm;
-    if (answers !== null && answers !== answersOf(lrm)) this.#watch.onStale('its report of the services');
+    if (answers !== null && answers !== answersOf(lrm)) this.#watch.onStale('its report of the resources');
     const { mine, incoming, state } = lrm;
     if (state !== null && lrm.index >= 0) {
       const copy = { ...structuredClone(lrm), state: null };
       follow(copy, state, lrm.index);
-      if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming])) this.#watch.onStale('its list of services');
+      if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming]))
+        this.#watch.onStale('its list of resources');
     }
     const nowMs = this.#nowMs();
     if (idle === null || nowMs >= idle.untilMs) return;
@@ -114,13 +115,13 @@ export class HostedAgent extends Agent {
       isOrderManaged: true,
       isDraining,
     };
-    // A service may be monitored a little later.
+    // A resource may be monitored a little later.
     reconcile({ ...structuredClone(lrm), idle: null }, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');
   }
 
   /**
-   * Checks the shortcut of the manager, which skips services that simply go on: a full decision must find nothing to do
+   * Checks the manager's shortcut, which skips resources in a steady state: a full decision must find nothing to do
    * either.
    */
   #checkShortcuts(cluster: ClusterPart): void {
@@ -128,7 +129,7 @@ export class HostedAgent extends Agent {
     const round = newRound({ ...input, memory: structuredClone(input.memory) });
     for (const service of round.services) {
       if (!keepsRunning(service, round) || decideInFull(service, round) === null) continue;
-      this.#watch.onStale(`the conclusion that ${service.sid} simply goes on`);
+      this.#watch.onStale(`the conclusion that ${service.sid} is in a steady state`);
     }
   }
 
@@ -143,7 +144,10 @@ export class HostedAgent extends Agent {
     if (log.record.commitIndex !== before.commitIndex) this.#watch.onLog(this, before);
   }
 
-  /** Puts commands into the log at once, whoever has to decide on them in a real cluster. Does nothing unless this agent leads. */
+  /**
+   * Puts commands into the log at once, bypassing whatever would decide on them in a real cluster. Does nothing unless
+   * this agent leads.
+   */
   decide(commands: readonly Command[]): void {
     const { cluster } = this.node;
     if (cluster === null) return;
@@ -170,12 +174,12 @@ export class HostedAgent extends Agent {
   }
 }
 
-/** One process of the agent, which may be stopped by a signal, or have an event loop that stands still. */
+/** One process of the agent, which may be stopped by a signal, or have a stalled event loop. */
 export class ProcessState {
   alive = true;
   /** By SIGSTOP, which also stops the keeper thread. */
   stopped = false;
-  /** The event loop stands still until this time. */
+  /** The event loop is stalled until this time. */
   stalledUntilMs = 0;
   readonly #nowMs: () => number;
   readonly #settle: () => void;
@@ -194,7 +198,7 @@ export class ProcessState {
     return this.#inbox.length > 0;
   }
 
-  /** Runs a callback in the event loop: now, or when the loop turns again. */
+  /** Runs a callback in the event loop: now, or when the loop resumes. */
   readonly deliver = (run: () => void): void => {
     if (!this.alive) return;
     if (!this.isFree) {
@@ -205,7 +209,7 @@ export class ProcessState {
     run();
   };
 
-  /** Runs the callbacks that have waited, if the event loop turns again. */
+  /** Runs the queued callbacks, if the event loop has resumed. */
   catchUp(): void {
     if (!this.alive || this.stopped || this.stalledUntilMs > this.#nowMs()) return;
     const inbox = this.#inbox;
@@ -221,12 +225,12 @@ export class ProcessState {
 }
 
 export function agentLog(
-  tell: (level: 'info' | 'warn' | 'error' | 'fatal', detail: object, text: string) => void,
+  report: (level: 'info' | 'warn' | 'error' | 'fatal', detail: object, text: string) => void,
 ): AgentLog {
   return {
-    info: (detail, text) => tell('info', detail, text),
-    warn: (detail, text) => tell('warn', detail, text),
-    error: (detail, text) => tell('error', detail, text),
-    fatal: (detail, text) => tell('fatal', detail, text),
+    info: (detail, text) => report('info', detail, text),
+    warn: (detail, text) => report('warn', detail, text),
+    error: (detail, text) => report('error', detail, text),
+    fatal: (detail, text) => report('fatal', detail, text),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * The storage and the network that the virtual machines of a simulated cluster need, as each node finds them. `SimDriver` asks here
- * what they do to an operation, and the agents get ports that see them as on a real node.
+ * The storage and the network that the VMs of a simulated cluster need, as seen from each node. `SimDriver` asks here
+ * how they affect an operation, and the agents get ports that see them as on a real node.
  */
 
 import type { GuestNetworks } from '../../ports/guest-networks.js';
@@ -16,7 +16,7 @@ export type UplinkState = 'works' | 'unplugged' | 'mute';
 export const storages = ['/srv/a', '/srv/b'] as const;
 export type StorageName = (typeof storages)[number];
 const bridge = 'br0';
-/** The kernel may deliver the last writes of a killed guest for this long. */
+/** The kernel may deliver the last writes of a killed VM for this long. */
 const lateWritesMs = 120_000;
 
 interface Since<State> {
@@ -33,7 +33,7 @@ interface Arrival {
   readonly isAttended: boolean;
 }
 
-/** The part of a machine that its ports need. */
+/** The part of a node that its ports need. */
 export interface Viewer {
   readonly nodeId: number;
   readonly clock: VirtualClock;
@@ -46,9 +46,12 @@ export class SimHealth {
   readonly #storage = new Map<string, Since<StorageState>>();
   readonly #uplinks = new Map<number, Since<UplinkState>>();
   readonly #linkUps = new Map<number, number>();
-  /** When each node last listened on its bridge while no other one sent beacons. It cannot tell that from a fault. */
+  /**
+   * When each node last listened on its bridge while no other node was sending beacons. It cannot distinguish that from
+   * a fault.
+   */
   readonly aloneMs = new Map<number, number>();
-  /** Machines that have arrived paused, and whose node has not let them go on yet. */
+  /** VMs that have arrived paused, and that their node has not resumed yet. */
   readonly suspended = new Map<string, Arrival>();
 
   constructor(timeline: Timeline) {
@@ -80,7 +83,7 @@ export class SimHealth {
     return this.#uplinks.get(nodeId) ?? well;
   }
 
-  /** Returns for how long the node has had all that the resource needs; 0 if it lacks something now. */
+  /** Returns how long the node has had everything that the resource needs; 0 if it lacks something now. */
   healthyForMs(sid: string, nodeId: number): number {
     const needs = needsStorageAndNetwork(sid) ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)] : [];
     const sinceMs = needs.map((each) => (each.state === 'works' ? each.sinceMs : this.#timeline.nowMs));
@@ -89,11 +92,11 @@ export class SimHealth {
 
   // ---- operations ----
 
-  isHalted(sid: string, nodeId: number): boolean {
+  isPausedOnError(sid: string, nodeId: number): boolean {
     return needsStorageAndNetwork(sid) && this.storage(nodeId, storageOf(sid)).state === 'fails';
   }
 
-  /** Returns what the storage does to an operation, as the driver of real machines would report it. */
+  /** Returns how the storage affects an operation, as the real VM driver would report it. */
   faultOf({ sid, operation, nodeId, runs }: Omit<OperationCall, 'targetId'>): ResourceFault | null {
     const { state } = this.storage(nodeId, storageOf(sid));
     if (!needsStorageAndNetwork(sid) || state === 'works' || operation === 'monitor') return null;
@@ -112,7 +115,7 @@ export class SimHealth {
       const { state, badSinceMs } = this.storage(nodeId, place);
       const nowMs = clock.bootMs();
       const lastMs = badSinceMs === null ? nowMs : nowMs - (this.#timeline.nowMs - badSinceMs);
-      // Nobody has asked before this agent began.
+      // There were no reads before this agent started.
       const answeredMs = lastMs < beganMs ? null : lastMs;
       return { place, answeredMs, watchedMs: beganMs, error: state === 'fails' ? 'EIO' : null };
     };
@@ -127,7 +130,7 @@ export class SimHealth {
   guestNetworks({ nodeId, clock, senders }: Viewer): GuestNetworks {
     const heardMs = new Map<number, number>();
     const beganMs = clock.bootMs();
-    /** Beacons come all the time, and not only when somebody looks. */
+    /** Beacons arrive continuously, not only when the agent polls. */
     const lastHeardMs = (other: number): number => {
       const { nowMs } = this.#timeline;
       const endsMs = [nodeId, other].map((each) => this.uplink(each).badSinceMs ?? nowMs);
@@ -157,7 +160,7 @@ export class SimHealth {
   }
 }
 
-/** Only virtual machines have disks and a network that are watched. */
+/** Only VMs have disks and a network that are monitored. */
 export function needsStorageAndNetwork(sid: string): boolean {
   return sid.startsWith('vm:');
 }

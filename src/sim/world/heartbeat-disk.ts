@@ -1,6 +1,6 @@
 /**
- * The pulse disk of a simulated cluster (§2.6), and the process on each machine that reads and writes it. As on a real one,
- * what was written stays there, a write that hangs may still arrive minutes later, and that of a dead machine, too.
+ * The heartbeat disk of a simulated cluster (§2.6), and the process on each node that reads and writes it. As on a real
+ * one, what was written stays there, and a hung write may still land minutes later, even from a dead node.
  */
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
@@ -8,20 +8,20 @@ import type { LastView } from '../../core/log/replica.js';
 import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
 import type { Random, Timeline } from './time.js';
 
-/** The behaviour of the disk on one machine. */
+/** The behaviour of the disk on one node. */
 export interface DiskBehaviour {
-  /** Time of a write, milliseconds. */
+  /** Duration of a write, milliseconds. */
   readonly writeMs: number;
-  /** Each access ends with an error. */
+  /** Every access fails. */
   readonly fails: boolean;
-  /** No access ends. */
+  /** Every access hangs. */
   readonly hangs: boolean;
   /** Chance that only a part of a slot is written. */
   readonly tornRate: number;
 }
 
 const healthy: DiskBehaviour = { writeMs: 5, fails: false, hangs: false, tornRate: 0 };
-/** The process looks this often whether the disk answers again. */
+/** The process checks at this interval whether the disk answers again. */
 const hangPollMs = 500;
 
 /** The disk itself. */
@@ -37,13 +37,13 @@ export class SimHeartbeatDisk {
     return this.#behaviour.get(nodeId) ?? healthy;
   }
 
-  /** Changes how the disk behaves on a machine; null: it is healthy again. */
+  /** Changes how the disk behaves on a node; null: it is healthy again. */
   behave(nodeId: number, change: Partial<DiskBehaviour> | null): void {
     if (change === null) this.#behaviour.delete(nodeId);
     else this.#behaviour.set(nodeId, { ...this.behaviourOn(nodeId), ...change });
   }
 
-  /** Can pulses of one machine reach the other, now or later? */
+  /** Can pulses from one node reach the other, now or later? */
   connects(a: number, b: number): boolean {
     return [a, b].every((nodeId) => !this.withoutIds.includes(nodeId) && !this.behaviourOn(nodeId).fails);
   }
@@ -62,11 +62,11 @@ export interface DiskSurroundings {
   readonly random: Random;
   readonly disk: SimHeartbeatDisk;
   readonly nodeId: number;
-  /** False: the machine has lost the disk for good. */
+  /** False: the node has lost the disk for good. */
   readonly isPlugged: () => boolean;
 }
 
-/** The process that reads and writes the disk. It is not part of the agent, and goes on when that ends. */
+/** The process that reads and writes the disk. It is not part of the agent, and keeps running when the agent exits. */
 export class SimDiskProcess {
   readonly #world: DiskSurroundings;
   #waiting: DiskPulse | null = null;
@@ -81,7 +81,7 @@ export class SimDiskProcess {
     return this.#world.disk;
   }
 
-  /** Writes the pulse as soon as the last write has ended, and reads all slots after it. */
+  /** Writes the pulse as soon as the previous write has finished, and then reads all slots. */
   write(pulse: DiskPulse): void {
     this.#waiting = pulse;
     if (this.#isBusy) return;
@@ -148,7 +148,7 @@ export class SimDiskPort implements HeartbeatDisk {
     this.#process.write(pulse);
   }
 
-  /** Hands on what is new for this agent. */
+  /** Delivers what is new to this agent. */
   read(slots: ReadonlyMap<number, DiskPulse | null>): void {
     for (const [nodeId, pulse] of slots) {
       if (nodeId === this.#nodeId || pulse === null || this.#known.get(nodeId) === pulse) continue;

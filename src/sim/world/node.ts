@@ -1,4 +1,4 @@
-/** One simulated machine: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
+/** One simulated node: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
 
 import type { AgentPorts } from '../../agent/agent.js';
 import { blankRecord } from '../../core/log/log.js';
@@ -22,7 +22,7 @@ import type { Surroundings } from './surroundings.js';
 import { VirtualClock } from './time.js';
 import { SimKeeper, SimWatchdogDevice } from './watchdog.js';
 
-/** Corosync's client considers an event loop stuck that handles no event for this long (host/corosync/cluster.ts). */
+/** Corosync's client considers an event loop stuck if it handles no event for this long (host/corosync/cluster.ts). */
 const stuckMs = 10_000;
 
 interface Process {
@@ -38,31 +38,33 @@ export class SimNode implements Machine {
   readonly nodeId: number;
   readonly name: string;
   readonly options: SimNodeOptions;
-  /** How many machines had this node id before. */
+  /** How many hosts had this node id before. */
   readonly #generation: number;
   readonly corosync: SimCorosync;
   readonly disk: SimDisk;
   readonly loads: SimLoadMeter;
-  /** Null: the machine has none. */
+  /** Null: the node has none. */
   readonly watchdog: SimWatchdogDevice | null;
   up = false;
   boots = 0;
-  /** A fence device has powered the machine off, so it does not boot by itself. */
+  /** A fence device has powered the node off, so it does not boot by itself. */
   isHeldOff = false;
   /** The bound that the next agent is configured with. */
   fenceBoundMs: number;
   /** The protocol version of the next agent that starts here. Changing it is an upgrade or a downgrade. */
   protocol: number;
-  /** The longest bound of any agent in this boot. The machine must be reset within it when it loses quorum. */
+  /** The longest bound of any agent in this boot. The node must be reset within it when it loses quorum. */
   longestBoundMs: number;
-  /** Time since which the machine can reach no quorum, whether anybody has noticed or not; null: it can, or is off. */
+  /**
+   * Since when the node has been unable to reach a quorum, whether or not that was noticed; null: it can, or is off.
+   */
   cutSinceMs: number | null = null;
   /** The node had time to act on the log up to this index before it last lost quorum. */
   cutIndex = 0;
-  /** Time at which the present agent, or the last one, was started. */
+  /** Time at which the current agent, or the last one, was started. */
   agentSinceMs = 0;
   #upSinceMs = 0;
-  /** False: a reset that the keeper asks for does not happen, so that the watchdog has to do it. */
+  /** False: a reset that the keeper requests does not happen, so the watchdog has to do it. */
   resetWorks = true;
   clock: VirtualClock;
   readonly #world: Surroundings<SimNode>;
@@ -74,9 +76,9 @@ export class SimNode implements Machine {
   #resetForSid: string | null = null;
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
-  /** Null: no agent of this boot has had a pulse disk yet. */
+  /** Null: no agent of this boot has had a heartbeat disk yet. */
   #diskProcess: SimDiskProcess | null = null;
-  /** The last view that an agent of this machine has stored. */
+  /** The last view that an agent of this node has stored. */
   #lastView: LastView | null = null;
   /** What is stored while the agent keeps corosync stopped. */
   #aside: AsideMemory | null = null;
@@ -109,7 +111,9 @@ export class SimNode implements Machine {
     world.network.add(this.corosync);
   }
 
-  /** The process goes on when an agent ends. The next agent gets another one only if there is another disk by then. */
+  /**
+   * The process keeps running when an agent exits. The next agent gets a new one only if there is another disk by then.
+   */
   #presentDiskProcess(): SimDiskProcess | null {
     const { timeline, random, pulseDisk } = this.#world;
     const disk = this.options.isWitness ? null : pulseDisk();
@@ -171,7 +175,7 @@ export class SimNode implements Machine {
     return cluster !== null && isIsolated(cluster);
   }
 
-  /** True while an operation on this resource is under way here. */
+  /** True while an operation on this resource is in progress here. */
   isBusyWith(sid: string): boolean {
     return (this.#busyUntilMs.get(sid) ?? 0) > this.#world.timeline.nowMs;
   }
@@ -180,23 +184,23 @@ export class SimNode implements Machine {
     return this.#stops.unstopped.has(sid);
   }
 
-  /** Null: no agent runs. */
+  /** Null: no agent is running. */
   get agent(): HostedAgent | null {
     return this.#process?.agent ?? null;
   }
 
-  /** Null: no agent runs. */
+  /** Null: no agent is running. */
   get pulses(): SimPulses | null {
     return this.#process?.pulses ?? null;
   }
 
-  /** True if the agent was stopped by a signal, or its event loop stands still. */
+  /** True if the agent was stopped by a signal, or its event loop is stalled. */
   get agentIsStuck(): boolean {
     const state = this.#process?.state;
     return state !== undefined && (state.stopped || state.stalledUntilMs > this.#world.timeline.nowMs);
   }
 
-  /** The callback never runs if the agent ends first. */
+  /** The callback never runs if the agent exits first. */
   whenAgentResumes(run: () => void): void {
     this.#process?.state.deliver(run);
   }
@@ -206,7 +210,7 @@ export class SimNode implements Machine {
     return this.up && this.corosync.state === 'down' ? this.#aside : null;
   }
 
-  /** The generation of the machine that gets this node id next. */
+  /** The generation of the host that gets this node id next. */
   get nextGeneration(): number {
     return this.#generation + 1;
   }
@@ -292,7 +296,7 @@ export class SimNode implements Machine {
     this.#world.settle();
   }
 
-  /** SIGKILL. `restartAfterMs` null: the agent stays away until `startAgent`. */
+  /** SIGKILL. `restartAfterMs` null: the agent stays down until `startAgent`. */
   killAgent(restartAfterMs: number | null = null): void {
     if (this.#process === null) return;
     this.#endProcess();
@@ -317,7 +321,7 @@ export class SimNode implements Machine {
     this.#world.onView();
   }
 
-  /** SIGTERM. The agent ends by itself, or after the four seconds that holdfastd allows it. */
+  /** SIGTERM. The agent exits by itself, or after the four seconds that holdfastd allows it. */
   endAgent(restartAfterMs: number | null = null): void {
     const process = this.#process;
     if (process === null) return;
@@ -334,9 +338,9 @@ export class SimNode implements Machine {
   }
 
   /**
-   * Shuts the machine down cleanly: the agent prepares the shutdown by the shutdown policy, then the power goes. After
-   * `reboot` the machine is back after `offMs`. If a resource cannot be stopped, the agent ends and the watchdog resets
-   * the machine.
+   * Shuts the node down cleanly: the agent prepares the shutdown according to the shutdown policy, then the power goes
+   * off. After `reboot` the node is back after `offMs`. If a resource cannot be stopped, the agent exits and the
+   * watchdog resets the node.
    */
   shutDown(kind: 'reboot' | 'poweroff', offMs = 5_000): void {
     const process = this.#process;
@@ -368,7 +372,7 @@ export class SimNode implements Machine {
     process.state.catchUp();
   }
 
-  /** Stops the agent's event loop for this long. The keeper thread and corosync go on. */
+  /** Stalls the agent's event loop for this long. The keeper thread and corosync keep running. */
   stallAgent(whileMs: number): void {
     const process = this.#process;
     if (process === null) return;
@@ -410,8 +414,8 @@ export class SimNode implements Machine {
       isPlugged: () => !this.corosync.unplugged,
     });
     const keeper = this.watchdog === null ? null : this.#newKeeper(this.watchdog, state);
-    // As in daemon/watchdog.ts, an agent takes over a parked watchdog at its start.
-    // The agent may have asked for a reset before the thread comes to this.
+    // As in daemon/watchdog.ts, an agent takes over a parked watchdog at its start. The agent may have requested a
+    // reset before the thread gets to this.
     if (this.watchdog?.isParked) keeper?.release().catch(() => undefined);
     const agent: HostedAgent = new HostedAgent(
       this.#nodeOptions(),
@@ -559,7 +563,7 @@ export class SimNode implements Machine {
     });
   }
 
-  /** As in holdfastd, a failed agent ends only if no watchdog is open. Otherwise the watchdog resets the machine. */
+  /** As in holdfastd, a failed agent exits only if no watchdog is open. Otherwise the watchdog resets the node. */
   #onFailure(error: Error, keeper: SimKeeper | null, state: ProcessState): void {
     const { invariants, restartAgentMs, timeline, random } = this.#world;
     invariants.violate('agent-failed', `the agent of ${this.name} has failed: ${error.stack ?? error.message}`);
@@ -583,7 +587,7 @@ export class SimNode implements Machine {
       const keepsRunning =
         this.up && this.bootId === options.bootId && this.resetWorks && this.#process?.agent === agent;
       if (keepsRunning)
-        invariants.violate('fenced-goes-on', `${this.name} knows that its boot was declared fenced, and goes on`);
+        invariants.violate('fenced-goes-on', `${this.name} knows that its boot was declared fenced, and keeps running`);
     });
   }
 
@@ -634,38 +638,38 @@ export class SimNode implements Machine {
     else this.#byHand.delete(sid);
     if (runs) invariants.begins(sid, this);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });
-    // Containers are units of systemd, which reports their changes. Of a VM, the driver reports only a start.
+    // Containers are systemd units, and systemd reports their changes. For a VM, the driver reports only a start.
     const process = this.#process;
     if (why === 'set' && (sid.startsWith('ct:') || (runs && sid.startsWith('vm:')))) {
       process?.state.deliver(() => process.agent.dispatch({ type: 'changed', sid }));
     }
   }
 
-  /** The boot id, or null while the machine is still booting, so that no move could reach its libvirt. */
+  /** The boot id, or null while the node is still booting, so that no migration could reach its libvirt. */
   get readyBootId(): string | null {
     return this.isWatchdogArmed || this.#world.timeline.nowMs - this.#upSinceMs >= shortestBootMs ? this.bootId : null;
   }
 
-  /** Moves a running resource at one moment. Returns why that is not possible, or null. */
+  /** Moves a running resource instantaneously. Returns why that is not possible, or null. */
   #migrate(sid: string, targetNode: string, targetBootId: string | null): string | null {
     const { network, nodeByName } = this.#world;
     const target = nodeByName(targetNode);
     if (target === undefined || !target.up || target.bootId !== targetBootId) return `${targetNode} is not there`;
     const linked = network.isLinked(this.nodeId, target.nodeId) && network.isLinked(target.nodeId, this.nodeId);
-    if (!linked || this.corosync.unplugged) return `${targetNode} cannot be reached`;
-    if (target.running.has(sid)) return `${sid} runs on ${targetNode} already`;
+    if (!linked || this.corosync.unplugged) return `${targetNode} is unreachable`;
+    if (target.running.has(sid)) return `${sid} is already running on ${targetNode}`;
     this.#setRunning(sid, false, 'migrated');
     target.#setRunning(sid, true, 'migrated');
     target.#checkArrival(sid);
     return null;
   }
 
-  /** The target's lease may have ended during the move. That is safe if its watchdog still counts down. */
+  /** The target's lease may have expired during the move. That is safe if its watchdog is still counting down. */
   #checkArrival(sid: string): void {
     if (this.isWatchdogArmed) return;
     this.#world.invariants.violate('unprotected', `${sid} arrives on ${this.name}, whose watchdog is not armed`);
   }
 }
 
-/** The protocol assumes that no machine gets from a reset to a running libvirt sooner (src/core/README.md, §2.4). */
+/** The protocol assumes that no node gets from a reset to a running libvirt sooner (src/core/README.md, §2.4). */
 const shortestBootMs = 5_000;

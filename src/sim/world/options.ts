@@ -1,4 +1,4 @@
-/** The options of a simulated cluster, and what it tells its observer. Durations are milliseconds. */
+/** The options of a simulated cluster, and what it reports to its observer. Durations are milliseconds. */
 
 import type { AgentPorts } from '../../agent/agent.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
@@ -35,18 +35,18 @@ export interface WorldOptions {
   readonly deviceDecideMs?: Range;
   /** Time from power-on to the start of the agent. Corosync starts at some moment in between. Default 500 to 1 500. */
   readonly bootMs?: Range;
-  /** Time for which a machine that was reset is off. Null, the default: until `powerOn`. */
+  /** How long a node stays off after a reset. Null, the default: until `powerOn`. */
   readonly offAfterResetMs?: Range | null;
-  /** Time until an agent that has failed is started again. Default 1 000 to 2 000. Null: never. */
+  /** Time until a failed agent is restarted. Default 1 000 to 2 000. Null: never. */
   readonly restartAgentMs?: Range | null;
   /** Duration of a save. Default 1 to 30. */
   readonly saveMs?: Range;
   /** How each resource behaves until `setBehaviour` says otherwise. */
   readonly resources?: (sid: string) => Partial<ResourceBehaviour>;
   readonly network?: Partial<NetworkOptions>;
-  /** The machines share a disk for pulses. Default false. */
+  /** The nodes share a heartbeat disk. Default false. */
   readonly hasPulseDisk?: boolean;
-  /** The agents watch the storage and the network of virtual machines. Default false, which saves a tenth of the time. */
+  /** The agents monitor VM storage and networks. Default false, which saves a tenth of the time. */
   readonly monitorsHealth?: boolean;
   readonly codec?: Partial<{
     /** One message in this many is really encoded. Default 64. */
@@ -63,20 +63,20 @@ export interface AgentProcess {
   readonly nodeId: number;
   readonly bootId: string;
   readonly isAlive: () => boolean;
-  /** Runs a callback in the agent's event loop, if the agent still lives. */
+  /** Runs a callback in the agent's event loop, if the agent is still alive. */
   readonly deliver: (run: () => void) => void;
 }
 
 export interface SimNodeOptions {
   readonly nodeId: number;
   readonly name: string;
-  /** The protocol version of its agent. Default: the present one. */
+  /** The protocol version of its agent. Default: the current one. */
   readonly protocol?: number;
   /** Default 1. */
   readonly votes?: number;
-  /** The watchdog resets the machine after this many timeouts without a pet. Default 1. */
+  /** The watchdog resets the node after this many timeouts without a pet. Default 1. */
   readonly kappa?: 1 | 2;
-  /** The kappa that the agent is told. Default: the true one. */
+  /** The kappa that is reported to the agent. Default: the true one. */
   readonly isKappaLogged?: 1 | 2;
   /** Default 1. */
   readonly minTimeoutS?: number;
@@ -89,10 +89,10 @@ export interface SimNodeOptions {
   /** Default 24 cores and 128 GiB. */
   readonly load?: Capacity;
   readonly startsPoweredOff?: boolean;
-  /** The machine is off, and not in corosync.conf. */
+  /** The node is off, and not in corosync.conf. */
   readonly isSpare?: boolean;
   readonly hasNoWatchdog?: boolean;
-  /** corosync.conf names it a witness. It does not reach the heartbeat disk. */
+  /** corosync.conf lists it as a witness. It has no access to the heartbeat disk. */
   readonly isWitness?: boolean;
   /** Default: that of the world. */
   readonly saveMs?: Range;
@@ -102,9 +102,9 @@ export interface SimNodeOptions {
   readonly nowayout?: boolean;
 }
 
-/** What a machine gets from its world. */
+/** What a node gets from its world. */
 export interface NodeDefaults {
-  /** How many machines had this node id before. Default 0. */
+  /** How many hosts had this node id before. Default 0. */
   readonly generation?: number;
   readonly fenceBoundMs: number;
   readonly conf: CorosyncConf;
@@ -156,7 +156,10 @@ export interface Reset {
   readonly ran: readonly string[];
   /** The resources whose last stop in that boot has failed. */
   readonly unstopped: readonly string[];
-  /** The resources on which an injected fault holds up an operation, or has kept the last one from telling whether they run. */
+  /**
+   * The resources on which an injected fault blocks an operation, or has kept the last one from determining whether
+   * they run.
+   */
   readonly obstructed: readonly string[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
   readonly forSid: string | null;
@@ -178,7 +181,7 @@ export interface WorldObserver {
   operation?(begun: BegunOperation): void;
   reset?(reset: Reset): void;
   shot?(shot: SimPowerOff): void;
-  /** A BMC has accepted a command to power on a machine that is off. */
+  /** A BMC has accepted a command to power on a node that is off. */
   poweredOn?(command: SimPowerOff): void;
   /** Called when the first agent commits an entry. `result` is that of applying the entry to the true state. */
   committed?(entry: Entry, result: ApplyResult): void;

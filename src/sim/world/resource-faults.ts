@@ -18,17 +18,17 @@ export interface OperationCall {
 
 export type ResourceFault =
   /**
-   * The operation fails. `half`: it has started, stopped or moved the resource all the same. `permanent`: the node lacks
+   * The operation fails. `half`: it has started, stopped or moved the resource anyway. `permanent`: the node lacks
    * something that the operation needs, so it does not begin.
    */
   | { readonly kind: 'fail'; readonly permanent?: boolean; readonly half?: boolean; readonly detail?: string }
-  /** The operation never ends, and no other can begin, until the machine is reset. */
+  /** The operation hangs, and no other can begin, until the node is reset. */
   | { readonly kind: 'hang' }
   /** The operation cannot begin at the moment, for instance because there are no file descriptors left. */
   | { readonly kind: 'unbegun' }
   /**
-   * The resource is killed while its disks do not answer. It goes on writing for `waitMs`, and so counts as running. Only of
-   * a stop; other operations work.
+   * The resource is killed while its disks do not answer. It keeps writing for `waitMs`, and so counts as running.
+   * Applies only to a stop; other operations work.
    */
   | { readonly kind: 'killed'; readonly waitMs: number }
   /** The operation takes longer, and works. */

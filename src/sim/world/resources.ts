@@ -42,7 +42,7 @@ export class SimResources {
   readonly #overrides = new Map<string, Partial<ResourceBehaviour>>();
   readonly #cache = new Map<string, ResourceBehaviour>();
   readonly #failures = new Map<string, { start: number; move: number }>();
-  /** The operations that were begun and have not answered. `isAlive`: their agent still waits. */
+  /** The operations that have begun and not answered. `isAlive`: their agent is still waiting. */
   readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
 
   constructor(configured: (sid: string) => Partial<ResourceBehaviour> = () => ({})) {
@@ -74,7 +74,7 @@ export class SimResources {
     return this.behaviour(call.sid).fault(call) ?? (call.sid.startsWith('fa:') ? this.#faulty(call) : null);
   }
 
-  /** Call this when an operation has worked. A resource of type `fa` then counts its failures from 0 again. */
+  /** Call this when an operation has succeeded. A resource of type `fa` then counts its failures from 0 again. */
   worked(sid: string, operation: SimOperation): void {
     const counts = this.#failures.get(sid);
     if (operation === 'start' && counts !== undefined) counts.start = 0;
@@ -120,13 +120,13 @@ export interface DriverSurroundings {
   readonly unstopped: Set<string>;
   readonly obstructed: Set<string>;
   readonly isRunning: (sid: string) => boolean;
-  /** Null: there is no such machine, or it is still booting. */
+  /** Null: there is no such node, or it is still booting. */
   readonly bootIdOf: (node: string) => string | null;
   /** Null if the boot in which the operation began has ended. */
   readonly truth: () => Truth | null;
   readonly onOperation: (operation: SimOperation, sid: string) => void;
   readonly isAlive: () => boolean;
-  /** Runs a callback in the agent's event loop, if the agent still lives. */
+  /** Runs a callback in the agent's event loop, if the agent is still alive. */
   readonly deliver: (run: () => void) => void;
 }
 
@@ -188,7 +188,7 @@ class SimDriver implements ResourceDriver {
     return this.operate(operation, sid, null, operation === 'stop' ? timeoutMs : undefined);
   }
 
-  /** An operation is a process of its own: it goes on when the agent dies, and ends with the machine. */
+  /** An operation is a separate process: it keeps running when the agent dies, and ends with the node. */
   protected operate(
     operation: SimOperation,
     sid: string,
@@ -235,8 +235,8 @@ class SimDriver implements ResourceDriver {
 
   #end(operation: SimOperation, sid: string, target: Target | null, answer: Answer): void {
     const { timeline, resources, nodeId, node, busyUntilMs, truth, nodeIdOf, isRunning } = this.#world;
-    const machine = truth();
-    if (machine === null) return;
+    const host = truth();
+    if (host === null) return;
     const writesMs = (this.#world.writesUntilMs.get(sid) ?? 0) - timeline.nowMs;
     if (writesMs > 0) {
       answer(killed(writesMs));
@@ -248,22 +248,22 @@ class SimDriver implements ResourceDriver {
       resources.fault({ ...call, targetId: target === null ? null : nodeIdOf(target.node) }) ??
       this.#world.supplies.faultOf(call);
     if (fault !== null && (operation !== 'start' || fault.kind !== 'fail')) this.#world.obstructed.add(sid);
-    if (fault === null) answer(this.#carryOut(machine, operation, sid, target));
+    if (fault === null) answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'hang') busyUntilMs.set(sid, Number.POSITIVE_INFINITY);
     else if (fault.kind === 'unbegun') answer(said('unclear', 'simulated: it cannot begin'));
-    else if (fault.kind === 'killed' && operation === 'stop' && runs) answer(this.#kill(machine, sid, fault.waitMs));
-    else if (fault.kind === 'killed') answer(this.#carryOut(machine, operation, sid, target));
+    else if (fault.kind === 'killed' && operation === 'stop' && runs) answer(this.#kill(host, sid, fault.waitMs));
+    else if (fault.kind === 'killed') answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'lie') answer(said(fault.outcome, 'simulated: a lie'));
     else if (fault.kind === 'slow') this.#endLater(fault.byMs, operation, sid, target, answer);
-    else answer(this.#fail(machine, operation, sid, target, fault));
+    else answer(this.#fail(host, operation, sid, target, fault));
   }
 
-  #kill(machine: Truth, sid: string, waitMs: number): OperationResult {
+  #kill(host: Truth, sid: string, waitMs: number): OperationResult {
     const { timeline, writesUntilMs, truth } = this.#world;
     writesUntilMs.set(sid, timeline.nowMs + waitMs);
     timeline.after(waitMs, () => {
-      // A reset of the machine has ended it earlier.
-      if (truth() !== null && writesUntilMs.delete(sid)) machine.setRunning(sid, false);
+      // A reset of the node has ended it earlier.
+      if (truth() !== null && writesUntilMs.delete(sid)) host.setRunning(sid, false);
     });
     return killed(waitMs);
   }
@@ -272,33 +272,33 @@ class SimDriver implements ResourceDriver {
     const { timeline, busyUntilMs, truth } = this.#world;
     if (operation !== 'monitor') busyUntilMs.set(sid, timeline.nowMs + byMs);
     timeline.after(byMs, () => {
-      const machine = truth();
-      if (machine !== null) answer(this.#carryOut(machine, operation, sid, target));
+      const host = truth();
+      if (host !== null) answer(this.#carryOut(host, operation, sid, target));
     });
   }
 
-  #carryOut(machine: Truth, operation: SimOperation, sid: string, target: Target | null): OperationResult {
+  #carryOut(host: Truth, operation: SimOperation, sid: string, target: Target | null): OperationResult {
     const { resources, supplies, nodeId, isRunning } = this.#world;
     if (target !== null) {
-      const problem = isRunning(sid) ? machine.migrate(sid, target.node, target.bootId) : `${sid} does not run here`;
-      if (problem === null && supplies.isHalted(sid, nodeId)) {
+      const problem = isRunning(sid) ? host.migrate(sid, target.node, target.bootId) : `${sid} is not running here`;
+      if (problem === null && supplies.isPausedOnError(sid, nodeId)) {
         supplies.suspended.set(sid, { isAttended: this.#world.hasAgent(target.node) });
         return { ...said('stopped', ''), paused: 'storage' };
       }
       if (problem !== null) return said(isRunning(sid) ? 'running' : 'failed', problem);
     }
-    if (operation === 'start') machine.setRunning(sid, true);
-    if (operation === 'stop') machine.setRunning(sid, false);
+    if (operation === 'start') host.setRunning(sid, true);
+    if (operation === 'stop') host.setRunning(sid, false);
     if (target === null && operation !== 'monitor') supplies.suspended.delete(sid);
     resources.worked(sid, operation);
     if (!isRunning(sid)) return said('stopped', '');
     const result = said('running', '');
-    if (supplies.isHalted(sid, nodeId)) return { ...result, paused: 'storage' };
+    if (supplies.isPausedOnError(sid, nodeId)) return { ...result, paused: 'storage' };
     return supplies.suspended.has(sid) ? { ...result, paused: 'other' } : result;
   }
 
   #fail(
-    machine: Truth,
+    host: Truth,
     operation: SimOperation,
     sid: string,
     target: Target | null,
@@ -307,12 +307,12 @@ class SimDriver implements ResourceDriver {
     const { isRunning, supplies, nodeId } = this.#world;
     const detail = fault.detail ?? `simulated: ${operation} fails`;
     if (fault.permanent && operation !== 'migrate') return said('unable', detail);
-    if (fault.half && operation === 'start') machine.setRunning(sid, true);
-    if (fault.half && operation === 'stop') machine.setRunning(sid, false);
-    if (fault.half && target !== null && isRunning(sid)) machine.migrate(sid, target.node, target.bootId);
+    if (fault.half && operation === 'start') host.setRunning(sid, true);
+    if (fault.half && operation === 'stop') host.setRunning(sid, false);
+    if (fault.half && target !== null && isRunning(sid)) host.migrate(sid, target.node, target.bootId);
     if (operation === 'migrate') {
       if (!isRunning(sid)) return said('failed', detail);
-      return { ...said('running', detail), ...(supplies.isHalted(sid, nodeId) && { paused: 'storage' }) };
+      return { ...said('running', detail), ...(supplies.isPausedOnError(sid, nodeId) && { paused: 'storage' }) };
     }
     return said(operation === 'start' ? 'failed' : 'error', detail);
   }
@@ -338,7 +338,7 @@ export type Capacity = Pick<NodeLoad, 'cpus' | 'memoryBytes'>;
 
 export const defaultCapacity: Capacity = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };
 
-/** The load of each service, which is the same on every node. */
+/** The load of each resource, which is the same on every node. */
 export class ServiceLoads {
   readonly #loads = new Map<string, ServiceLoad>();
 

@@ -1,4 +1,4 @@
-/** The disk of a machine, which survives its agents and its boots, and the store port that writes to it. */
+/** The disk of a node, which survives its agents and its boots, and the store port that writes to it. */
 
 import { HoldfastError } from '../../core/errors.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
@@ -17,7 +17,7 @@ export class SimDisk {
   hangsUntilMs = 0;
   /** Chance that a power loss during a save damages the store. */
   tornRate = 0;
-  /** The record that is being written. If the writer is cut off, it may or may not reach the disk. */
+  /** The record that is being written. If the writer is interrupted, it may or may not reach the disk. */
   unsynced: DurableRecord | null = null;
 
   constructor(record: DurableRecord | null) {
@@ -29,7 +29,7 @@ export class SimDisk {
     return this.record === null ? { outcome: 'empty' } : { outcome: 'loaded', record: this.record };
   }
 
-  /** The agent or the machine ends, perhaps in the middle of a save. */
+  /** The agent or the node dies, perhaps in the middle of a save. */
   cutOff(random: Random, powerLoss: boolean): void {
     const { unsynced } = this;
     this.unsynced = null;

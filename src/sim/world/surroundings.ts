@@ -9,7 +9,7 @@ import type { BegunOperation, LogLine, Reset, TruthChange, WorldOptions } from '
 import type { ServiceLoads, SimResources } from './resources.js';
 import type { Random, Range, Timeline } from './time.js';
 
-/** The parts of a world that its machines share. */
+/** The parts of a world that its nodes share. */
 export interface Surroundings<Node> {
   readonly timeline: Timeline;
   readonly random: Random;
@@ -24,17 +24,17 @@ export interface Surroundings<Node> {
   readonly restartAgentMs: Range | null;
   readonly saveMs: Range;
   readonly times: CorosyncTimes;
-  /** Returns null if the machines share none. */
+  /** Returns null if the nodes share none. */
   readonly pulseDisk: () => SimHeartbeatDisk | null;
   readonly bmcs: SimBmcs;
   readonly supplies: SimHealth;
   readonly monitorsHealth: boolean;
   readonly portsOf: WorldOptions['portsOf'];
-  /** The nodes whose agents run. */
+  /** The nodes whose agents are running. */
   readonly beaconSenders: () => readonly number[];
   readonly nodeByName: (name: string) => Node | undefined;
   readonly nodeById: (nodeId: number) => Node | undefined;
-  /** Called when an agent has entered another view, has begun or has ended. */
+  /** Called when an agent has entered another view, started or exited. */
   readonly onView: () => void;
   /** Lets the continuations of promises run before the next event. */
   readonly settle: () => void;

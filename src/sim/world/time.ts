@@ -10,7 +10,7 @@ export interface SimEvent {
   run: (() => void) | null;
 }
 
-/** Virtual time: a heap of events. Events of the same time happen in the order in which they were scheduled. */
+/** Virtual time: a heap of events. Simultaneous events happen in the order in which they were scheduled. */
 export class Timeline {
   /** Milliseconds since the world began, fractions allowed. */
   nowMs = 0;
@@ -91,7 +91,7 @@ function isBefore(a: SimEvent, b: SimEvent): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
 }
 
-/** The clock of one machine during one boot. Each clock starts at another time and runs at another rate. */
+/** The clock of one node during one boot. Each clock has its own offset and rate. */
 export class VirtualClock implements Clock {
   readonly #timeline: Timeline;
   readonly #bootedAtMs: number;

@@ -1,13 +1,13 @@
-/** The watchdog device of a simulated machine, and the keeper thread that pets it. */
+/** The watchdog device of a simulated node, and the keeper thread that pets it. */
 
 import { HoldfastError } from '../../core/errors.js';
 import type { ArmOptions, KeeperStats, Watchdog, WatchdogInfo } from '../../ports/watchdog.js';
 import type { Random, SimEvent, Timeline, VirtualClock } from './time.js';
 
 export interface DeviceFacts {
-  /** The device resets the machine after this many timeouts without a pet. */
+  /** The device resets the node after this many timeouts without a pet. */
   readonly kappa: 1 | 2;
-  /** The kappa that agents are told. */
+  /** The kappa that is reported to agents. */
   readonly isKappaLogged: 1 | 2;
   readonly minTimeoutS: number;
   readonly maxTimeoutS: number;
@@ -16,8 +16,8 @@ export interface DeviceFacts {
 }
 
 /**
- * `open`: the device cannot be opened. `timeout`: it refuses every timeout. `pets`: it ignores pets. `release`: it goes
- * on counting when it is released. `gone`: it was taken away, and no longer counts.
+ * `open`: the device cannot be opened. `timeout`: it refuses every timeout. `pets`: it ignores pets. `release`: it
+ * keeps counting when it is released. `gone`: it was removed, and is no longer counting.
  */
 export type WatchdogFault = 'open' | 'timeout' | 'pets' | 'release' | 'gone';
 
@@ -29,7 +29,7 @@ const resetTimeMs = 2_000;
 const parkedTimeoutS = 600;
 const parkedPetMs = 10_000;
 
-/** The watchdog device of one machine. It resets the machine kappa times the timeout after the last pet. */
+/** The watchdog device of one node. It resets the node kappa times the timeout after the last pet. */
 export class SimWatchdogDevice {
   readonly facts: DeviceFacts;
   /** Time of the last pet, meaningless while the device is not running. */
@@ -40,8 +40,8 @@ export class SimWatchdogDevice {
   #hasTimeout = false;
   #isParked = false;
   timeoutS = defaultTimeoutS;
-  #trouble: WatchdogFault | null = null;
-  /** The last attempt to arm it failed because of the trouble. */
+  #fault: WatchdogFault | null = null;
+  /** The last attempt to arm it failed because of the fault. */
   hasRefused = false;
   readonly #timeline: Timeline;
   readonly #fires: () => void;
@@ -59,12 +59,12 @@ export class SimWatchdogDevice {
 
   /** Null: the device works. */
   get trouble(): WatchdogFault | null {
-    return this.#trouble;
+    return this.#fault;
   }
 
-  set trouble(trouble: WatchdogFault | null) {
-    this.#trouble = trouble;
-    if (trouble === 'gone') this.stop();
+  set trouble(fault: WatchdogFault | null) {
+    this.#fault = fault;
+    if (fault === 'gone') this.stop();
   }
 
   /** Opening a device starts it. */
@@ -135,7 +135,7 @@ export interface KeeperSurroundings {
   readonly mayRun: () => boolean;
   /** Runs a callback in the agent's event loop. */
   readonly deliver: (run: () => void) => void;
-  /** Asks the kernel for a reset. False: nothing happens, and the watchdog has to reset the machine. */
+  /** Asks the kernel for a reset. False: nothing happens, and the watchdog has to reset the node. */
   readonly requestReset: (reason: string) => boolean;
   /** Called when the keeper has stopped petting for good. */
   readonly onExpired: () => void;
@@ -146,8 +146,8 @@ export interface KeeperSurroundings {
 const commandMs = [0.2, 20] as const;
 
 /**
- * The thread sleeps for at least this long, milliseconds. Otherwise rounding errors could wake it again and again at
- * the same moment.
+ * The thread sleeps for at least this long, milliseconds. Otherwise rounding errors could keep waking it at the same
+ * instant.
  */
 const shortestSleepMs = 0.01;
 
@@ -165,7 +165,7 @@ export class SimKeeper implements Watchdog {
   #stallMs = 0;
   #stalled = false;
   #effectiveMs = 0;
-  /** False once the device was taken away, until it is armed again. */
+  /** False once the device was removed, until it is armed again. */
   #reachesDevice = false;
   #resetReason: string | null = null;
   /** The native keeper takes one command at a time, in order. */

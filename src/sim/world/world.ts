@@ -1,4 +1,4 @@
-/** A simulated cluster: puts machines, network and invariants together, and lets time pass. */
+/** A simulated cluster: assembles nodes, network and invariants, and advances time. */
 
 import { HoldfastError } from '../../core/errors.js';
 import { lastingMs } from '../../core/fencing/lease.js';
@@ -32,8 +32,8 @@ const settleTurns = 12;
 const resourceTypes = ['vm', 'ct', 'fa', 'ocf'] as const;
 
 /**
- * A cluster in virtual time. Every machine runs the production agent, and everything around the agents is simulated.
- * The same seed and the same calls give the same course of events. Times are milliseconds since the world began.
+ * A cluster in virtual time. Every node runs the production agent, and everything around the agents is simulated. The
+ * same seed and the same calls give the same sequence of events. Times are milliseconds since the world began.
  */
 export class World {
   readonly seed: number;
@@ -44,7 +44,10 @@ export class World {
   readonly invariants: Invariants;
   readonly nodes: SimNode[] = [];
   readonly witnessIds: readonly number[];
-  /** Machines that were taken out of the network, and whose node ids other machines have now. They may still run. */
+  /**
+   * Hosts that were unplugged from the network, and whose node ids now belong to other hosts. They may still be
+   * running.
+   */
   readonly replaced: SimNode[] = [];
   readonly resets: Reset[] = [];
   readonly declarations: Declaration[] = [];
@@ -98,7 +101,7 @@ export class World {
     this.bmcs = new SimBmcs({
       timeline: this.#timeline,
       random: this.random,
-      machineOf: (name) => this.nodes.find((node) => node.name === name),
+      hostOf: (name) => this.nodes.find((node) => node.name === name),
       onCommand: (action, command) => options.observer?.[action === 'off' ? 'shot' : 'poweredOn']?.(command),
     });
     this.#firstConf = {
@@ -179,8 +182,8 @@ export class World {
   }
 
   /**
-   * Runs the continuations of promises. `process.nextTick` would call back after all of them, but browsers do not have it,
-   * and a run must take the same course everywhere.
+   * Runs the continuations of promises. `process.nextTick` would call back after all of them, but browsers do not have
+   * it, and a run must be the same everywhere.
    */
   async #settle(): Promise<void> {
     this.#unsettled = false;
@@ -203,8 +206,8 @@ export class World {
   }
 
   /**
-   * Takes a machine out of the network as it is, with all that runs on it. A new machine with an empty disk gets its name
-   * and node id, and is switched on.
+   * Unplugs a host from the network as it is, with everything that runs on it. A new host with an empty disk gets its
+   * name and node id, and is powered on.
    */
   replace(which: string | number): void {
     const old = this.node(which);
@@ -238,7 +241,7 @@ export class World {
     return this.#times;
   }
 
-  /** Changes the times in corosync.conf everywhere, and reloads it. */
+  /** Changes the timeouts in corosync.conf everywhere, and reloads it. */
   setTimes(times: Partial<CorosyncTimes>): void {
     Object.assign(this.#times, times);
     this.configure({});
@@ -264,12 +267,12 @@ export class World {
     this.network.changed();
   }
 
-  /** Null: the machines share none. */
+  /** Null: the nodes share none. */
   get pulseDisk(): SimHeartbeatDisk | null {
     return this.#pulseDisk;
   }
 
-  /** Gives the machines a pulse disk, or takes it away. Agents read their configuration only when they start. */
+  /** Gives the nodes a heartbeat disk, or takes it away. Agents read their configuration only when they start. */
   shareHeartbeatDisk(isShared: boolean): void {
     if (isShared === (this.#pulseDisk !== null)) return;
     this.#pulseDisk = isShared ? new SimHeartbeatDisk(this.witnessIds) : null;
@@ -277,18 +280,18 @@ export class World {
     this.#noteReach();
   }
 
-  /** Changes how the pulse disk behaves on these nodes; null: it is healthy there again. */
+  /** Changes how the heartbeat disk behaves on these nodes; null: it is healthy there again. */
   setHeartbeatDisk(which: readonly (string | number)[], change: Partial<DiskBehaviour> | null): void {
     for (const one of which) this.pulseDisk?.behave(this.node(one).nodeId, change);
     this.#noteReach();
   }
 
-  /** True if `giveBmcs` has given the machines BMCs. */
+  /** True if `giveBmcs` has given the nodes BMCs. */
   get hasBmcs(): boolean {
     return this.#givenBmcs.areGiven;
   }
 
-  /** Gives the machines BMCs, or takes them away. The agents use them as soon as one of them leads. */
+  /** Gives the nodes BMCs, or takes them away. The agents use them as soon as one of them leads. */
   giveBmcs(areGiven: boolean): void {
     this.#givenBmcs.give(areGiven);
   }
@@ -305,7 +308,7 @@ export class World {
     this.network.changed();
   }
 
-  /** Ends everything that was wrong with the links. */
+  /** Clears all link faults. */
   heal(): void {
     this.#networkOff.clear();
     for (const a of this.nodes) {
@@ -330,7 +333,7 @@ export class World {
   }
 
   readonly #networkOff = new Set<number>();
-  /** The nodes that can grant each machine a lease now, and when others last could. */
+  /** For each node, the nodes that can grant it a lease now, and when others last could. */
   readonly #reach = new Map<SimNode, { readonly nodeIds: ReadonlySet<number>; readonly lostMs: Map<number, number> }>();
 
   #setNetwork(node: SimNode, on: boolean): void {
@@ -372,7 +375,7 @@ export class World {
   request(which: string | number, command: Command, user?: string): Promise<number> {
     const node = this.node(which);
     const { agent, name } = node;
-    if (agent === null) return Promise.reject(new HoldfastError('HF_NO_QUORUM', `no agent runs on ${name}`));
+    if (agent === null) return Promise.reject(new HoldfastError('HF_NO_QUORUM', `no agent is running on ${name}`));
     if (!node.agentIsStuck) return agent.request(command, user);
     return new Promise((resolve) => node.whenAgentResumes(() => resolve(agent.request(command, user))));
   }
@@ -413,7 +416,7 @@ export class World {
   }
 
   /**
-   * Judged by links and not by rings, so that quorum is lost at once and not when corosync notices. A node without
+   * Based on links and not on rings, so that quorum is lost at once and not when corosync notices. A node without
    * corosync has quorum as long as the agents of a quorum grant it leases.
    */
   #isQuorate({ corosync }: SimNode, reachableIds: readonly SimCorosync[]): boolean {
@@ -479,8 +482,8 @@ export class World {
   }
 
   /**
-   * Notes who can grant the node a lease now, and returns when a quorum could last do so. Its nodes need not have been in
-   * reach at the same time: each of them waits since its own last grant.
+   * Records which nodes can grant the node a lease now, and returns when a quorum could last do so. Its nodes need not
+   * have been reachable at the same time: each of them waits since its own last grant.
    */
   #noteGrants(node: SimNode, nodeIds: ReadonlySet<number>): number {
     const known = this.#reach.get(node) ?? { nodeIds, lostMs: new Map<number, number>() };
@@ -499,7 +502,7 @@ export class World {
   #watchBound(node: SimNode, sinceMs: number): void {
     const overMs = sinceMs + node.longestBoundMs;
     this.#timeline.at(overMs, () => {
-      // The others may have gone on granting it leases without a new view.
+      // The others may have kept granting it leases without a new view.
       this.#noteCut(node);
       if (node.cutSinceMs !== sinceMs) return;
       if (this.nowMs < sinceMs + node.longestBoundMs) this.#watchBound(node, sinceMs);

@@ -1,9 +1,9 @@
-/** All machines have lost their power, and one of them needs longer to boot. */
+/** All nodes have lost power, and one of them takes longer to boot. */
 
 import t from 'tap';
 import { withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a machine that is booting is not switched off', async (t) => {
+t.test('a node that is booting is not powered off', async (t) => {
   for (const lateMs of [5_000, 10_000]) {
     const { world, shots } = await withDevices(1, 3, { bootMs: [10_000, 10_100] });
     for (const node of world.nodes) node.powerOff();

@@ -1,11 +1,14 @@
-/** Two nodes, of which one is under test when the other is lost. If both were switched off, nobody could switch them on again. */
+/**
+ * Two nodes, of which one is being validated when the other is lost. If both were powered off, nothing could power them
+ * on again.
+ */
 
 import t from 'tap';
 import { ask, beginTest, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
 const twoNodes = { deviceVotes: 1, fenceBoundMs: 25_000 };
 
-t.test('a leader that a test may switch off switches off nobody', async (t) => {
+t.test('a leader that a validation may power off fences no other node', async (t) => {
   const { world, shots } = await withDevices(1, 2, twoNodes);
   world.bmcs.behave('node1', { lagMs: 18_000 });
   t.equal(await beginTest(world, 1, 2, 'node2'), 'done');
@@ -19,14 +22,14 @@ t.test('a leader that a test may switch off switches off nobody', async (t) => {
   t.same([world.node(1).up, world.node(2).up], [true, true]);
 });
 
-t.test('nobody is switched off for a test while another node is missing', async (t) => {
+t.test('no node is powered off for a validation while another node is missing', async (t) => {
   const { world, shots, lines } = await withDevices(1, 3);
   await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
   await world.runFor(20_000);
   const { bootId } = world.node(3);
   void world.request('node1', { type: 'node-power', nodeId: 3, bootId, phase: 'off', testedLevel: 2 });
   await world.runUntil(() => world.state.nodes[3]?.power !== undefined, world.nowMs + 1_000);
-  // The devices are asked first, which takes some time.
+  // The devices are queried first, which takes some time.
   world.node(2).killAgent();
   await world.runFor(10_000);
   t.same(shots, []);

@@ -1,4 +1,4 @@
-/** Somebody changes or removes a fence device while it switches its machine off and on. */
+/** An operator changes or removes a fence device while it is power-cycling its node. */
 
 import t from 'tap';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
@@ -9,12 +9,12 @@ t.test('a device that was changed during its validation is not valid', async (t)
   const { world, shots } = await withDevices(1, 5);
   t.equal(await beginTest(world, 3, 2), 'done');
   await world.runUntil(() => world.state.nodes[3]?.power?.phase === 'on', world.nowMs + 30_000);
-  // While the machine boots, the address is changed to that of node2.
+  // While the node boots, the address is changed to that of node2.
   await ask(world, { type: 'fence-device-set', mode: 'set', device: other });
   await world.runFor(60_000);
   const device = deviceOf(world, 'node3/2');
-  t.notOk(device?.machine === 'machine3' && device.parameters.ip === 'node2', 'nobody has tried this address');
-  // If the device were believed, the loss of node3 would switch off node2.
+  t.notOk(device?.machine === 'machine3' && device.parameters.ip === 'node2', 'this address was never validated');
+  // If the device were trusted, the loss of node3 would power off node2.
   await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: false });
   await world.runFor(30_000);
   t.equal(world.where('vm:3')[0]?.name, 'node3');
@@ -22,10 +22,10 @@ t.test('a device that was changed during its validation is not valid', async (t)
   world.networkOff(3);
   await world.runFor(60_000);
   t.notOk(shots.includes('node2'), 'node2 is healthy');
-  t.same(world.violations, [], 'no service runs twice');
+  t.same(world.violations, [], 'no resource runs twice');
 });
 
-t.test('a machine is switched on again although its device was removed or changed meanwhile', async (t) => {
+t.test('a node is powered on again although its device was removed or changed meanwhile', async (t) => {
   for (const change of ['remove', 'set'] as const) {
     const { world, shots } = await withDevices(1);
     world.networkOff(3);

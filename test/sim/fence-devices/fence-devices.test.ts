@@ -10,26 +10,31 @@ import { clusterAtHome, isAtHome, untilElsewhere } from '../../fixtures/corosync
 
 const seeds = [1, 2, 3];
 
-interface Shooting {
+interface ClusterWithDevices {
   readonly world: World;
-  /** The nodes that were switched off, in order. */
-  readonly shots: string[];
+  /** The nodes that were powered off, in order. */
+  readonly poweredOff: string[];
   readonly lines: string[];
 }
 
 /** A cluster whose nodes have a validated BMC each. */
-async function withDevices(seed: number, nodes = 3, tokenMs = 1_000, hasPulseDisk = false): Promise<Shooting> {
-  const shots: string[] = [];
+async function withDevices(
+  seed: number,
+  nodes = 3,
+  tokenMs = 1_000,
+  hasPulseDisk = false,
+): Promise<ClusterWithDevices> {
+  const poweredOff: string[] = [];
   const lines: string[] = [];
   const world = await clusterAtHome(seed, nodes, {
     initial: recordWithDevices(),
     tokenMs,
     consensusMs: 1.2 * tokenMs,
     hasPulseDisk,
-    observer: { shot: ({ target }: SimPowerOff) => void shots.push(target) },
+    observer: { shot: ({ target }: SimPowerOff) => void poweredOff.push(target) },
     log: ({ text }: LogLine) => void lines.push(text),
   });
-  return { world, shots, lines };
+  return { world, poweredOff: poweredOff, lines };
 }
 
 async function ask(t: Test, world: World, command: Command): Promise<void> {
@@ -44,30 +49,30 @@ async function ask(t: Test, world: World, command: Command): Promise<void> {
 const devicesOf = ({ state }: World, nodeId: number): FenceDevice[] =>
   Object.values(state.fenceDevices ?? {}).filter((device) => device.nodeId === nodeId);
 
-t.test('a lost node is switched off, its service starts elsewhere, and it is switched on again', async (t) => {
+t.test('a lost node is powered off, its resource starts elsewhere, and it is powered on again', async (t) => {
   for (const [tokenMs, limitS] of [
     [1_000, 9],
     [3_650, 15],
   ] as const) {
     for (const seed of seeds) {
-      const { world, shots } = await withDevices(seed, 3, tokenMs);
+      const { world, poweredOff } = await withDevices(seed, 3, tokenMs);
       world.networkOff(3);
       const seconds = (await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY;
       t.ok(seconds <= limitS, `seed ${seed}, token ${tokenMs}: elsewhere after ${seconds} s`);
-      t.strictSame(shots, ['node3']);
+      t.strictSame(poweredOff, ['node3']);
       await world.runFor(20_000);
       t.equal(world.node(3).up, true, 'it is on again');
       world.networkOn(3);
       await world.runFor(60_000);
       t.equal(world.state.nodes[3]?.state, 'online');
       t.equal(world.state.nodes[3]?.power, undefined);
-      t.strictSame(shots, ['node3']);
+      t.strictSame(poweredOff, ['node3']);
       t.same(world.violations, []);
     }
   }
 });
 
-t.test('the services of a node that has no power start as soon', async (t) => {
+t.test('the resources of a node that has no power start just as soon', async (t) => {
   for (const seed of seeds) {
     const { world } = await withDevices(seed);
     world.setBehaviour('vm:2', { startMs: [100, 100] });
@@ -78,9 +83,9 @@ t.test('the services of a node that has no power start as soon', async (t) => {
 });
 
 t.test('a device that does not help costs no time', async (t) => {
-  for (const trouble of [{ silent: true }, { refuses: true }]) {
+  for (const fault of [{ silent: true }, { refuses: true }]) {
     const { world, lines } = await withDevices(1);
-    world.bmcs.behave('node3', trouble);
+    world.bmcs.behave('node3', fault);
     const cutMs = world.nowMs;
     world.networkOff(3);
     // A real reset keeps the power on. If the BMC found the node off, that would be a proof.
@@ -88,15 +93,15 @@ t.test('a device that does not help costs no time', async (t) => {
     world.node(3).powerOn();
     await untilElsewhere(world, 3);
     const seconds = (world.nowMs - cutMs) / 1_000;
-    t.ok(seconds > 55 && seconds < 65, `${JSON.stringify(trouble)}: ${seconds} s`);
-    t.match(lines.join('\n'), /node3 could not be switched off: the fence device node3\/2 has not answered/);
+    t.ok(seconds > 55 && seconds < 65, `${JSON.stringify(fault)}: ${seconds} s`);
+    t.match(lines.join('\n'), /node3 could not be switched off: the fence device node3\/2 did not answer/);
     t.same(world.violations, []);
   }
 });
 
-t.test('a node that somebody hears is not switched off', async (t) => {
+t.test('a node that another node hears is not powered off', async (t) => {
   for (const seed of seeds) {
-    const { world, shots } = await withDevices(seed, 3, 1_000, true);
+    const { world, poweredOff } = await withDevices(seed, 3, 1_000, true);
     for (let i = 0; i < 5; i++) {
       world.partition([[1, 2], [3]]);
       await world.runFor(3_000);
@@ -104,7 +109,7 @@ t.test('a node that somebody hears is not switched off', async (t) => {
       await world.runFor(20_000);
     }
     t.ok(world.nodes.every(isAtHome), 'short cuts');
-    // One of the two steps aside.
+    // One of the two leaves the ring.
     world.setLinks([['node2', 'node3']], false);
     await world.runFor(120_000);
     world.heal();
@@ -116,32 +121,32 @@ t.test('a node that somebody hears is not switched off', async (t) => {
     // The disk carries the pulses.
     world.partition([[1, 2], [3]]);
     await world.runFor(120_000);
-    t.strictSame(shots, [], `seed ${seed}`);
+    t.strictSame(poweredOff, [], `seed ${seed}`);
     t.same(world.violations, []);
   }
 });
 
-t.test('a new leader finishes the work, and switches the machine on', async (t) => {
+t.test('a new leader finishes the work, and powers the node on', async (t) => {
   for (const [seed, delayMs] of [
     [1, 0],
     [2, 500],
     [3, 1_500],
   ] as const) {
-    const { world, shots } = await withDevices(seed, 5);
+    const { world, poweredOff } = await withDevices(seed, 5);
     world.networkOff(5);
-    await world.runUntil(() => shots.length > 0, world.nowMs + 20_000);
+    await world.runUntil(() => poweredOff.length > 0, world.nowMs + 20_000);
     await world.runFor(delayMs);
     world.node(1).powerOff();
     t.not(await untilElsewhere(world, 5), null);
     await world.runFor(60_000);
-    t.equal(world.node(5).up, true, `leader lost ${delayMs} ms after the shot`);
+    t.equal(world.node(5).up, true, `leader lost ${delayMs} ms after the power-off`);
     t.equal(world.node(1).up, true);
     t.same(world.violations, []);
   }
 });
 
 t.test('an operator validates the devices of an empty node', async (t) => {
-  const { world, shots } = await withDevices(1);
+  const { world, poweredOff } = await withDevices(1);
   const settings = { nodeId: 3, level: 1, agent: 'fence_ipmilan', parameters: { ip: 'node3' } };
   await ask(t, world, { type: 'fence-device-remove', id: 'node3/1' });
   await ask(t, world, { type: 'fence-device-set', mode: 'add', device: { id: 'node3/3', ...settings } });
@@ -172,14 +177,14 @@ t.test('an operator validates the devices of an empty node', async (t) => {
     );
     await ask(t, world, { type: 'node-maintenance', nodeId, enabled: false });
   }
-  t.ok(shots.includes('node3') && shots.includes('node1') && !shots.includes('node2'));
+  t.ok(poweredOff.includes('node3') && poweredOff.includes('node1') && !poweredOff.includes('node2'));
   t.same(world.violations, []);
 });
 
-t.test('a device of another machine, one that lies, and one that fails prove nothing', async (t) => {
+t.test('a device of another node, one that lies, and one that fails prove nothing', async (t) => {
   const cases = [
     [2, { switches: 'node2' }, /node2 vanished when they switched off node3/],
-    [2, { refuses: true }, /node3\/2 has not powered the node off within 60 s.*it has not answered/],
+    [2, { refuses: true }, /node3\/2 has not powered the node off within 60 s.*it did not answer/],
     [1, {}, /node3\/1 says that the machine is off/],
   ] as const;
   for (const [testedLevel, behaviour, problem] of cases) {
@@ -196,29 +201,29 @@ t.test('a device of another machine, one that lies, and one that fails prove not
     t.match(device?.problem, problem);
     t.ok(
       world.nodes.every(({ up }) => up),
-      'what was switched off is on again',
+      'what was powered off is on again',
     );
     t.equal(world.state.nodes[3]?.power, undefined);
     t.same(world.violations, []);
   }
 });
 
-t.test('a device that calls a living node off is not believed any more', async (t) => {
-  const { world, shots } = await withDevices(1);
+t.test('a device that reports a running node as off is no longer trusted', async (t) => {
+  const { world, poweredOff } = await withDevices(1);
   await world.runFor(60_000);
   t.equal(devicesOf(world, 3).find(({ id }) => id === 'node3/2')?.machine, 'machine3');
-  // Somebody has changed the cables while nobody looked.
+  // The cables were swapped unnoticed.
   world.bmcs.behave('node3', { switches: 'node9' });
   await world.runFor(400_000);
   const cluster = world.node(1).agent?.node.cluster ?? null;
   const problems = cluster === null ? [] : deviceProblems(cluster);
-  t.match(problems.find(({ id }) => id === 'node3/2')?.problem, /has not answered/);
+  t.match(problems.find(({ id }) => id === 'node3/2')?.problem, /did not answer/);
   world.bmcs.behave('node3', { lies: true });
   await world.runFor(700_000);
   const device = devicesOf(world, 3).find(({ id }) => id === 'node3/2');
   t.match(device, { machine: null, problem: /says that the machine is off while node3 runs/ });
   world.networkOff(3);
   await world.runFor(30_000);
-  t.strictSame(shots, []);
+  t.strictSame(poweredOff, []);
   t.same(world.violations, []);
 });

@@ -1,9 +1,9 @@
-/** The cluster has no quorum any more when a machine has to be switched on again. */
+/** The cluster has no quorum any more when a node has to be powered on again. */
 
 import t from 'tap';
 import { ask, beginTest, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a node is not switched off for a validation if the others need its vote', async (t) => {
+t.test('a node is not powered off for a validation if the others need its vote', async (t) => {
   const { world } = await withDevices(1, 2, { deviceVotes: 1 });
   world.quorumDevice.setUp(false);
   await world.runFor(30_000);
@@ -27,7 +27,7 @@ t.test('a validation that hits two of three nodes leaves neither of them off', a
   );
 });
 
-t.test('a lost node does not stay off if another one dies just after the shot', async (t) => {
+t.test('a lost node does not stay off if another one dies just after the power-off', async (t) => {
   const { world, shots } = await withDevices(1);
   world.networkOff(3);
   await world.runUntil(() => shots.length > 0, world.nowMs + 20_000);

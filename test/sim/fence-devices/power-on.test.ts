@@ -43,7 +43,7 @@ t.test('a survivor waits for its view before it powers on a node that could take
   }
 });
 
-t.test('a node that was cut off during a power cycle stops powering on', async (t) => {
+t.test('a node that was isolated during a power cycle stops powering on', async (t) => {
   const { world } = await withDevices(1, 5, { offAfterResetMs: [200, 1_000] });
   await ask(world, { type: 'node-maintenance', nodeId: 4, enabled: true });
   await world.runFor(20_000);
@@ -58,7 +58,7 @@ t.test('a node that was cut off during a power cycle stops powering on', async (
   t.notOk(await world.runUntil(() => world.node(5).up, world.nowMs + 600_000));
 });
 
-t.test('a node that catches up does not take a refused validation for a power cycle', async (t) => {
+t.test('a node that catches up does not mistake a refused validation for a power cycle', async (t) => {
   const { world } = await withDevices(1);
   await ask(world, { type: 'node-maintenance', nodeId: 2, enabled: true });
   await world.runFor(20_000);

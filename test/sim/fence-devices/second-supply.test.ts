@@ -3,7 +3,7 @@
 import t from 'tap';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a level that also switches off another node is not valid, however slow it is', async (t) => {
+t.test('a level that also powers off another node is not valid, however slow it is', async (t) => {
   for (const lagMs of [300, 4_000, 8_000]) {
     const { world, shots } = await withDevices(1, 5);
     const device = { id: 'node3/3', nodeId: 3, level: 2, agent: 'fence_ipmilan', parameters: { ip: 'node2' } };

@@ -1,11 +1,11 @@
-/** Some BMCs need 46 s to switch a machine off (reported). They do so even if nobody waits any more. */
+/** Some BMCs need 46 s to power a node off (reported). They do so even if the caller has given up. */
 
 import t from 'tap';
 import { deviceProblems } from '../../../src/core/node/fence-devices/checks.js';
 import { untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a validation does not leave a machine off whose BMC is slow', async (t) => {
+t.test('a validation does not leave a node with a slow BMC powered off', async (t) => {
   const { world, shots } = await withDevices(1);
   world.bmcs.behave('node3', { lagMs: 20_000 });
   await beginTest(world, 3, 2);
@@ -14,9 +14,9 @@ t.test('a validation does not leave a machine off whose BMC is slow', async (t) 
   t.equal(world.node(3).up, true);
 });
 
-t.test('nor does a validation whose leader changes before the machine is off', async (t) => {
+t.test('nor does a validation whose leader changes before the node is off', async (t) => {
   const lagMs = 5_000;
-  // The view of the next leader begins just before the machine goes off, and it asks the BMC just after that.
+  // The view of the next leader begins just before the node goes off, and it queries the BMC just after that.
   for (const earlyMs of [700, 750, 800, 850, 900]) {
     const { world, shots } = await withDevices(1, 5);
     world.bmcs.behave('node5', { lagMs });
@@ -25,12 +25,12 @@ t.test('nor does a validation whose leader changes before the machine is off', a
     await world.runFor(lagMs - earlyMs);
     world.node(1).killAgent();
     await world.runFor(200_000);
-    t.equal(world.node(5).up, true, `the leader is lost ${earlyMs} ms before the machine is off`);
+    t.equal(world.node(5).up, true, `the leader is lost ${earlyMs} ms before the node is off`);
   }
 });
 
-t.test('nor does a shot, after which the machine has reset itself', async (t) => {
-  // The lease lasts 10.5 s, and the machine is at work again a second after its reset.
+t.test('nor does power fencing, after which the node has reset itself', async (t) => {
+  // The lease lasts 10.5 s, and the node is running again a second after its reset.
   const { world } = await withDevices(1, 3, { fenceBoundMs: 25_000, offAfterResetMs: [200, 1_000] });
   world.bmcs.behave('node3', { lagMs: 20_000 });
   world.networkOff(3);
@@ -38,19 +38,22 @@ t.test('nor does a shot, after which the machine has reset itself', async (t) =>
   t.equal(world.node(3).up, true);
 });
 
-t.test('nor does a shot that has timed out, after which the reset of the machine looks like its success', async (t) => {
-  const { world, shots } = await withDevices(1, 3, { fenceBoundMs: 36_000, offAfterResetMs: [12_000, 12_000] });
-  world.bmcs.behave('node3', { lagMs: 45_000 });
-  world.networkOff(3);
-  await world.runUntil(() => !world.node(3).up, world.nowMs + 60_000);
-  world.bmcs.behave('node3', { lagMs: 300 });
-  world.networkOn(3);
-  await world.runFor(300_000);
-  t.strictSame(shots, ['node3']);
-  t.equal(world.node(3).up, true);
-});
+t.test(
+  'nor does a power-off that has timed out, after which the reset of the node looks like its success',
+  async (t) => {
+    const { world, shots } = await withDevices(1, 3, { fenceBoundMs: 36_000, offAfterResetMs: [12_000, 12_000] });
+    world.bmcs.behave('node3', { lagMs: 45_000 });
+    world.networkOff(3);
+    await world.runUntil(() => !world.node(3).up, world.nowMs + 60_000);
+    world.bmcs.behave('node3', { lagMs: 300 });
+    world.networkOn(3);
+    await world.runFor(300_000);
+    t.strictSame(shots, ['node3']);
+    t.equal(world.node(3).up, true);
+  },
+);
 
-t.test('nor does a shot that hits the next boot, because the machine came back by itself', async (t) => {
+t.test('nor does a power-off that hits the next boot, because the node came back by itself', async (t) => {
   for (const lagMs of [2_000, 5_000, 20_000]) {
     const { world, shots } = await withDevices(1, 3, { bootMs: [100, 200] });
     world.bmcs.behave('node1', { lagMs });

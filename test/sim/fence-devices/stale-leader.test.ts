@@ -3,7 +3,7 @@
 import t from 'tap';
 import { withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('a leader that hears nobody switches off nobody', async (t) => {
+t.test('a leader that hears no other node powers none off', async (t) => {
   const { world, shots, lines } = await withDevices(1, 5);
   world.bmcs.behave('node5', { silent: true });
   world.networkOff(5);

@@ -3,7 +3,7 @@
 import t from 'tap';
 import { ask, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-t.test('only one node is switched off for a validation', async (t) => {
+t.test('only one node is powered off for a validation', async (t) => {
   const { world, shots } = await withDevices(1);
   const nodes = [world.node(2), world.node(3)];
   for (const { nodeId } of nodes) await ask(world, { type: 'node-maintenance', nodeId, enabled: true });

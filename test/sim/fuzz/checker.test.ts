@@ -93,7 +93,7 @@ t.test('the survivor of two nodes is held to the same promises while the quorum 
   }
 });
 
-t.test('a healthy quorum has to commit beside a sick node', async (t) => {
+t.test('a healthy quorum has to commit despite a faulty node', async (t) => {
   for (const lossRate of [0, 1]) {
     const { world, inject, run } = await checked(3);
     inject({ kind: 'disk-full', node: 3, full: true });

@@ -39,7 +39,7 @@ t.test('agents do not change the messages that they share, and messages survive 
   }
 });
 
-/** The watchdogs need twice the time that the agents are told. The faults make a node live as long as it can. */
+/** The watchdogs need twice the time that the agents assume. The faults keep a node alive for as long as possible. */
 function withLyingWatchdogs(): FuzzPlan {
   const plan = newPlan(1, 3);
   const faults: TimedFault[] = [
@@ -54,7 +54,7 @@ function withLyingWatchdogs(): FuzzPlan {
   return { ...plan, sids: ['vm:1'], nodes, fenceBoundMs: 15_000, network: {}, faults, faultsEndMs: 60_000 };
 }
 
-t.test('a broken rule is found, and its schedule is shortened', async (t) => {
+t.test('a broken rule is found, and its schedule is shrunk', async (t) => {
   const plan = withLyingWatchdogs();
   const { violation } = await runPlan(plan);
   t.match(violation, { rule: 'outlives-bound' });
@@ -87,13 +87,13 @@ function ask(command: Command): Fault {
   return { kind: 'ask', node: 2, command };
 }
 
-t.test('a service that also runs unseen by hand stays excused when it is moved', async (t) => {
+t.test('a resource that also runs unseen by hand stays excused when it is moved', async (t) => {
   const move: Command = { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 3 };
   const { violation } = await runPlan(besideWhatNobodySaw([{ atMs: 32_000, fault: ask(move) }]));
   t.equal(violation, null);
 });
 
-t.test('a service that also runs unseen by hand stays excused when it is found on both nodes', async (t) => {
+t.test('a resource that also runs unseen by hand stays excused when it is found on both nodes', async (t) => {
   const disarmed: TimedFault[] = [
     { atMs: 32_000, fault: ask({ type: 'disarm', mode: 'ignore' }) },
     { atMs: 40_000, fault: ask({ type: 'arm' }) },
@@ -102,7 +102,7 @@ t.test('a service that also runs unseen by hand stays excused when it is found o
   t.equal(violation, null);
 });
 
-/** vm:1 is ignored, and perhaps removed. It is to run again when its node is out of reach. */
+/** vm:1 is ignored, and perhaps removed. It is set to run again while its node is unreachable. */
 function leftRunning(isRemoved: boolean): FuzzPlan {
   const ask = (command: Command): Fault => ({ kind: 'ask', node: 2, command });
   const set = (requested: 'started' | 'ignored'): Fault =>
@@ -118,12 +118,12 @@ function leftRunning(isRemoved: boolean): FuzzPlan {
   return { ...plan, faults, faultsEndMs: 26_000 };
 }
 
-t.test('a service that was left running when it was removed counts as started by hand', async (t) => {
+t.test('a resource that was left running when it was removed counts as started by hand', async (t) => {
   t.equal((await runPlan(leftRunning(true))).violation, null);
-  t.equal((await runPlan(leftRunning(false))).violation, null, 'Holdfast knows where an ignored service runs');
+  t.equal((await runPlan(leftRunning(false))).violation, null, 'Holdfast knows where an ignored resource runs');
 });
 
-t.test('a failover waits for a node that has just joined and runs the service by hand', async (t) => {
+t.test('a failover waits for a node that has just joined and runs the resource by hand', async (t) => {
   const set = (requested: 'started' | 'ignored'): Fault =>
     ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
   const faults: TimedFault[] = [
@@ -191,8 +191,8 @@ t.test('a campaign also lists what never came up, and a single seed only what di
   t.notMatch(one, / 0 /);
 });
 
-t.test('a service makes no room on a node to which one that is kept apart from it has just been sent', async (t) => {
-  // It takes the return of a fenced node, a service that has to leave its node, and another one that finds none.
+t.test('a resource makes no room on a node to which one that is kept apart from it has just been sent', async (t) => {
+  // It takes the return of a fenced node, a resource that has to leave its node, and another one that finds none.
   t.equal((await runPlan(newPlan(427_503, 3))).violation, null);
 });
 
@@ -278,10 +278,10 @@ t.test('strict rules forbid nodes', async (t) => {
   t.match(breachAt(state, rules, 'vm:3', 1), /does not allow vm:3 on node1/);
   t.equal(breachAt(state, rules, 'vm:3', 2), null);
   const moving = stateWith([apart], [service('vm:1', { state: 'migrate', targetId: 3 }), service('vm:2', {})]);
-  t.match(breachAt(moving, rulesInForce(moving), 'vm:2', 3), /apart/, 'a service that is moving there counts');
+  t.match(breachAt(moving, rulesInForce(moving), 'vm:2', 3), /apart/, 'a resource that is moving there counts');
 });
 
-t.test('only new placements are judged', async (t) => {
+t.test('only new placements are checked', async (t) => {
   const found: string[] = [];
   const judge = new PlacementChecker(
     (text) => found.push(text),
@@ -306,7 +306,7 @@ t.test('only new placements are judged', async (t) => {
 const onFirst: Rule = { ...strict, id: 'first', resources: ['vm:1'], nodes: [{ name: 'node1', priority: 0 }] };
 
 t.test(
-  'a service waits if its only node runs one that belongs together with a service it is kept apart from',
+  'a resource waits if its only node runs one that belongs together with a resource it is kept apart from',
   async (t) => {
     const faults: TimedFault[] = [
       { atMs: 4_000, fault: ask({ ...add('vm:2', { requested: 'ignored' }), nodeId: 1 }) },
@@ -322,7 +322,7 @@ t.test(
   },
 );
 
-t.test('a service stays in error while all nodes run services that it is kept apart from', async (t) => {
-  // Five services are kept apart on three nodes. The storage of two was away, and is back only when no node is free.
+t.test('a resource stays in error while all nodes run resources that it is kept apart from', async (t) => {
+  // Five resources are kept apart on three nodes. The storage of two was away, and is back only when no node is free.
   t.equal((await runPlan(newPlan(649_406, 3))).violation, null);
 });

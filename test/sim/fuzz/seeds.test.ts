@@ -9,7 +9,7 @@ t.test('random faults break no rule', async (t) => {
   }
 });
 
-t.test('a node that is cut off again just as it rejoins hands over before its lease ends', async (t) => {
+t.test('a node that is isolated again just as it rejoins hands over before its lease ends', async (t) => {
   // It takes a window of some milliseconds, which this seed hits.
   const { violation } = await runPlan(swarmPlan(5_266_030));
   t.equal(violation, null);

@@ -30,16 +30,16 @@ async function leaves({ world }: Awaited<ReturnType<typeof cluster>>, withinS: n
   return left ? Math.round((world.nowMs - 5_000 - fromMs) / 1_000) : null;
 }
 
-t.test('a machine that its storage has paused goes on elsewhere within a minute', async (t) => {
+t.test('a VM that is paused on an I/O error resumes elsewhere within a minute', async (t) => {
   const all = await cluster('move');
   all.world.supplies.setStorage(1, '/srv/a', 'fails');
   const s = await leaves(all, 300);
   t.ok(s !== null && s <= 55, `${s} s`);
-  t.same([...all.world.supplies.suspended.keys()], [], 'its new node has let it go on');
+  t.same([...all.world.supplies.suspended.keys()], [], 'its new node has resumed it');
   t.same(all.world.violations, []);
 });
 
-t.test('a machine whose storage hangs is killed, and starts elsewhere when nothing of it can be written', async (t) => {
+t.test('a VM whose storage hangs is killed, and starts elsewhere once none of its writes can land', async (t) => {
   for (const [how, isKillable] of [
     ['hangs', true],
     ['sticks', false],
@@ -48,7 +48,7 @@ t.test('a machine whose storage hangs is killed, and starts elsewhere when nothi
     all.world.supplies.setStorage(1, '/srv/a', how);
     const s = await leaves(all, 900);
     t.ok(s !== null && s >= 120 + (isKillable ? 120 : 0) && s <= 600, `${how}: ${s} s`);
-    t.equal(all.world.resets.length, isKillable ? 0 : 1, 'its node is reset only if the machine cannot be killed');
+    t.equal(all.world.resets.length, isKillable ? 0 : 1, 'its node is reset only if the VM cannot be killed');
     t.same(all.world.violations, []);
   }
   const careful = await cluster('move');
@@ -56,7 +56,7 @@ t.test('a machine whose storage hangs is killed, and starts elsewhere when nothi
   t.equal(await leaves(careful, 900), null);
 });
 
-t.test('a machine leaves a node whose uplink was pulled, or whose switch port forwards nothing', async (t) => {
+t.test('a VM leaves a node whose uplink was pulled, or whose switch port forwards nothing', async (t) => {
   for (const how of ['unplugged', 'mute'] as const) {
     const all = await cluster('move');
     all.world.supplies.setUplink(1, how);
@@ -65,12 +65,12 @@ t.test('a machine leaves a node whose uplink was pulled, or whose switch port fo
   }
   const pair = await cluster('move', 2);
   pair.world.supplies.setUplink(1, 'mute');
-  t.equal(await leaves(pair, 300), null, 'two nodes cannot tell on which side the fault is');
+  t.equal(await leaves(pair, 300), null, 'two nodes cannot determine which side is at fault');
   pair.world.supplies.setUplink(1, 'unplugged');
   t.not(await leaves(pair, 300), null);
 });
 
-t.test('nothing moves, and no node is reset, if all nodes have the trouble', async (t) => {
+t.test('nothing moves, and no node is reset, if all nodes have the fault', async (t) => {
   for (const how of ['fails', 'hangs', 'sticks'] as const) {
     const all = await cluster('all');
     for (const nodeId of [1, 2, 3]) all.world.supplies.setStorage(nodeId, '/srv/a', how);
@@ -85,7 +85,7 @@ t.test('nothing moves, and no node is reset, if all nodes have the trouble', asy
   }
 });
 
-t.test('a paused machine goes on elsewhere although the agent of its old node ends while it moves', async (t) => {
+t.test('a paused VM resumes elsewhere although the agent of its old node exits during the migration', async (t) => {
   const { world, host } = await cluster('move');
   world.setBehaviour('vm:1', { migrateMs: [8_000, 8_000] });
   world.supplies.setStorage(1, '/srv/a', 'fails');
@@ -100,7 +100,7 @@ t.test('a paused machine goes on elsewhere although the agent of its old node en
   t.same([...world.supplies.suspended.keys()], []);
 });
 
-t.test('a node is not reset for a machine that ends because its storage is back', async (t) => {
+t.test('a node is not reset for a VM that ends because its storage is back', async (t) => {
   const { world } = await cluster('all');
   await ask(world, { ...add('vm:2'), nodeId: 1 });
   world.setBehaviour('vm:2', { migrateMs: [60_000, 60_000] });
@@ -113,7 +113,7 @@ t.test('a node is not reset for a machine that ends because its storage is back'
   t.equal(world.where('vm:1').length, 1);
 });
 
-t.test('a paused machine goes on although it arrives while its new node looks for it', async (t) => {
+t.test('a paused VM resumes although it arrives while its new node is probing for it', async (t) => {
   const all = await cluster('move');
   all.world.setBehaviour('vm:1', { monitorMs: [8_000, 8_000] });
   all.world.supplies.setStorage(1, '/srv/a', 'fails');
@@ -122,7 +122,7 @@ t.test('a paused machine goes on although it arrives while its new node looks fo
   t.same([...all.world.supplies.suspended.keys()], []);
 });
 
-t.test('a machine that somebody has paused stays paused on a node that once expected it', async (t) => {
+t.test('a manually paused VM stays paused on a node that once expected it', async (t) => {
   const all = await cluster('move', 2);
   const { world } = all;
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
@@ -137,7 +137,7 @@ t.test('a machine that somebody has paused stays paused on a node that once expe
   t.same([...world.supplies.suspended.keys()], ['vm:1']);
 });
 
-t.test('a machine tries another node if its move to the first one fails', async (t) => {
+t.test('a VM tries another node if its move to the first one fails', async (t) => {
   const all = await cluster('move');
   all.world.setBehaviour('vm:1', { fault: ({ targetId }) => (targetId === 2 ? { kind: 'fail' } : null) });
   all.world.supplies.setUplink(1, 'unplugged');
@@ -145,7 +145,7 @@ t.test('a machine tries another node if its move to the first one fails', async 
   t.same(idsOf(all.world.where('vm:1')), [3]);
 });
 
-t.test('the last node with a carrier is no better if it was cut off before the others', async (t) => {
+t.test('the last node with a carrier is no better if it lost the network before the others', async (t) => {
   for (const wasIsolated of [true, false]) {
     const all = await cluster('move');
     if (wasIsolated) all.world.supplies.setUplink(3, 'mute');
@@ -156,7 +156,7 @@ t.test('the last node with a carrier is no better if it was cut off before the o
   }
 });
 
-t.test('a machine can leave again after an hour, whoever leads by then', async (t) => {
+t.test('a VM can leave again after an hour, whoever leads by then', async (t) => {
   const { world, host } = await cluster('move');
   world.supplies.setUplink(1, 'unplugged');
   await world.runFor(90_000);
@@ -170,7 +170,7 @@ t.test('a machine can leave again after an hour, whoever leads by then', async (
   t.same(idsOf(world.where('vm:1')), [1]);
 });
 
-t.test('a move to a node whose storage hangs is dropped, even if somebody has asked for it', async (t) => {
+t.test('a move to a node whose storage hangs is dropped, even if a user has requested it', async (t) => {
   const all = await cluster('move');
   all.world.supplies.setStorage(2, '/srv/a', 'hangs');
   await all.world.runFor(60_000);
@@ -179,7 +179,7 @@ t.test('a move to a node whose storage hangs is dropped, even if somebody has as
   t.match(all.world.trueLog.at(-1)?.command, { reason: 'node2 cannot read the storage of vm:1' });
 });
 
-t.test('a stopped machine starts on its old node without a network only if it may use no other', async (t) => {
+t.test('a stopped VM starts on its old node without a network only if it may use no other', async (t) => {
   for (const isBound of [false, true]) {
     const { world } = await cluster('tell');
     if (isBound) await ask(world, { type: 'rule-set', mode: 'add', rule: restrict('home', ['vm:1'], 'node1') });
@@ -191,7 +191,7 @@ t.test('a stopped machine starts on its old node without a network only if it ma
   }
 });
 
-t.test('the status of every node says that a machine is paused', async (t) => {
+t.test('the status of every node says that a VM is paused', async (t) => {
   const { world } = await cluster('tell');
   const shown = async () => {
     await world.runFor(25_000);
@@ -209,7 +209,7 @@ t.test('the status of every node says that a machine is paused', async (t) => {
   t.same(await shown(), ['paused']);
 });
 
-t.test('a node that has just booted tells of its dead network before a machine is sent there', async (t) => {
+t.test('a node that has just booted reports its dead network before a VM is sent there', async (t) => {
   for (const how of ['unplugged', 'mute'] as const) {
     const all = await cluster('all');
     const { world } = all;
@@ -222,7 +222,7 @@ t.test('a node that has just booted tells of its dead network before a machine i
   }
 });
 
-t.test('a machine returns to a node that has just booted only if its storage and its network work there', async (t) => {
+t.test('a VM returns to a node that has just booted only if its storage and its network work there', async (t) => {
   for (const how of ['works', 'hangs', 'unplugged', 'mute'] as const) {
     const { world, host } = await cluster('move');
     await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
@@ -238,7 +238,7 @@ t.test('a machine returns to a node that has just booted only if its storage and
   }
 });
 
-t.test('a machine without a network does not return to a node that has just booted without its storage', async (t) => {
+t.test('a VM without a network does not return to a node that has just booted without its storage', async (t) => {
   const { world, host } = await cluster('tell');
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
   host.powerOff();
@@ -250,7 +250,7 @@ t.test('a machine without a network does not return to a node that has just boot
   t.notOk(await world.runUntil(() => world.state.services['vm:1']?.targetId === 1, world.nowMs + 120_000));
 });
 
-t.test('a machine that has to leave uses a node whose storage has failed recently, if there is no other', async (t) => {
+t.test('a VM that has to leave uses a node whose storage has failed recently, if there is no other', async (t) => {
   for (const [recovered, targetId] of [
     [[2], 3],
     [[2, 3], 2],
@@ -265,7 +265,7 @@ t.test('a machine that has to leave uses a node whose storage has failed recentl
   }
 });
 
-t.test('a machine stays away for an hour from a node that was reset for it', async (t) => {
+t.test('a VM stays away for an hour from a node that was reset for it', async (t) => {
   // The node is declared fenced before it is back, so its new boot starts without a record of failures.
   const { world } = await cluster('all', 3, { offAfterResetMs: [90_000, 90_000] });
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
@@ -278,7 +278,7 @@ t.test('a machine stays away for an hour from a node that was reset for it', asy
   t.same(idsOf(world.where('vm:1')), [1]);
 });
 
-t.test('a node is not reset for a machine whose storage is back after a second stop has failed', async (t) => {
+t.test('a node is not reset for a VM whose storage is back after a second stop has failed', async (t) => {
   const { world } = await cluster('all');
   const isIn = (state: string) => (): boolean => world.state.services['vm:1']?.state === state;
   world.supplies.setStorage(1, '/srv/a', 'sticks');
@@ -294,7 +294,7 @@ t.test('a node is not reset for a machine whose storage is back after a second s
   t.equal(world.where('vm:1').length, 1);
 });
 
-t.test('a killed machine starts on another node if its target has become useless meanwhile', async (t) => {
+t.test('a killed VM starts on another node if its target has become degraded meanwhile', async (t) => {
   const { world } = await cluster('all');
   world.supplies.setStorage(1, '/srv/a', 'hangs');
   t.ok(await world.runUntil(() => world.state.services['vm:1']?.targetId === 2, world.nowMs + 300_000));
@@ -303,7 +303,7 @@ t.test('a killed machine starts on another node if its target has become useless
   t.same(idsOf(world.where('vm:1')), [3]);
 });
 
-t.test('the hour after a move goes on while another node restarts', async (t) => {
+t.test('the hour after a move keeps counting while another node restarts', async (t) => {
   const { world } = await cluster('move');
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
   world.supplies.setUplink(1, 'unplugged');
@@ -316,7 +316,7 @@ t.test('the hour after a move goes on while another node restarts', async (t) =>
   t.same(idsOf(world.where('vm:1')), [1]);
 });
 
-t.test('a paused machine no longer counts as paused when nobody looks at it', async (t) => {
+t.test('a paused VM no longer counts as paused when it is not monitored', async (t) => {
   const { world } = await cluster('tell');
   const isSaid = (): boolean => statusOf(world.node(3)).warnings.some(({ text }) => text.includes('paused'));
   world.supplies.setStorage(1, '/srv/a', 'fails');
@@ -327,7 +327,7 @@ t.test('a paused machine no longer counts as paused when nobody looks at it', as
   t.notOk(isSaid());
 });
 
-// ---- services that a rule keeps together ----
+// ---- resources that a rule keeps together ----
 
 /** `vm:1` and its mate run on node1. */
 async function clusterWithMate(uselessNodes: ClusterOptions['uselessNodes'], mate: string) {
@@ -337,7 +337,7 @@ async function clusterWithMate(uselessNodes: ClusterOptions['uselessNodes'], mat
   return { world, host, places: () => ['vm:1', mate].flatMap((sid) => idsOf(world.where(sid))) };
 }
 
-t.test('a machine returns to a mate that could not leave only when the trouble is over', async (t) => {
+t.test('a VM returns to a mate that could not leave only when the fault is over', async (t) => {
   const { world, places } = await clusterWithMate('move', 'vm:2');
   world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
   world.supplies.setUplink(1, 'unplugged');
@@ -361,7 +361,7 @@ t.test('mates avoid a node that lacks what one of them needs', async (t) => {
   }
 });
 
-t.test('a mate that cannot move live is stopped for the move only with useless-nodes=all', async (t) => {
+t.test('a mate that cannot be live-migrated is stopped for the move only with on-degraded=restart', async (t) => {
   for (const word of ['move', 'all'] as const) {
     const { world, places } = await clusterWithMate(word, 'ct:2');
     world.supplies.setStorage(1, '/srv/a', 'fails');
@@ -370,7 +370,7 @@ t.test('a mate that cannot move live is stopped for the move only with useless-n
   }
 });
 
-t.test('a machine joins its mate on the node that they prefer, although it has just left there', async (t) => {
+t.test('a VM joins its mate on the node that they prefer, although it has just left there', async (t) => {
   const { world, places } = await clusterWithMate('move', 'vm:2');
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1', 'vm:2'], 'node1') });
   world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
@@ -403,7 +403,7 @@ t.test('a paused VM whose live migrations fail has another way out', async (t) =
   }
 });
 
-t.test('an evacuation goes by the current state of the networks, not by the last periodic report', async (t) => {
+t.test('an evacuation uses the current state of the networks, not the last periodic report', async (t) => {
   // With all switch ports mute and node1 unplugged, node2 looks better: it is the last one with a carrier.
   const prepare = async () => {
     const all = await cluster('move', 2);

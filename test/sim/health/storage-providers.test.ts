@@ -1,4 +1,4 @@
-/** Storage that a node lacks by design is no fault. */
+/** Storage that a node lacks by design is not a fault. */
 
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
@@ -30,7 +30,7 @@ async function clusterWith(provider: string) {
   };
 }
 
-t.test('a VM follows the resource that activates its volume, and nobody is warned', async (t) => {
+t.test('a VM follows the resource that activates its volume, and there is no warning', async (t) => {
   const { nodesOf, pass, ask, lost } = await clusterWith('ocf:volume');
   await ask({ ...add('ocf:volume'), nodeId: 1 });
   await ask({ ...add('vm:1', { requires: ['ocf:volume'] }), nodeId: 1 });

@@ -16,41 +16,44 @@ t.test('ten minutes without any network, with restarted agents, cost no healthy 
     world.node(3).endAgent(300);
     await world.runFor(360_000);
     t.strictSame(lostIn(world), [], `seed ${seed}`);
-    t.ok(world.nodes.every(isAtHome), `seed ${seed}: all services run on`);
+    t.ok(world.nodes.every(isAtHome), `seed ${seed}: all resources keep running`);
     world.heal();
     await world.runFor(30_000);
     t.ok(
       world.nodes.every((node) => isAtHome(node) && node.agent?.node.cluster?.replica.view?.members.length === 3),
-      `seed ${seed}: afterwards everything goes on`,
+      `seed ${seed}: afterwards everything keeps running`,
     );
     t.same(world.violations, []);
   }
 });
 
-t.test('the services of a node that dies without any network are taken over when it is back', async (t) => {
-  for (const seed of seeds) {
-    const world = await clusterAtHome(seed);
-    cutAll(world);
-    await world.runFor(60_000);
-    world.node(3).powerOff();
-    await world.runFor(200_000);
-    t.strictSame(lostIn(world), [], `seed ${seed}`);
-    world.heal();
-    const seconds = (await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY;
-    t.ok(seconds < 15, `seed ${seed}: taken over ${seconds} s after the return`);
-    t.same(world.violations, []);
-  }
-});
+t.test(
+  'the resources of a node that dies during a total network outage fail over when the network is back',
+  async (t) => {
+    for (const seed of seeds) {
+      const world = await clusterAtHome(seed);
+      cutAll(world);
+      await world.runFor(60_000);
+      world.node(3).powerOff();
+      await world.runFor(200_000);
+      t.strictSame(lostIn(world), [], `seed ${seed}`);
+      world.heal();
+      const seconds = (await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY;
+      t.ok(seconds < 15, `seed ${seed}: taken over ${seconds} s after the return`);
+      t.same(world.violations, []);
+    }
+  },
+);
 
 t.test('a disk that fails, hangs or is slow does no harm while the network works', async (t) => {
-  for (const trouble of [{ fails: true }, { hangs: true }, { writeMs: 25_000 }, { tornRate: 0.5 }]) {
+  for (const fault of [{ fails: true }, { hangs: true }, { writeMs: 25_000 }, { tornRate: 0.5 }]) {
     for (const nodeIds of [[3], [1, 2, 3]]) {
       const world = await clusterAtHome(1);
-      world.setHeartbeatDisk(nodeIds, trouble);
+      world.setHeartbeatDisk(nodeIds, fault);
       await world.runFor(60_000);
       world.node(3).killAgent(300);
       await world.runFor(120_000);
-      const name = `${JSON.stringify(trouble)} on ${nodeIds.join(' ')}`;
+      const name = `${JSON.stringify(fault)} on ${nodeIds.join(' ')}`;
       t.strictSame(lostIn(world), [], name);
       t.ok(world.nodes.every(isAtHome), name);
     }
@@ -78,7 +81,7 @@ t.test('a slow disk is good enough, if a write takes up to 6 s', async (t) => {
   }
 });
 
-t.test('a service that dies without any network is started again on its node', async (t) => {
+t.test('a resource that dies during a total network outage is restarted on its node', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);
     cutAll(world);

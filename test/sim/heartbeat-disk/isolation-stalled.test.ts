@@ -1,4 +1,7 @@
-/** A node is cut off, and something else goes wrong before it has handed over. With a heartbeat disk, it is never reset. */
+/**
+ * A node is isolated, and something else goes wrong before it has handed over. With a heartbeat disk, it is never
+ * reset.
+ */
 
 import t from 'tap';
 import { stallOf } from '../../../src/core/node/progress.js';

@@ -8,7 +8,7 @@ import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/
 const seeds = [1, 2, 3];
 const cutAll = (world: World): void => world.partition(world.nodes.map(({ nodeId }) => [nodeId]));
 
-t.test('a node that is cut off hands its services over, and is not reset', async (t) => {
+t.test('an isolated node hands its resources over, and is not reset', async (t) => {
   for (const nodes of [3, 5]) {
     for (const seed of seeds) {
       const world = await clusterAtHome(seed, nodes);
@@ -25,7 +25,7 @@ t.test('a node that is cut off hands its services over, and is not reset', async
   }
 });
 
-t.test('a short fault does not stop the services of the node that is cut off', async (t) => {
+t.test('a short fault does not stop the resources of the isolated node', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);
     world.partition([[1, 2], [3]]);
@@ -36,7 +36,7 @@ t.test('a short fault does not stop the services of the node that is cut off', a
   }
 });
 
-t.test('without news of another view, a node goes on until its lease ends', async (t) => {
+t.test('a node that learns of no other view keeps running until its lease ends', async (t) => {
   const world = await clusterAtHome(1);
   let fewest = 3;
   cutAll(world);
@@ -51,7 +51,7 @@ t.test('without news of another view, a node goes on until its lease ends', asyn
   t.strictSame(lostIn(world), []);
 });
 
-t.test('with the option isolated keep, a node that is cut off goes on', async (t) => {
+t.test('with isolated=keep, an isolated node keeps running', async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);
     await Promise.all([
@@ -62,7 +62,7 @@ t.test('with the option isolated keep, a node that is cut off goes on', async (t
     await world.runFor(60_000);
     world.node(3).killAgent(300);
     await world.runFor(120_000);
-    t.ok(world.nodes.every(isAtHome), `seed ${seed}: its service runs on`);
+    t.ok(world.nodes.every(isAtHome), `seed ${seed}: its resource keeps running`);
     world.heal();
     await world.runFor(60_000);
     t.ok(world.nodes.every(isAtHome), `seed ${seed}: also after the return`);
@@ -71,7 +71,7 @@ t.test('with the option isolated keep, a node that is cut off goes on', async (t
   }
 });
 
-t.test('with the option isolated keep, a node that is cut off restarts a resource that crashes', async (t) => {
+t.test('with isolated=keep, an isolated node restarts a resource that crashes', async (t) => {
   const world = await clusterAtHome(1);
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
@@ -85,26 +85,29 @@ t.test('with the option isolated keep, a node that is cut off restarts a resourc
   t.same(world.violations, []);
 });
 
-t.test('a word that the node has withdrawn counts only for the view that it was outside of', async (t) => {
-  const world = await clusterAtHome(1);
-  world.partition([[1, 2], [3]]);
-  await world.runFor(60_000);
-  // Its slot goes on saying that it runs nothing.
-  world.setHeartbeatDisk([3], { fails: true });
-  world.heal();
-  await world.runFor(60_000);
-  const move = { type: 'resource-move', sid: 'vm:3', kind: 'relocate', nodeId: 3 } as const;
-  await Promise.all([world.request('node1', move), world.runFor(30_000)]);
-  t.ok(isAtHome(world.node(3)), 'it runs its service again');
-  world.partition([[1, 2], [3]]);
-  await world.runFor(30_000);
-  t.strictSame(
-    world.where('vm:3').map(({ name }) => name),
-    ['node3'],
-  );
-  await world.runFor(120_000);
-  t.same(world.violations, []);
-});
+t.test(
+  "a node's report that it has released its resources counts only for the view that it was outside of",
+  async (t) => {
+    const world = await clusterAtHome(1);
+    world.partition([[1, 2], [3]]);
+    await world.runFor(60_000);
+    // Its slot keeps saying that it runs nothing.
+    world.setHeartbeatDisk([3], { fails: true });
+    world.heal();
+    await world.runFor(60_000);
+    const move = { type: 'resource-move', sid: 'vm:3', kind: 'relocate', nodeId: 3 } as const;
+    await Promise.all([world.request('node1', move), world.runFor(30_000)]);
+    t.ok(isAtHome(world.node(3)), 'it runs its resource again');
+    world.partition([[1, 2], [3]]);
+    await world.runFor(30_000);
+    t.strictSame(
+      world.where('vm:3').map(({ name }) => name),
+      ['node3'],
+    );
+    await world.runFor(120_000);
+    t.same(world.violations, []);
+  },
+);
 
 t.test('a node that has handed over starts nothing after a view that ends before its first commit', async (t) => {
   for (const seed of seeds) {
@@ -127,7 +130,7 @@ t.test('a node that has handed over starts nothing after a view that ends before
   }
 });
 
-t.test('nothing is started elsewhere before the node that is cut off has stopped all of it', async (t) => {
+t.test('nothing is started elsewhere before the isolated node has stopped all of it', async (t) => {
   const world = await clusterAtHome(1);
   world.setBehaviour('vm:3', { stopMs: [8_000, 8_000] });
   world.partition([[1, 2], [3]]);
@@ -137,7 +140,7 @@ t.test('nothing is started elsewhere before the node that is cut off has stopped
   t.same(world.violations, []);
 });
 
-t.test('a node that has stepped aside stops nothing, because it returns in time', async (t) => {
+t.test('a node that has left the ring stops nothing, because it returns in time', async (t) => {
   // The second time, more than a third of the lease has passed, and the node has time to return.
   for (const [seed, healS] of seeds.flatMap((each) => [[each, 5] as const, [each, 20] as const])) {
     const world = await clusterAtHome(seed);
@@ -151,7 +154,7 @@ t.test('a node that has stepped aside stops nothing, because it returns in time'
       await world.runFor(1_000);
       fewest = Math.min(fewest, world.nodes.filter(isAtHome).length);
     }
-    t.equal(fewest, 3, `seed ${seed}: all services have run all the time`);
+    t.equal(fewest, 3, `seed ${seed}: all resources have run all the time`);
     t.equal(world.state.services['vm:3']?.uid, started, `seed ${seed}`);
   }
 });
@@ -170,7 +173,7 @@ function lose(world: World, rate: number): void {
 }
 
 for (const [name, fault] of Object.entries(partialFaults)) {
-  t.test(`a node ${name} hands its services over, and is not reset`, async (t) => {
+  t.test(`a node ${name} hands its resources over, and is not reset`, async (t) => {
     for (const times of [{}, { fenceBoundMs: 15_000, tokenMs: 1_000, consensusMs: 1_200 }]) {
       const world = await clusterAtHome(1, 3, times);
       fault(world);
@@ -195,7 +198,7 @@ t.test('a node that has handed over while its corosync hung starts nothing in it
   t.strictSame([lostIn(world), world.where('vm:3').length, world.violations], [[], 1, []]);
 });
 
-t.test('a node that has stepped aside is not reset, however late its link recovers', async (t) => {
+t.test('a node that has left the ring is not reset, however late its link recovers', async (t) => {
   for (let healS = 22; healS <= 38; healS += 4) {
     const world = await clusterAtHome(1);
     world.setLinks([[1, 3]], false);
@@ -207,12 +210,12 @@ t.test('a node that has stepped aside is not reset, however late its link recove
   }
 });
 
-t.test('the word of a node that it runs nothing does not rest on old looks', async (t) => {
+t.test("a node's report that it runs nothing does not rest on old probes", async (t) => {
   for (const seed of seeds) {
     const world = await clusterAtHome(seed);
     const stopped = { ...add('vm:9', { requested: 'stopped' }), nodeId: 3 };
     await Promise.all([world.request('node1', stopped), world.runFor(10_000)]);
-    // Somebody starts it by hand, just before the node is cut off.
+    // An operator starts it by hand, just before the node is isolated.
     world.node(3).setRunning('vm:9', true);
     world.partition([[1, 2], [3]]);
     await world.runFor(100_000);
@@ -222,12 +225,12 @@ t.test('the word of a node that it runs nothing does not rest on old looks', asy
   }
 });
 
-t.test('a node takes back its word when a service that it has stopped runs again', async (t) => {
+t.test('a node retracts its report when a resource that it has stopped runs again', async (t) => {
   const world = await clusterAtHome(1);
   await Promise.all([world.request('node1', { ...add('ct:9'), nodeId: 3 }), world.runFor(15_000)]);
   world.partition([[1, 2], [3]]);
   await world.runFor(11_000);
-  // The leader hears the word later.
+  // The leader receives the report later.
   world.setHeartbeatDisk([1], { hangs: true });
   const phase = (): string | undefined => world.node(3).agent?.node.cluster?.isolation.phase;
   t.ok(await world.runUntil(() => phase() === 'withdrawn', world.nowMs + 20_000));
@@ -240,7 +243,7 @@ t.test('a node takes back its word when a service that it has stopped runs again
   t.same(world.violations, []);
 });
 
-t.test('looks at stopped services do not arm the watchdog of a node that has withdrawn', async (t) => {
+t.test('probes of stopped resources do not arm the watchdog of a node that has released its resources', async (t) => {
   for (let seed = 1; seed <= 20; seed++) {
     let notices = 0;
     const log: WorldOptions['log'] = ({ text }) => {
@@ -258,7 +261,7 @@ t.test('looks at stopped services do not arm the watchdog of a node that has wit
   }
 });
 
-t.test('a node whose corosync has died hands its services over', async (t) => {
+t.test('a node whose corosync has died hands its resources over', async (t) => {
   const world = await clusterAtHome(1);
   world.node(3).corosync.kill('killed');
   await world.runFor(120_000);
@@ -266,7 +269,7 @@ t.test('a node whose corosync has died hands its services over', async (t) => {
   t.equal(world.where('vm:3').length, 1);
 });
 
-t.test('a resource that is added before the word comes does not make it void', async (t) => {
+t.test('a resource that is added before the report arrives does not invalidate it', async (t) => {
   const world = await clusterAtHome(1);
   world.partition([[1, 2], [3]]);
   await world.runFor(13_000);
@@ -278,7 +281,7 @@ t.test('a resource that is added before the word comes does not make it void', a
   t.strictSame(lostIn(world), []);
 });
 
-/** Node 3 is cut off, and is kept. */
+/** Node 3 is isolated, and is kept. */
 async function kept(seed: number): Promise<World> {
   const world = await clusterAtHome(seed);
   const keep = { type: 'options-set', changes: { isolated: 'keep' } } as const;
@@ -289,7 +292,7 @@ async function kept(seed: number): Promise<World> {
   return world;
 }
 
-t.test('a node that is kept goes on when the disk is away for 12 s, or slow', async (t) => {
+t.test('a kept node keeps running when the disk is away for 12 s, or slow', async (t) => {
   for (const seed of seeds) {
     const world = await kept(seed);
     world.setHeartbeatDisk([3], { hangs: true });
@@ -302,7 +305,7 @@ t.test('a node that is kept goes on when the disk is away for 12 s, or slow', as
   }
 });
 
-t.test('a node that is kept goes on when the agents of the others are restarted', async (t) => {
+t.test('a kept node keeps running when the agents of the others are restarted', async (t) => {
   const world = await kept(1);
   world.node(1).endAgent(300);
   await world.runFor(60_000);
@@ -311,7 +314,7 @@ t.test('a node that is kept goes on when the agents of the others are restarted'
   t.ok(isAtHome(world.node(3)));
 });
 
-t.test('a node that is cut off is known to live, and one that has died is not', async (t) => {
+t.test('an isolated node is known to be alive, and a dead one is not', async (t) => {
   for (const isDead of [false, true]) {
     const world = await clusterAtHome(1);
     const lives = (): boolean => {

@@ -160,7 +160,7 @@ t.test('removed nodes that have heard of the forced quorum once remember it afte
   t.ok(namesCommand(world, 1));
 });
 
-t.test('a majority that has started resources in ignorance is reset once it hears of the forced quorum', async (t) => {
+t.test('a majority that has unknowingly started resources is reset once it hears of the forced quorum', async (t) => {
   const world = await clusterAtHome(1, 3, short);
   await powerOutage(world, 3);
   await force(world, 3);
@@ -208,14 +208,14 @@ async function withLostMove(): Promise<World> {
   return world;
 }
 
-t.test('a resource that runs by a lost entry is adopted where it is', async (t) => {
+t.test('a resource that runs because of a lost entry is adopted where it is', async (t) => {
   const world = await withLostMove();
   await force(world, 1);
   t.match(world.state.services['vm:1'], { state: 'started', nodeId: 2, running: true });
   t.strictSame(world.violations, []);
 });
 
-t.test('it is not started again if its node is cut off before it has reported', async (t) => {
+t.test('it is not started again if its node is isolated before it has reported', async (t) => {
   const world = await withLostMove();
   world.setBehaviour('vm:1', { fault: ({ nodeId }) => (nodeId === 2 ? { kind: 'slow', byMs: 30_000 } : null) });
   const forced = force(world, 1);
@@ -280,7 +280,7 @@ t.test('a new cluster can begin without a node that never came', async (t) => {
 });
 
 t.test(
-  'it is refused while the cluster works, while an absent node lives, and for other nodes than the absent ones',
+  'it is refused while the cluster works, while an absent node is alive, and for nodes other than the absent ones',
   async (t) => {
     const world = await clusterAtHome(1, 3, { ...short, hasPulseDisk: true });
     const control = () => controlOf(world.node(1));

@@ -1,6 +1,6 @@
 /**
- * One member lies, as src/core/README.md describes. The others must go on: no agent fails, no node is reset, nothing runs
- * twice, and changes are committed when the lies have ended.
+ * One member lies, as src/core/README.md describes. The others must keep running: no agent fails, no node is reset,
+ * nothing runs twice, and changes are committed when the lies have ended.
  */
 
 import t from 'tap';
@@ -57,7 +57,7 @@ async function attacked(seed: number, leads: boolean): Promise<string[]> {
   return problems;
 }
 
-t.test('a hostile member that does not lead harms nobody else', async (t) => {
+t.test('a hostile member that does not lead harms no other node', async (t) => {
   for (let seed = 1; seed <= 10; seed++) t.same(await attacked(seed, false), [], `seed ${seed}`);
 });
 

@@ -29,7 +29,7 @@ for (const [name, which] of [
   ['of all nodes', null],
 ] as const) {
   t.test(
-    `the links ${name} lose large packets: no node is lost, and the services of one that dies are back in time`,
+    `the links ${name} lose large packets: no node is lost, and the resources of one that dies are back in time`,
     async (t) => {
       for (const seed of seeds) {
         for (const size of sizes) {

@@ -8,14 +8,14 @@ import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /**
- * Broken links, with the default times of corosync and Holdfast: the lease lasts 40 s. Only the nodes with the odd links
- * may be lost. Pulses have to renew the leases of all others, so that three quarters of the lease are always left.
+ * Broken links, with the default timeouts of corosync and Holdfast: the lease lasts 40 s. Only the nodes to exclude may
+ * be lost. Pulses have to renew the leases of all others, so that three quarters of the lease are always left.
  */
 const options = { fenceBoundMs: 60_000, tokenMs: 3_650, consensusMs: 4_380 } satisfies Partial<WorldOptions>;
 const leaseMs = 40_000;
 const leastLeaseMs = 0.75 * leaseMs;
 const seeds = [1, 2, 3];
-/** Long enough for the odd nodes to be reset, to boot, and to find their links still broken. */
+/** Long enough for the excluded nodes to be reset, to boot, and to find their links still broken. */
 const brokenMs = 200_000;
 
 interface Outcome {
@@ -26,7 +26,7 @@ interface Outcome {
   readonly leastMs: ReadonlyMap<number, number>;
 }
 
-/** A cluster with one service on each node, on which a fault acts for some time. It is called every second. */
+/** A cluster with one resource on each node, on which a fault acts for some time. It is called every second. */
 async function suffer(
   seed: number,
   nodes: number,
@@ -39,7 +39,7 @@ async function suffer(
   for (const { nodeId } of world.nodes)
     world.request('node1', { ...add(`vm:${nodeId}`, { failback: false }), nodeId }).catch(() => undefined);
   await world.run(30_000);
-  if (!world.nodes.every((node) => isAtHome(node))) throw new Error('a service does not run where it was put');
+  if (!world.nodes.every((node) => isAtHome(node))) throw new Error('a resource does not run where it was put');
   const leastMs = new Map<number, number>();
   const endMs = world.nowMs + whileMs;
   for (let second = 0; world.nowMs < endMs; second++) {
@@ -57,12 +57,15 @@ function leaseLeftMs({ agent, clock }: SimNode): number {
   return (agent?.node.cluster?.lease.deadlineMs ?? 0) - clock.bootMs();
 }
 
-/** Checks that all but the odd nodes go on as if nothing had happened. An odd node may be back before its lease ends. */
-function checkOthers(t: Test, { world, lost, leastMs }: Outcome, odd: readonly number[], name: string): void {
+/**
+ * Checks that all but the excluded nodes keep running as if nothing had happened. An excluded node may be back before
+ * its lease ends.
+ */
+function checkOthers(t: Test, { world, lost, leastMs }: Outcome, excluded: readonly number[], name: string): void {
   for (const node of world.nodes.filter(({ nodeId }) => !lost.includes(nodeId))) {
-    const least = odd.includes(node.nodeId) ? leaseMs : (leastMs.get(node.nodeId) ?? 0);
+    const least = excluded.includes(node.nodeId) ? leaseMs : (leastMs.get(node.nodeId) ?? 0);
     t.ok(least >= leastLeaseMs, `${name}: ${node.name} had a lease of ${least} ms`);
-    t.ok(isAtHome(node), `${name}: the service of ${node.name} runs on`);
+    t.ok(isAtHome(node), `${name}: the resource of ${node.name} keeps running`);
   }
   for (const { nodeId } of world.nodes)
     t.equal(world.where(`vm:${nodeId}`).length, 1, `${name}: vm:${nodeId} runs once`);
@@ -77,7 +80,7 @@ async function checkReturn(t: Test, { world, lost }: Outcome, name: string, with
   t.ok(await world.runUntil(isWhole, world.nowMs + withinMs), `${name}: all are in one ring`);
   await world.runFor(20_000);
   t.ok(isWhole(), `${name}: and stay there`);
-  t.same(world.resets.map(({ nodeId }) => nodeId).sort(), lost, `${name}: nobody is lost by the return`);
+  t.same(world.resets.map(({ nodeId }) => nodeId).sort(), lost, `${name}: no node is lost by the return`);
   t.same(world.violations, [], name);
 }
 
@@ -162,7 +165,7 @@ const cases: readonly {
 ];
 
 for (const { name, nodes, fault, lost, disturbed = [] } of cases) {
-  t.test(`${name}: only the odd nodes are lost, once, and return when all is well`, async (t) => {
+  t.test(`${name}: only the excluded nodes are lost, once, and return when all is well`, async (t) => {
     for (const seed of seeds) {
       const outcome = await suffer(seed, nodes, fault);
       t.strictSame(outcome.lost, lost, `seed ${seed}`);
@@ -172,7 +175,7 @@ for (const { name, nodes, fault, lost, disturbed = [] } of cases) {
   });
 }
 
-t.test('a link that comes and goes costs nobody his lease', async (t) => {
+t.test('a flapping link costs no node its lease', async (t) => {
   for (const [brokenS, goodS] of [
     [3, 5],
     [8, 8],
@@ -188,7 +191,7 @@ t.test('a link that comes and goes costs nobody his lease', async (t) => {
   }
 });
 
-t.test('a link is good again after any time: nobody but the odd node is ever lost', async (t) => {
+t.test('whenever a link recovers, no node but the excluded one is ever lost', async (t) => {
   for (let seconds = 2; seconds <= 92; seconds += 6) {
     const outcome = await suffer(seconds, 3, cut([[1, 2]]), seconds * 1_000);
     outcome.world.heal();
@@ -216,7 +219,7 @@ t.test(
 );
 
 t.test(
-  'a node that has missed a change of the nodes, in its log and its corosync.conf, lets the others go on',
+  'a node that has missed a membership change, in its log and its corosync.conf, lets the others continue',
   async (t) => {
     for (const seed of seeds) {
       const world = newWorld({ seed, nodes: 3, spares: 1, options });
@@ -241,7 +244,7 @@ t.test(
   },
 );
 
-t.test('two nodes with a quorum device: one goes on while the link between them is cut', async (t) => {
+t.test('two nodes with a quorum device: one keeps running while the link between them is cut', async (t) => {
   for (const seed of seeds) {
     const outcome = await suffer(seed, 2, cut([[1, 2]]), brokenMs, { deviceVotes: 1 });
     t.equal(new Set(outcome.lost).size, 1, `seed ${seed}: lost ${outcome.lost.join(' ')}`);
@@ -252,7 +255,7 @@ t.test('two nodes with a quorum device: one goes on while the link between them 
 });
 
 for (const nodeId of [1, 4])
-  t.test(`node${nodeId} does not reach the quorum device, and does not hold up a failover that needs it`, async (t) => {
+  t.test(`node${nodeId} cannot reach the quorum device, and does not hold up a failover that needs it`, async (t) => {
     for (const seed of seeds) {
       const world = await clusterAtHome(seed, 4, { hasPulseDisk: false, deviceVotes: 3 });
       world.quorumDevice.setReach(nodeId, false);
@@ -264,7 +267,7 @@ for (const nodeId of [1, 4])
     }
   });
 
-t.test('the status names a node that does not reach the quorum device, and promises no failover', async (t) => {
+t.test('the status names a node that cannot reach the quorum device, and promises no failover', async (t) => {
   const world = await clusterAtHome(1, 4, { hasPulseDisk: false, deviceVotes: 1 });
   world.quorumDevice.setReach(4, false);
   world.node(2).powerOff();
@@ -294,7 +297,7 @@ async function committingS(world: World, seconds: number, each: (second: number)
   return count;
 }
 
-t.test('the node that has left the ring changes places with one that cannot store the log', async (t) => {
+t.test('the node that has left the ring swaps with one that cannot store the log', async (t) => {
   for (const seed of seeds) {
     const { world } = await suffer(seed, 3, cut([[1, 3]]), 30_000);
     world.node(1).disk.full = true;
@@ -304,7 +307,7 @@ t.test('the node that has left the ring changes places with one that cannot stor
   }
 });
 
-t.test('the node that has left the ring changes places with one whose corosync hangs', async (t) => {
+t.test('the node that has left the ring swaps with one whose corosync hangs', async (t) => {
   for (const seed of seeds) {
     const { world } = await suffer(seed, 3, cut([[1, 3]]), 30_000);
     t.not(world.node(3).aside, null);
@@ -325,7 +328,7 @@ t.test('a short lease that needs the quorum device outlasts a bad link', async (
   }
 });
 
-t.test('a link that fails for a few seconds again and again does not keep the others from committing', async (t) => {
+t.test('a link that keeps failing for a few seconds does not keep the others from committing', async (t) => {
   for (const seed of seeds) {
     const { world } = await suffer(seed, 3, () => undefined, 0);
     const flap = (second: number): void => world.setLinks([[1, 3]], second % 10 >= 4);
@@ -343,7 +346,7 @@ t.test('a node that loses packets does not wait for the quorum device before it 
   }
 });
 
-t.test('a witness that this node does not know as one is not taken to lack a quorum device', async (t) => {
+t.test('a witness that this node does not know as one is not assumed to lack a quorum device', async (t) => {
   const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
   const cluster = world.node(1).agent?.node.cluster;
   const peer = cluster?.peers.get(3);

@@ -1,10 +1,10 @@
-/** A machine is replaced by another one, which gets its node id. The old one may still run services. */
+/** A host is replaced by another one, which gets its node id. The old one may still run resources. */
 
 import t from 'tap';
 import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
-t.test('the services of a machine wait until it is fenced, though its successor is there', async (t) => {
+t.test('the resources of a host wait until it is fenced, though its successor is there', async (t) => {
   for (const seed of [1, 2, 3]) {
     const { world, host, others } = await clusterWithService({ seed, nodes: 3 });
     world.replace(host.name);
@@ -21,7 +21,7 @@ t.test('the services of a machine wait until it is fenced, though its successor 
   }
 });
 
-t.test('a successor has to wait for an ignored service of the old machine, until an operator confirms', async (t) => {
+t.test('a successor has to wait for an ignored resource of the old host, until an operator confirms', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 4, nodes: 3 });
   const [asked] = others;
   if (asked === undefined) throw new Error('there is no other node');
@@ -39,7 +39,7 @@ t.test('a successor has to wait for an ignored service of the old machine, until
   t.same(world.violations, []);
 });
 
-t.test('a frozen resource does not wait for a machine that was replaced', async (t) => {
+t.test('a frozen resource does not wait for a host that was replaced', async (t) => {
   const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { shutdownPolicy: 'freeze' } }),

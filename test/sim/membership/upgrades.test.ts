@@ -178,7 +178,7 @@ t.test('a dry run is refused like the change that an older agent cannot read', a
   t.strictSame([lostIn(world), world.violations], [[], []]);
 });
 
-t.test('an agent that has restarted does not take an unreachable node for an upgraded one', async (t) => {
+t.test('an agent that has restarted does not mistake an unreachable node for an upgraded one', async (t) => {
   const world = await clusterOfVersions([latest, latest, latest, latest, 1]);
   world.networkOff(5);
   await install(world, 1, latest);

@@ -1,4 +1,4 @@
-/** What becomes of a VM that the operator migrates or edits with virsh, with the real driver in a simulated cluster. */
+/** What happens to a VM that the operator migrates or edits with virsh, with the real driver in a simulated cluster. */
 
 import { deepStrictEqual } from 'node:assert';
 import t, { type Test } from 'tap';
@@ -102,7 +102,7 @@ t.test('a VM that was migrated to a node without an agent is not started, and do
 });
 
 for (const fault of ['powerOff', 'reboot'] as const) {
-  t.test(`the wait for a node that cannot be asked outlasts the old node (${fault})`, async (t) => {
+  t.test(`the wait for a node that cannot be probed outlasts the old node (${fault})`, async (t) => {
     const { hosts, world, migrate, places, shown } = await cluster(t);
     world.node(3).killAgent();
     await hosts.sleep(10_000);
@@ -148,7 +148,7 @@ t.test('a vanished VM that the operator has stopped is not shown as unknown', as
   t.match(shown(), { state: 'stopped', isUnknown: undefined });
 });
 
-t.test('the operator can end the wait for a node that cannot be asked', async (t) => {
+t.test('the operator can end the wait for a node that cannot be probed', async (t) => {
   const { hosts, migrate, places } = await cluster(t);
   await migrate(3);
   await hosts.powerOff(3);
@@ -179,7 +179,7 @@ t.test('a VM that was undefined and has crashed is started again', async (t) => 
   t.same(places(), [1]);
 });
 
-t.test('a VM does not count as running while its restart is delayed, unless somebody starts it', async (t) => {
+t.test('a VM does not count as running while its restart is delayed, unless it is started by hand', async (t) => {
   const { hosts, places, shown } = await cluster(t);
   await hosts.change(1, '/v1/resources/vm:web', { maxCrashes: 0 });
   for (const waitMs of [3_000, 8_000, 3_000]) {
@@ -213,7 +213,7 @@ for (const hasRunElsewhere of [false, true]) {
   );
 }
 
-t.test('a VM that is added as stopped belongs to the node that has it, and decisions tell its edits', async (t) => {
+t.test('a VM that is added as stopped belongs to the node that has it, and decisions show its edits', async (t) => {
   const { hosts, world } = await cluster(t);
   const id = uuid.replace('1', '2');
   await hosts.define(2, xmlOf('db', id));

@@ -14,7 +14,7 @@ const request = (requested: 'started' | 'ignored'): Command => ({
   unset: [],
 });
 
-/** The service runs on node 3, and has just become ignored. */
+/** The resource runs on node 3, and has just become ignored. */
 async function leftAlone(seed: number, fenceBoundMs = 60_000): Promise<World> {
   const world = newWorld({ seed, nodes: 3, options: { fenceBoundMs } });
   await world.run(6_000);
@@ -25,21 +25,24 @@ async function leftAlone(seed: number, fenceBoundMs = 60_000): Promise<World> {
   return world;
 }
 
-t.test('a node that shuts down does not speak of a service that is managed again without its knowledge', async (t) => {
-  for (let afterMs = 0; afterMs < 800; afterMs += 20) {
-    const world = await leftAlone(afterMs);
-    world.request('node1', request('started')).catch(() => undefined);
-    await world.runFor(afterMs);
-    world.node(3).shutDown('poweroff');
-    await world.runFor(30_000);
-    t.same(world.violations, [], `${afterMs} ms after the request`);
-    t.notOk(world.node(3).up);
-  }
-});
+t.test(
+  'a node that shuts down does not report on a resource that is managed again without its knowledge',
+  async (t) => {
+    for (let afterMs = 0; afterMs < 800; afterMs += 20) {
+      const world = await leftAlone(afterMs);
+      world.request('node1', request('started')).catch(() => undefined);
+      await world.runFor(afterMs);
+      world.node(3).shutDown('poweroff');
+      await world.runFor(30_000);
+      t.same(world.violations, [], `${afterMs} ms after the request`);
+      t.notOk(world.node(3).up);
+    }
+  },
+);
 
-/** The first time is before the others take the node to be out of reach, and the second one after. */
+/** The first time is before the others consider the node unreachable, and the second one after. */
 for (const afterMs of [500, 4_000]) {
-  t.test(`a stuck node disarms, and no other node starts the service: ${afterMs} ms`, async (t) => {
+  t.test(`a stuck node disarms, and no other node starts the resource: ${afterMs} ms`, async (t) => {
     const world = await leftAlone(1);
     const node = world.node(3);
     node.stallAgent(11_000);
@@ -48,7 +51,7 @@ for (const afterMs of [500, 4_000]) {
     t.ok(node.isWatchdogArmed);
     t.match(world.state.services[sid], { state: 'request_start', nodeId: 3 });
     for (let ms = 0; ms < 3_000 && node.isWatchdogArmed; ms++) await world.runFor(1);
-    t.notOk(node.isWatchdogArmed, 'it still took the service to be ignored');
+    t.notOk(node.isWatchdogArmed, 'it still considered the resource ignored');
     await world.runFor(30_000);
     t.match(world.state.services[sid], { state: 'started', nodeId: 3, running: true });
     t.ok(node.running.has(sid) && node.isWatchdogArmed);
@@ -56,23 +59,26 @@ for (const afterMs of [500, 4_000]) {
   });
 }
 
-t.test('a node that hears only after its cut that a service is managed again cannot be reset for it', async (t) => {
-  const world = await leftAlone(1, 36_000);
-  const node = world.node(3);
-  await world.runFor(1_500);
-  node.stallAgent(11_000);
-  await world.runFor(500);
-  await Promise.all([world.request('node1', request('started')), world.runFor(3_000)]);
-  world.networkOff('node3');
-  await world.runFor(60_000);
-  t.notOk(node.isWatchdogArmed, 'it took the service to be ignored, and then it had no lease to arm it again');
-  t.ok(node.up && node.running.has(sid));
-  t.ok(node.commitIndex >= (world.state.services[sid]?.addedIndex ?? 0), 'it knows better by now');
-  t.same(world.where(sid), [node]);
-  t.same(world.violations, []);
-});
+t.test(
+  'a node that learns only after its isolation that a resource is managed again cannot be reset for it',
+  async (t) => {
+    const world = await leftAlone(1, 36_000);
+    const node = world.node(3);
+    await world.runFor(1_500);
+    node.stallAgent(11_000);
+    await world.runFor(500);
+    await Promise.all([world.request('node1', request('started')), world.runFor(3_000)]);
+    world.networkOff('node3');
+    await world.runFor(60_000);
+    t.notOk(node.isWatchdogArmed, 'it considered the resource ignored, and then it had no lease to arm it again');
+    t.ok(node.up && node.running.has(sid));
+    t.ok(node.commitIndex >= (world.state.services[sid]?.addedIndex ?? 0), 'it knows better by now');
+    t.same(world.where(sid), [node]);
+    t.same(world.violations, []);
+  },
+);
 
-t.test('a service must not run unprotected on a node that knows that it is managed', async (t) => {
+t.test('a resource must not run unprotected on a node that knows that it is managed', async (t) => {
   const world = newWorld({ seed: 1, nodes: 3 });
   await world.run(6_000);
   const [addedIndex] = await Promise.all([
@@ -101,7 +107,7 @@ t.test('a service must not run unprotected on a node that knows that it is manag
 });
 
 t.test(
-  'a service that is assigned to a node must end within the bound, even if the watchdog does not work',
+  'a resource that is assigned to a node must end within the bound, even if the watchdog does not work',
   async (t) => {
     const world = newWorld({ seed: 1, nodes: 3 });
     await world.run(6_000);

@@ -19,7 +19,7 @@ const paths: Readonly<Record<string, (world: World) => unknown>> = {
     request(world, { type: 'resource-move', sid: 'ocf:fs', kind: 'migrate', nodeId: 2 }),
   'a move of the highest part': (world) =>
     request(world, { type: 'resource-move', sid: 'ocf:db', kind: 'relocate', nodeId: 2 }),
-  'a maintenance': (world) => request(world, maintenance(true)),
+  maintenance: (world) => request(world, maintenance(true)),
   'a shutdown': (world) => world.node(1).shutDown('poweroff', 3_600_000),
   'an isolation': (world) => world.networkOff(1),
 };
@@ -37,7 +37,7 @@ for (const [name, act] of Object.entries(paths)) {
   });
 }
 
-t.test('a stack returns after a maintenance, and says what it waits for', async (t) => {
+t.test('a stack returns after maintenance, and says what it waits for', async (t) => {
   const { world } = await clusterWith(stack);
   world.setBehaviour('ocf:db', { stopMs: [20_000, 20_000] });
   await request(world, maintenance(true));
@@ -61,7 +61,7 @@ t.test('a stack whose base cannot be stopped runs where that is, until it can', 
   t.equal(hostsOf(world, ...parts), '2 2 2');
 });
 
-t.test('a move is called off if a dependant cannot be stopped', async (t) => {
+t.test('a move is cancelled if a dependant cannot be stopped', async (t) => {
   const { world, events } = await clusterWith(stack);
   world.setBehaviour('ocf:db', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
   events.length = 0;

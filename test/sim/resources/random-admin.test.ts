@@ -22,7 +22,7 @@ for (const seed of seeds) {
   });
 }
 
-t.test('the administrator has got through with every action', async (t) => {
+t.test('every kind of action has succeeded for the administrator', async (t) => {
   t.same(
     [...commands, ...faults].map(({ name }) => name).filter((name) => !done.has(name)),
     [],

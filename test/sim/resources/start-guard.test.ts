@@ -99,7 +99,7 @@ t.test('the permission follows the resource, and is never in two places', async 
     relocation: move('relocate'),
     reset: (world) => world.node(3).reset('a test'),
     shutdown: (world) => world.node(3).shutDown('poweroff'),
-    'a node that is cut off': (world) => world.partition([[1, 2], [3]]),
+    'an isolated node': (world) => world.partition([[1, 2], [3]]),
   };
   for (const [name, cause] of Object.entries(causes)) {
     for (const seed of [1, 2, 3]) {
@@ -125,7 +125,7 @@ t.test(
   },
 );
 
-t.test('a node that is cut off also refuses a resource that it had no need to stop', async (t) => {
+t.test('an isolated node also refuses a resource that it had no need to stop', async (t) => {
   const { guards, world } = await guardedCluster();
   const node = world.node(3);
   await request(world, { type: 'resource-set', sid: 'vm:3', changes: { maxCrashes: 0 }, unset: [] });

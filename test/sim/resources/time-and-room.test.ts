@@ -43,7 +43,7 @@ t.test('a resource is monitored at its own interval', async (t) => {
   t.equal(hostsOf(world, 'ocf:db'), '1');
 });
 
-t.test('starts come before monitors, each monitor has its turn, and the status tells of the backlog', async (t) => {
+t.test('starts come before monitors, each monitor gets its turn, and the status shows the backlog', async (t) => {
   const sids = Array.from({ length: 16 }, (_, at) => `ocf:s${at}`);
   const { world } = await clusterWith(sids.map((sid) => onNode1(add(sid))));
   await request(world, { type: 'options-set', changes: { maxWorkers: 1 } });
@@ -74,7 +74,7 @@ t.test('long migrations do not keep a crashed VM down', async (t) => {
   t.equal(hostsOf(world, 'vm:busy', 'vm:web'), '1 1');
 });
 
-t.test('a migration is cancelled by the clock, and a maintenance then stops the VM', async (t) => {
+t.test('a migration is cancelled at its timeout, and maintenance then stops the VM', async (t) => {
   const { world } = await clusterWith([onNode1(add('vm:busy', { timeoutMigrateS: 100 }))], {
     resources: () => ({ migrateMs: [3_600_000, 3_600_000] }),
   });
@@ -89,7 +89,7 @@ t.test('a migration is cancelled by the clock, and a maintenance then stops the 
   t.equal(hostsOf(world, 'vm:busy'), '2');
 });
 
-t.test('quick failures of a migration share the timeout in a maintenance', async (t) => {
+t.test('quick failures of a migration share the timeout during maintenance', async (t) => {
   const { world } = await clusterWith([onNode1(add('vm:1', { timeoutMigrateS: 100 }))], {
     resources: () => ({ fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) }),
   });
@@ -172,7 +172,7 @@ t.test('what does not fit waits and says why, the highest priority starts first'
   t.equal(hostsOf(world, 'vm:low'), '3');
 });
 
-t.test('a maintenance overfills no node', async (t) => {
+t.test('maintenance overcommits no node', async (t) => {
   const { world } = await clusterWith(tight, {}, 64);
   await request(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
   await world.runFor(120_000);

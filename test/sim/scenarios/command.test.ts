@@ -37,25 +37,29 @@ t.test('an empty directory name is a wrong argument, and an unusable directory i
   const cases: readonly (readonly [readonly string[], number, RegExp])[] = [
     [[''], 2, /the directory must not be empty: name one, or "." for the current one/],
     [['--init', ''], 2, /the directory must not be empty/],
-    [['--init', 'full'], 1, /full is not empty: name a new directory/],
-    [['--init', 'full/cmdlist'], 1, /cannot create a scenario in full\/cmdlist: it is not a directory/],
-    [['--init', '/proc/holdfast'], 1, /no directory can be created there: choose another place/],
+    [['--init', 'full'], 1, /full is not empty: choose a new directory/],
+    [
+      ['--init', 'full/cmdlist'],
+      1,
+      /cannot create a scenario in full\/cmdlist: it or one of its parents is not a directory/,
+    ],
+    [['--init', '/proc/holdfast'], 1, /no directory can be created there: choose another location/],
   ];
   for (const [args, exitCode, stderr] of cases) {
     t.match(await runHoldfast(['simulate', ...args]), { exitCode, stdout: /^$/, stderr }, args.join(' '));
   }
 });
 
-t.test('the summary says why a service does not run, and --json prints notes on standard error as well', async (t) => {
+t.test('the summary says why a resource does not run, and --json prints notes on standard error as well', async (t) => {
   write('alone');
   const { stdout } = await runHoldfast(['simulate', 'alone']);
   t.match(stdout, /service_config: vm:1: "colour" is not supported/);
   t.match(stdout, /there was never a leader, so these services are as they were configured:/);
-  t.match(stdout, /vm:1 +node1 +request_start runs nowhere: no node leads, so nothing is started/);
+  t.match(stdout, /vm:1 +node1 +request_start runs nowhere: there is no leader, so nothing is started/);
   const json = await runHoldfast(['simulate', 'alone', '--json']);
   t.match(JSON.parse(json.stdout), {
     services: {},
-    unmanaged: { 'vm:1': { node: 'node1', state: 'request_start', running: [], reason: /no node leads/ } },
+    unmanaged: { 'vm:1': { node: 'node1', state: 'request_start', running: [], reason: /there is no leader/ } },
     notes: ['service_config: vm:1: "colour" is not supported'],
   });
   t.match(json.stderr, /warning: service_config: vm:1: "colour" is not supported/);
@@ -66,11 +70,15 @@ t.test('results are counted, and nothing runs if one of the directories is wrong
   const ends = /^1 scenario: 1 as expected, 0 differ on purpose, 0 differ, 0 failed$/m;
   t.match(await run(scenarios, ['suite']), { exitCode: 0, stdout: ends });
   const wrong = await run(scenarios, ['suite', 'nowhere']);
-  t.match(wrong, { exitCode: 2, stdout: /^$/, stderr: /^scenarios: .*nowhere: it is not there: check the name\n$/ });
+  t.match(wrong, {
+    exitCode: 2,
+    stdout: /^$/,
+    stderr: /^scenarios: .*nowhere for scenarios: it does not exist: check the name\n$/,
+  });
   t.match(await run(scenarios, ['']), { exitCode: 2, stdout: /^$/, stderr: /^usage: / });
 });
 
-t.test('the exit code is right even if nobody reads the output', async (t) => {
+t.test('the exit code is right even if the output is not read', async (t) => {
   write('suite/one');
   write('suite/two', { 'expect.json': '{"services":{},"fenced":["node1"],"reset":[]}' });
   const leave = ({ stdout }: ChildProcess): void => void stdout?.destroy();

@@ -62,7 +62,7 @@ t.test('an error names the file and the place', async (t) => {
       { service_config: '{"vm:1":{"node":"node1","requires":["vm:2"]},"vm:2":{"node":"node1","after":["vm:1"]}}' },
       /vm:1 would wait for itself \(vm:1 -> vm:2 -> vm:1\)/,
     ],
-    [{ service_config: '{"vm:1":{"node":"node1","requires":["vm:2"]}}' }, /there is no service "vm:2" to depend on/],
+    [{ service_config: '{"vm:1":{"node":"node1","requires":["vm:2"]}}' }, /there is no resource "vm:2" to depend on/],
     [
       { service_config: '{"lxc:1":{"node":"node1"}}' },
       /service_config: lxc:1: it must be written vm:NAME, ct:NAME or fa:NAME$/,
@@ -91,7 +91,7 @@ t.test('only regular text files of a sensible size are read', async (t) => {
     [path(mkdirSync), /cmdlist: it is a directory: put a file there$/],
     [path((file) => symlinkSync('/dev/zero', file)), /cmdlist: it is not a regular file: put one there$/],
     [path((file) => execFileSync('mkfifo', [file])), /cmdlist: it is not a regular file: put one there$/],
-    [path((file) => symlinkSync(file, file)), /cmdlist: its links lead in a circle: correct them$/],
+    [path((file) => symlinkSync(file, file)), /cmdlist: its symbolic links form a loop: correct them$/],
     [path((file) => writeFileSync(file, ' '.repeat(8 * 1024 * 1024 + 1))), /it has more than 8388608 bytes: make it/],
     [path((file) => writeFileSync(file, Buffer.of(0x5b, 0xff, 0x5d))), /it is not UTF-8 text: save it as UTF-8$/],
   ];
@@ -108,8 +108,8 @@ t.test('an invalid expect.json is explained', async (t) => {
     }
     return [];
   };
-  t.match(await problems({}), [/expect.json: it is missing: write down in it how the scenario has to end$/]);
-  t.match(await problems({ 'expect.json': '' }), [/expect.json: it is empty: write down/]);
+  t.match(await problems({}), [/expect.json: it is missing: write the expected outcome of the scenario into it$/]);
+  t.match(await problems({ 'expect.json': '' }), [/expect.json: it is empty: write the expected outcome/]);
   t.match(await problems({ 'expect.json': '{}' }), [/expect.json: services: it is missing, and must be an object$/]);
   t.match(await problems({ 'expect.json': '{' }), [/expect.json(:\d+)?: it is not JSON \(.*\): correct it$/]);
   const node = '{"services":{"vm:1":{"node":3}},"fenced":[],"reset":[]}';
@@ -123,13 +123,13 @@ t.test('nothing runs if one of the directories has no scenario', async (t) => {
   const nowhere = join(directory, 'nowhere');
   await t.rejects(first([good, nowhere]), {
     code: 'HF_ARGUMENT',
-    message: /nowhere: it is not there: check the name$/,
+    message: /nowhere for scenarios: it does not exist: check the name$/,
   });
   const empty = mkdtempSync(join(directory, 'empty-'));
   await t.rejects(first([good, empty]), { code: 'HF_ARGUMENT', message: /there is no scenario in / });
 });
 
-t.test('unknown settings are noted with a suggestion, and are no error', async (t) => {
+t.test('unknown settings are noted with a suggestion, and are not an error', async (t) => {
   const { notes } = await readScenario(
     write({
       hardware_status: '{"node1":{"maxcpus":4},"node2":{"cfs":{},"pve-manager-version":"9"}}',
@@ -155,17 +155,17 @@ t.test('unknown settings are noted with a suggestion, and are no error', async (
 const strictRule = 'node-affinity: far\n\tresources vm:1,vm:7\n\tnodes node9\n\tstrict 1\n';
 const oneService = '{"vm:1":{"node":"node1","state":"started"}}';
 
-t.test('rules that name unknown nodes or services are noted', async (t) => {
+t.test('rules that name unknown nodes or resources are noted', async (t) => {
   const scenario = write({ service_config: oneService, rules_config: strictRule, groups: 'group: g\n\tnodes node8\n' });
   t.match((await readScenario(scenario)).notes, [
     'groups: group g: hardware_status has no node "node8": check the name',
     'rules_config: rule far: hardware_status has no node "node9": check the name',
-    'rules_config: rule far: service_config has no service "vm:7", so the rule leaves it out until there is one',
+    'rules_config: rule far: service_config has no resource "vm:7", so the rule ignores it until there is one',
     /^rules_config: rule far: it is strict and allows no node of the cluster/,
   ]);
 });
 
-t.test('the outcome says why a service does not run', async (t) => {
+t.test('the outcome says why a resource does not run', async (t) => {
   const end = async (files: Readonly<Record<string, string>>) => simulate(await readScenario(write(files)));
   const on = '[["power node1 on","power node2 on"]]';
   const far = await end({ cmdlist: on, service_config: oneService, rules_config: strictRule });
@@ -186,15 +186,20 @@ t.test('the outcome says why a service does not run', async (t) => {
   t.strictSame(runs.services['vm:1'], { node: 'node1', state: 'started', running: ['node1'] });
 });
 
-t.test('if no node has ever led, services are listed as they were noted or configured', async (t) => {
+t.test('if no node has ever led, resources are listed as they were noted or configured', async (t) => {
   const states =
     '{"vm:1":{"node":"node1","state":"started"},"vm:2":{"node":"node2","state":"ignored"},"vm:3":{"node":"node2"}}';
   const noted = '{"service_status":{"vm:3":{"node":"node1","state":"started"}}}';
   const outcome = await simulate(await readScenario(write({ service_config: states, manager_status: noted })));
   t.match(outcome.services, { 'vm:3': { node: 'node1', state: 'started', running: [] } });
-  t.strictSame(Object.keys(outcome.services), ['vm:3'], 'as in Proxmox VE, only services that a manager has noted');
+  t.strictSame(Object.keys(outcome.services), ['vm:3'], 'as in Proxmox VE, only resources that a manager has noted');
   t.match(outcome.unmanaged, {
-    'vm:1': { node: 'node1', state: 'request_start', running: [], reason: /^no node leads, so nothing is started/ },
+    'vm:1': {
+      node: 'node1',
+      state: 'request_start',
+      running: [],
+      reason: /^there is no leader, so nothing is started/,
+    },
   });
   t.strictSame(Object.keys(outcome.unmanaged), ['vm:1']);
 });
@@ -240,7 +245,7 @@ t.test('commands are given at the same times as in Proxmox VE', async (t) => {
   t.strictSame(await end('[["delay 110"],["power node1 on"]]'), { end: 820, at: [20, 220] });
 });
 
-t.test('the same seed gives the same course of events', async (t) => {
+t.test('the same seed gives the same sequence of events', async (t) => {
   const scenario = await readScenario(join(directory, 'example'));
   const course = async (seed: number): Promise<string> => {
     const lines: string[] = [];

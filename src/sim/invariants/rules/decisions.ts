@@ -1,4 +1,4 @@
-/** Checks that a healthy quorum can commit, whatever happens to the other nodes. It asks as a user would. */
+/** Checks that a healthy quorum can commit, whatever happens to the other nodes. It sends requests as a user would. */
 
 import type { Command } from '../../../core/state/cluster-state.js';
 import type { World } from '../../world/world.js';
@@ -33,7 +33,7 @@ export class DecisionChecker {
     this.#probesHealthy = world.seed % 2 === 0;
   }
 
-  /** From now on the log has to come to rest, so a cluster of healthy nodes is left alone. */
+  /** From now on the log has to quiesce, so a cluster of healthy nodes is left alone. */
   noteRepair(): void {
     this.#probesHealthy = false;
   }
@@ -58,7 +58,7 @@ export class DecisionChecker {
     // A probe might wake a manager that has overlooked something. So half of the runs leave a cluster of healthy nodes alone.
     if (group.length === world.state.electorate?.nodes.length && !this.#probesHealthy) return;
     this.#probes.push({ atMs: nowMs, pleas: this.#pleas(group, groups), isAnswered: false });
-    // A node that has left the ring is healthy, and cannot ask.
+    // A node that has left the ring is healthy, but cannot send requests.
     const inRing = world.nodes.filter(
       ({ nodeId, corosync }) => corosync.state === 'running' && groups.some((each) => each.includes(nodeId)),
     );

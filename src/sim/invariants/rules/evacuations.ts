@@ -1,6 +1,6 @@
 /**
- * Judges how Holdfast treats nodes that live but have lost the storage or the network of their guests. It must never make things
- * worse. What the nodes can use is taken from the world, and not from their reports.
+ * Checks how Holdfast treats degraded nodes, which are up but have lost their VM storage or network. It must never make
+ * things worse. What the nodes can use is taken from the world, and not from their reports.
  */
 
 import type { Entry } from '../../../core/protocol/messages.js';
@@ -16,7 +16,9 @@ import { breachAt, rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
-/** Storage counts as silent after 20 s, and the next report may come 10 s later. A shorter outage may never be reported. */
+/**
+ * Storage counts as hung after 20 s, and the next report may come 10 s later. A shorter outage may never be reported.
+ */
 const reportedMs = 30_000;
 
 interface Move {
@@ -33,9 +35,9 @@ interface Move {
 export class EvacuationChecker {
   readonly #world: World;
   readonly #verdict: Verdict;
-  /** By node and supply, the last time at which a trouble had lasted for `soonestMs`. */
+  /** By node and by storage or network, the last time at which a fault had lasted for `soonestMs`. */
   readonly #lastedMs = new Map<string, number>();
-  /** The same, if the other nodes could know of the trouble. */
+  /** The same, if the other nodes could know of the fault. */
   readonly #knownMs = new Map<string, number>();
 
   constructor(world: World, verdict: Verdict) {
@@ -60,7 +62,7 @@ export class EvacuationChecker {
   }
 
   /**
-   * @param before the service before the entry
+   * @param before the resource before the entry
    * @param isStale a later view commits the entry, perhaps after minutes without a quorum
    */
   committed({ command }: Entry, before: ServiceRecord | undefined, isStale: boolean): void {
@@ -89,15 +91,21 @@ export class EvacuationChecker {
     if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
   }
 
-  /** True if the service runs, and neither a user, nor a strict rule, nor the end of its node makes it leave. */
+  /**
+   * True if the resource is running, and neither a user, nor a strict rule, nor the shutdown of its node makes it
+   * leave.
+   */
   #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
     if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
     const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
-    const keepsRunning = this.#world.node(nodeId).agent?.toldToEnd === null && !mayBeReset;
+    const keepsRunning = this.#world.node(nodeId).agent?.stopRequest === null && !mayBeReset;
     return keepsRunning && breachAt(state, rulesInForce(state), sid, nodeId) === null;
   }
 
-  /** A failback or a balancing move can wait, so it must not lead to a node that has long been without a supply. */
+  /**
+   * A failback or a balancing move can wait, so it must not target a node that has long been without storage or a
+   * network.
+   */
   #checkTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
@@ -119,7 +127,7 @@ export class EvacuationChecker {
     return name !== 'uplink' && [...requires, ...after].some(mayProvide);
   }
 
-  /** Returns what the service needs and the node has lacked for so long that the others must know. */
+  /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
     const outages = this.#outages(nodeId);
     return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
@@ -140,7 +148,7 @@ export class EvacuationChecker {
       this.#violate(`${what}, which has lost the same`, isUnseen(lost));
     for (const name of there)
       if (!lost.includes(name)) this.#violate(`${what}, which has no ${name}`, isUnseen([name]));
-    // The nodes that report the end of an outage last only seem to be useless.
+    // The nodes that are last to report the end of an outage only seem to be degraded.
     const over = needs.filter((name) => !here.has(name) && this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     const isBack = (name: string): boolean =>
       !this.#outages(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
@@ -156,7 +164,7 @@ export class EvacuationChecker {
     }
   }
 
-  /** A node may be reset for a service that it cannot stop, but not if the others lose their quorum by that. */
+  /** A node may be reset for a resource that it cannot stop, but not if that costs the others their quorum. */
   noteReset({ nodeId, node, why, forSid }: Reset): void {
     if (forSid === null) return;
     const others = this.#world.nodes.filter((each) => each.nodeId !== nodeId && each.up);
@@ -167,7 +175,7 @@ export class EvacuationChecker {
     this.#violate(`${node} is reset (${why}), and the others have no quorum without it`);
   }
 
-  /** Returns for how long the node has had to do without each supply that it lacks, milliseconds. */
+  /** Returns how long the node has been without each storage or network that it lacks, milliseconds. */
   #outages(nodeId: number): ReadonlyMap<string, number> {
     const { supplies, nowMs } = this.#world;
     const all = [
@@ -177,7 +185,7 @@ export class EvacuationChecker {
     return new Map(all.flatMap(([name, sinceMs]) => (sinceMs === null ? [] : [[name, nowMs - sinceMs] as const])));
   }
 
-  /** Only two nodes that hear each other can tell that the switch forwards nothing for a third one. */
+  /** Only two nodes that hear each other can prove that the switch forwards nothing for a third one. */
   #seemsWell(targetId: number, name: string): boolean {
     const { supplies, nowMs } = this.#world;
     const { state, sinceMs, badSinceMs } = supplies.uplink(targetId);

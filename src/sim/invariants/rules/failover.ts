@@ -1,6 +1,6 @@
 /**
- * Liveness while a fault lasts: once a healthy quorum has stood for the promised time, every resource that it could run is
- * running, and no VM stays on a degraded node.
+ * Liveness while a fault lasts: once a healthy quorum has existed for the promised time, every resource that it could
+ * run is running, and no VM stays on a degraded node.
  */
 
 import { typeOf } from '../../../core/names.js';
@@ -19,9 +19,12 @@ import { type RulesInForce, rulesInForce } from './placement.js';
 
 /** After the proof: a probe, a start, and two samples of the checker. */
 const startMs = 10_000;
-/** A monitor finds a crash within its interval. That is no part of a failover, but may take longer than the shortest one. */
+/**
+ * A monitor finds a crash within its interval. That is not part of a failover, but may take longer than the shortest
+ * one.
+ */
 const restartMs = 25_000;
-/** The longest pause before a resource in error is tried again, and the start after it. */
+/** The longest back-off before a resource in error is retried, plus the start after it. */
 const backOffMs = 300_000;
 /** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
 const evacuationMs = 100_000;
@@ -80,7 +83,7 @@ export class FailoverChecker {
       this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
       const isWanted =
         group !== undefined && state.disarm === null && shouldRun(state, service) && !waitsForOperator(state, service);
-      // The shutdown policy has said that it waits for its node.
+      // The shutdown policy makes it wait for its node.
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
       if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
@@ -93,7 +96,7 @@ export class FailoverChecker {
     this.#checkedMs = this.#world.nowMs;
   }
 
-  /** Returns the healthy quorums that have shared a ring for this long. That they get one is for `DecisionChecker` to see. */
+  /** Returns the healthy quorums that have shared a ring for this long. `DecisionChecker` checks that they get one. */
   #inOneRing(forMs: number): Group[] {
     const world = this.#world;
     return this.#conditions.healthyQuorums(forMs).filter((group) => {
@@ -120,7 +123,7 @@ export class FailoverChecker {
   #noteObstacles(group: Group): void {
     this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
     this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
-    // A single node with a working uplink hears nobody either, so it may be the one that has lost the network.
+    // A single node with a working uplink hears no beacons either, so it may be the one that has lost the network.
     const { nodes, supplies } = this.#world;
     const working = nodes.filter(
       ({ nodeId, agent, options }) => agent !== null && !options.isWitness && supplies.uplink(nodeId).state === 'works',

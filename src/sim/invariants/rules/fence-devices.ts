@@ -16,21 +16,24 @@ import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
 
 /** Pulses come every second, members report them as often, and a fence agent has to log in. */
-const newsMs = 3_000;
+const reportMs = 3_000;
 /** A node that has lost its quorum knows that by then, because it gets no reports any more. */
 const unawareMs = 6_000;
-/** A break of the network that is shorter may cost only one pulse, and passes for none. */
+/** A shorter network interruption may cost only one pulse, and goes unnoticed. */
 const outageMs = 4_000;
 /** A cluster that has had no fault for this long is in one view, and all leases are full. */
 const calmMs = 15_000;
 /** From the power-off until the proof is committed: two readings, the first perhaps after a pause. */
 const confirmMs = 6_000;
-/** Nodes stop waiting for a leader after 30 s, a BMC may need as long, and calls that failed earlier are repeated after a pause. */
+/**
+ * Nodes stop waiting for a leader after 30 s, a BMC may need as long, and calls that failed earlier are retried after a
+ * delay.
+ */
 const powerOnMs = 180_000;
 /** A run of power-on commands ends when the devices have reported `on` for a minute. */
 const runEndsMs = 120_000;
-/** Time for a command that is under way when maintenance begins. */
-const underWayMs = 5_000;
+/** Time for a command that is in flight when maintenance begins. */
+const inFlightMs = 5_000;
 
 /** A node was lost in a calm cluster, and nothing else has happened since. */
 interface Loss {
@@ -158,7 +161,7 @@ export class PowerChecker {
   /** True if corosync.conf has only just come to list the two for each other. The next pulse has yet to be reported. */
   #isJustListed(a: number, b: number): boolean {
     const lists = (id: number, otherId: number): boolean => this.#world.node(id).corosync.lists(otherId);
-    return lists(a, b) && lists(b, a) && this.#unlisted.heldWithin(linkOf(a, b), newsMs);
+    return lists(a, b) && lists(b, a) && this.#unlisted.heldWithin(linkOf(a, b), reportMs);
   }
 
   #newLoss(): Loss | null {
@@ -184,14 +187,14 @@ export class PowerChecker {
     const votedMs = deviceMs(world) > 0 ? world.times.tokenMs + world.times.consensusMs : 0;
     const needsDevice = conditions.needsDevice(rest);
     const viewMs = needsDevice
-      ? votedMs + newViewMs(world) + deviceMs(world) + newsMs
+      ? votedMs + newViewMs(world) + deviceMs(world) + reportMs
       : votedMs > 0
         ? 0
         : newViewMs(world);
-    const sentMs = Math.max(viewMs, votedMs + silenceMs + newsMs);
+    const sentMs = Math.max(viewMs, votedMs + silenceMs + reportMs);
     const provedMs = sentMs + (node.up ? lagMs : 0) + confirmMs;
     // Near the end of the lease, the node is left to its watchdog, unless no view could begin before that.
-    const isTooLate = !needsDevice && sentMs + newsMs > leaseMs(record.fenceBoundMs);
+    const isTooLate = !needsDevice && sentMs + reportMs > leaseMs(record.fenceBoundMs);
     if (isTooLate || provedMs >= takeoverMs(world)) return null;
     return { node, bootId, byMs: nowMs + provedMs, votedIds: needsDevice ? rest : [] };
   }
@@ -201,7 +204,7 @@ export class PowerChecker {
     if (this.#loss === null || nowMs < this.#loss.byMs) return;
     const { node, bootId, votedIds } = this.#loss;
     this.#loss = null;
-    // The device may give its vote to a node that boots in another partition. The survivors are no quorum then.
+    // The device may give its vote to a node that boots in another partition. The survivors then have no quorum.
     if (!votedIds.every((nodeId) => this.#conditions.voted.hasHeld(nodeId))) return;
     this.#verdict.exercised.add('no-power-off');
     const isHolder = Object.values(state.services).some((each) => each.bootId === bootId && each.state !== 'ignored');
@@ -246,9 +249,9 @@ export class PowerChecker {
   #hasHeard(listenerId: number, { nodeId }: SimNode): boolean {
     const { nowMs, state } = this.#world;
     const { pulses, corosync } = this.#world.node(listenerId);
-    if (!corosync.lists(nodeId) || !this.#conditions.healthy.hasHeld(listenerId, newsMs + 2_000)) return false;
+    if (!corosync.lists(nodeId) || !this.#conditions.healthy.hasHeld(listenerId, reportMs + 2_000)) return false;
     const counts = (atMs: number): boolean =>
-      nowMs - atMs >= newsMs && nowMs - atMs < state.options.fenceSilenceS * 1_000;
+      nowMs - atMs >= reportMs && nowMs - atMs < state.options.fenceSilenceS * 1_000;
     return pulses?.arrivalsMs.get(nodeId)?.some(counts) ?? false;
   }
 
@@ -257,12 +260,12 @@ export class PowerChecker {
     const { healthy, linked, onDisk } = this.#conditions;
     const { network } = this.#world;
     // An agent learns the addresses and the key from corosync.
-    const isReady = (id: number): boolean => healthy.hasHeld(id, newsMs + 2_000);
+    const isReady = (id: number): boolean => healthy.hasHeld(id, reportMs + 2_000);
     if (listenerId === nodeId || !isReady(listenerId) || !isReady(nodeId) || !corosync.lists(listenerId)) return false;
     const isLossless = network.lossOf(nodeId) + network.lossOf(listenerId) === 0 && !network.options.blocksPulses;
-    const hasDisk = [listenerId, nodeId].every((id) => onDisk.hasHeld(id, newsMs + 2_000));
+    const hasDisk = [listenerId, nodeId].every((id) => onDisk.hasHeld(id, reportMs + 2_000));
     const isListed = this.#world.node(listenerId).corosync.lists(nodeId);
-    return (isLossless && linked.hasHeld(linkOf(listenerId, nodeId), newsMs)) || (hasDisk && isListed);
+    return (isLossless && linked.hasHeld(linkOf(listenerId, nodeId), reportMs)) || (hasDisk && isListed);
   }
 
   // ---- powering on ----
@@ -310,7 +313,7 @@ export class PowerChecker {
     const cycle = this.#cycles.get(nodeId)?.command;
     const isValidation = cycle?.type === 'node-power' && cycle.testedLevel !== null;
     const { index = 0, atMs = 0 } = this.#maintenance.get(nodeId) ?? {};
-    const isKnown = (command.sender ?? by).commitIndex >= index && world.nowMs - atMs > underWayMs;
+    const isKnown = (command.sender ?? by).commitIndex >= index && world.nowMs - atMs > inFlightMs;
     if (!isValidation && world.state.nodes[nodeId]?.maintenance === true && isKnown) {
       this.#verdict.alarm('powered-on-wrongly', `${text}, which is in maintenance`);
     }

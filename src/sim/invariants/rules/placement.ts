@@ -1,7 +1,7 @@
 /**
- * Judges whether services are placed as the strict rules demand. It reads the rules as the user wrote them. Two things
+ * Checks that resources are placed as the strict rules demand. It reads the rules as the user wrote them. Two things
  * come from the code under test: which rules are not in force because they contradict each other, and in which states a
- * service may run or seeks a node.
+ * resource may run or is waiting for a node.
  */
 
 import { compileRules } from '../../../core/placement/compiled-rules.js';
@@ -16,7 +16,7 @@ import type {
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
 
 export interface RulesInForce {
-  /** For each service, the node names that each of its strict node-affinity rules allows. */
+  /** For each resource, the node names that each of its strict node-affinity rules allows. */
   readonly allowed: ReadonlyMap<string, readonly ReadonlySet<string>[]>;
   readonly apart: readonly Rule[];
   readonly together: readonly Rule[];
@@ -85,7 +85,7 @@ function stackRules(services: readonly ServiceRecord[]): Rule[] {
   }));
 }
 
-/** Says which strict rule forbids the service to be on that node now; null: none does. */
+/** Returns the strict rule that keeps the resource off that node now; null: none does. */
 export function breachAt(state: ClusterState, rules: RulesInForce, sid: string, nodeId: number): string | null {
   const name = state.nodes[nodeId]?.name ?? '';
   if (rules.allowed.get(sid)?.some((names) => !names.has(name)) === true) {
@@ -99,7 +99,7 @@ export function breachAt(state: ClusterState, rules: RulesInForce, sid: string, 
   return null;
 }
 
-/** True if the service may run on that node, or is moving there. */
+/** True if the resource may run on that node, or is moving there. */
 export function isAt(service: ServiceRecord | undefined, nodeId: number): boolean {
   if (service === undefined) return false;
   const comes = service.state === 'migrate' || service.state === 'relocate';
@@ -107,8 +107,8 @@ export function isAt(service: ServiceRecord | undefined, nodeId: number): boolea
 }
 
 /**
- * Judges placements when they are committed. A service that stays where it is, comes back there or is found running
- * there is not placed. So a change of the rules only matters for services that are placed after it.
+ * Checks placements when they are committed. A resource that stays where it is, comes back there or is found running
+ * there is not placed. So a change of the rules only matters for resources that are placed after it.
  */
 export class PlacementChecker {
   readonly #violate: (text: string, sid: string) => void;
@@ -117,7 +117,7 @@ export class PlacementChecker {
   #rules: RulesInForce | null = null;
   #rulesOf = '';
 
-  /** @param wasFoundOn returns true if the service truly runs on that node, or did a moment ago */
+  /** @param wasFoundOn returns true if the resource truly runs on that node, or did a moment ago */
   constructor(violate: (text: string, sid: string) => void, wasFoundOn: (sid: string, nodeId: number) => boolean) {
     this.#violate = violate;
     this.#wasFoundOn = wasFoundOn;
@@ -125,14 +125,14 @@ export class PlacementChecker {
 
   /** @param state the true state after this entry */
   committed({ command, index }: Entry, state: ClusterState): void {
-    if (command.type === 'service-state') this.#judge(command, index, state);
+    if (command.type === 'service-state') this.#check(command, index, state);
     if (!('sid' in command)) return;
     const service = state.services[command.sid];
     if (service === undefined) this.#before.delete(command.sid);
     else this.#before.set(command.sid, service);
   }
 
-  #judge(command: Command & { type: 'service-state' }, index: number, state: ClusterState): void {
+  #check(command: Command & { type: 'service-state' }, index: number, state: ClusterState): void {
     const service = state.services[command.sid];
     const before = this.#before.get(command.sid);
     if (service?.uid !== index || before === undefined) return;

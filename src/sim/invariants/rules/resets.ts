@@ -29,10 +29,11 @@ export class ResetChecker {
   /** The conditions must still be those from before the reset. */
   noteReset(reset: Reset): void {
     const { nodeId, bootId } = reset;
-    // It was taken out of the network, and another machine has its node id now.
+    // It was unplugged from the network, and another host has its node id now.
     if (this.#world.node(nodeId).bootId !== bootId) return;
     this.#verdict.exercised.add('reset-healthy');
-    // A leader that commits its own fencing is reset before it tells anybody, so the entry may be only in a store.
+    // A leader that commits its own fencing is reset before it informs any other node, so the entry may be only in a
+    // store.
     const hasDeclaration = ({ disk }: SimNode): boolean =>
       disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) === true;
     const { state, nodes } = this.#world;
@@ -86,7 +87,8 @@ export class ResetChecker {
     };
     const isAgentless = (id: number): boolean => {
       const { agent, corosync } = world.node(id);
-      // A node on its own needs corosync for its lease, and cannot tell lost large packets from the wait for the device.
+      // A lone node needs corosync for its lease, and cannot distinguish lost large packets from the wait for the
+      // device.
       const isBad =
         !linked.hasHeld(linkOf(id, nodeId), longestBoundMs) || (own.length === 1 && world.network.isNarrow(id, nodeId));
       return agent === null && corosync.state === 'running' && isBad;
@@ -128,7 +130,7 @@ export class ResetChecker {
     const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
       present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
-    // As on the network, a node that corosync.conf no longer lists is no part of the cluster.
+    // As on the network, a node that corosync.conf no longer lists is not part of the cluster.
     const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {

@@ -1,4 +1,4 @@
-/** Order, time and room: resources start and stop in order, no operation starves, and no node is overfilled. */
+/** Order, time and memory: resources start and stop in order, no operation starves, and no node is overcommitted. */
 
 import { typeOf } from '../../../core/names.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
@@ -45,7 +45,7 @@ export class WorkloadChecker {
     this.#last.set(`${sid}/${nodeId}`, { operation, atMs: this.#world.nowMs });
     if (operation !== 'start' && operation !== 'stop') return;
     const node = this.#world.node(nodeId);
-    // A node cannot keep an order of which it has not heard yet.
+    // A node cannot keep an order that it has not learned of yet.
     const known = node.agent?.node.log.committed.services ?? {};
     const service = known[sid];
     if (service?.nodeId !== nodeId) return;
@@ -76,7 +76,7 @@ export class WorkloadChecker {
     for (const [sid, nodeId] of this.#placed) {
       const service = state.services[sid];
       const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
-      // An idle agent starves nothing. If it has no view, that is for `DecisionChecker` to see.
+      // An idle agent starves nothing. If it has no view, `DecisionChecker` catches that.
       const isDue = service?.state === 'started' && service.nodeId === nodeId && state.disarm === null;
       this.#competing.note(sid, isDue && ahead.length > 0);
       if (!this.#competing.hasHeld(sid, starvedMs)) continue;
@@ -116,7 +116,7 @@ export class WorkloadChecker {
       if (this.#stopped.has(required) && hosts.length === 0 && isKnown)
         this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, although ${required} was stopped`, pleas);
       const isTogether = stack !== '' && other?.stack === stack && other.state === 'started';
-      // A restart is no placement, and parts that migrate live do so one by one.
+      // A restart is not a placement, and parts that migrate live do so one by one.
       const isPlacement =
         this.#stopped.has(sid) && state.services[sid]?.running === false && !migratesLive(typeOf(required));
       if (isTogether && isPlacement && other.nodeId !== node.nodeId && !node.running.has(required))

@@ -1,25 +1,25 @@
 /**
- * The fence devices of a simulated cluster (§2.7): each machine has a BMC, whose address (`ip`) is the name of the machine. A BMC
- * has a network and a power supply of its own. One with the address `liar` says that the machine is off, whatever is true.
+ * The fence devices of a simulated cluster (§2.7): each node has a BMC, whose address (`ip`) is the name of the node. A
+ * BMC has its own network and power supply. One with the address `liar` always reports the node as off.
  */
 
 import type { PowerAction, PowerAnswer } from '../../../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../../../ports/fence-devices.js';
 import type { Random, Timeline } from '../time.js';
 
-/** The behaviour of the BMC of one machine. */
+/** The behaviour of one node's BMC. */
 export interface BmcBehaviour {
-  /** It answers nothing. */
+  /** It does not answer. */
   readonly silent: boolean;
   /** It answers, and does nothing. */
   readonly refuses: boolean;
-  /** It does nothing, and says that the machine is off. */
+  /** It does nothing, and reports the node as off. */
   readonly lies: boolean;
-  /** It needs this long to carry out a command, milliseconds. It does so even if nobody waits any more. */
+  /** It needs this long to carry out a command, milliseconds. It does so even if the caller has given up. */
   readonly lagMs: number;
   /** It shares the host's NIC, and is unreachable for this long after each change of the power state, milliseconds. */
   readonly linkOutageMs: number;
-  /** It is connected to this machine instead. */
+  /** It is wired to this node instead. */
   readonly switches: string | null;
 }
 
@@ -36,15 +36,15 @@ const loginMs = [60, 250] as const;
 /** After this time, a fence agent gives up on a BMC that does not answer or does not obey. */
 const giveUpMs = 20_000;
 
-/** The names of the machine whose power state a fence device is about to change, and of the node that has asked for it. */
+/** The names of the node whose power state a fence device is about to change, and of the node that requested it. */
 export interface SimPowerOff {
   readonly by: string;
   readonly target: string;
-  /** What the sender had when it called the BMC. A call cannot be taken back. Absent: the same as now. */
+  /** What the sender had when it called the BMC. A call cannot be cancelled. Absent: the same as now. */
   readonly sender?: { readonly commitIndex: number; readonly ringIds: readonly number[] };
 }
 
-interface Machine {
+interface Host {
   readonly up: boolean;
   readonly commitIndex: number;
   readonly corosync: { readonly ring: { readonly members: readonly { readonly nodeId: number }[] } | null };
@@ -55,7 +55,7 @@ interface Machine {
 export interface BmcSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
-  readonly machineOf: (name: string) => Machine | undefined;
+  readonly hostOf: (name: string) => Host | undefined;
   readonly onCommand: (action: 'on' | 'off', command: SimPowerOff) => void;
 }
 
@@ -70,13 +70,13 @@ export class SimBmcs {
     this.#world = world;
   }
 
-  /** Changes the BMC of a machine; null: it is healthy again. */
+  /** Changes the BMC of a node; null: it is healthy again. */
   behave(name: string, change: Partial<BmcBehaviour> | null): void {
     if (change === null) this.#behaviour.delete(name);
     else this.#behaviour.set(name, { ...this.behaviourOf(name), ...change });
   }
 
-  /** Another machine has the place of that one, with a BMC that nobody has set up. */
+  /** Another host has replaced that one, with an unconfigured BMC. */
   replaced(name: string): void {
     this.#strangers.add(name);
   }
@@ -85,7 +85,7 @@ export class SimBmcs {
     return this.behaviourOf(name).silent;
   }
 
-  /** True if the BMC answers now, and carries out commands on its own machine. It may be slow. */
+  /** True if the BMC answers now, and carries out commands on its own node. It may be slow. */
   works(name: string): boolean {
     const { silent, refuses, lies, switches } = this.behaviourOf(name);
     const hasLink = this.#world.timeline.nowMs >= (this.#linkUpMs.get(name) ?? 0);
@@ -96,7 +96,7 @@ export class SimBmcs {
     return this.#behaviour.get(name) ?? (name === 'liar' ? { ...healthy, lies: true } : healthy);
   }
 
-  /** The fence agents on one machine. `deliver` reaches the agent that has asked, as long as it lives. */
+  /** The fence agents on one node. `deliver` reaches the calling agent, as long as that is alive. */
   portFor(by: string, deliver: (run: () => void) => void): FenceDevices {
     return {
       examine: async ({ parameters }) => ({ parameters, warnings: [] }),
@@ -114,18 +114,18 @@ export class SimBmcs {
     limitMs: number,
     answer: (answer: PowerAnswer) => void,
   ): void {
-    const { timeline, random, machineOf, onCommand } = this.#world;
+    const { timeline, random, hostOf, onCommand } = this.#world;
     const { ip = '' } = parameters;
     const behaviour = this.behaviourOf(ip);
-    const target = machineOf(behaviour.switches ?? ip);
+    const target = hostOf(behaviour.switches ?? ip);
     const beganMs = timeline.nowMs;
-    const caller = machineOf(by);
+    const caller = hostOf(by);
     const sender = {
       commitIndex: caller?.commitIndex ?? 0,
       ringIds: caller?.corosync.ring?.members.map(({ nodeId }) => nodeId) ?? [],
     };
     const isInTime = (): boolean => timeline.nowMs - beganMs < limitMs;
-    const tooLate = (): void => answer({ problem: 'has not answered: check the way to it' });
+    const tooLate = (): void => answer({ problem: 'did not answer: check the network path to it' });
     const giveUp = (): void => void timeline.after(Math.min(giveUpMs, beganMs + limitMs - timeline.nowMs), tooLate);
     if (behaviour.lies) {
       timeline.after(random.within(loginMs), () => answer({ power: 'off' }));

@@ -1,6 +1,6 @@
 /**
- * Puts the BMCs of a simulated cluster into its log while it runs, and takes them out again. In a real cluster, an operator has
- * each of them validated, for which its node is emptied and switched off and on. Here, they are valid at once.
+ * Adds the BMCs of a simulated cluster to its log while it runs, and removes them again. In a real cluster, an operator
+ * validates each of them, which evacuates and power-cycles its node. Here, they are valid at once.
  */
 
 import type { ClusterState, Command } from '../../../core/state/cluster-state.js';
@@ -16,7 +16,7 @@ interface Cluster {
   cancel(event: SimEvent): void;
 }
 
-/** Nobody may lead at the moment, and a node may have no record yet. */
+/** There may be no leader at the moment, and a node may have no record yet. */
 const againMs = 500;
 
 export class GivenBmcs {
@@ -64,7 +64,7 @@ function additions({ nodes, fenceDevices = {} }: ClusterState): Command[] {
   });
 }
 
-/** A device stays while it may still have to switch its machine on. */
+/** A device stays while it may still have to power its node on. */
 function removals({ nodes, fenceDevices = {} }: ClusterState): Command[] {
   const free = Object.values(fenceDevices).filter(({ nodeId }) => nodes[nodeId]?.power === undefined);
   return free.map(({ id }) => ({ type: 'fence-device-remove', id }));

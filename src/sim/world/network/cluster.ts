@@ -27,7 +27,7 @@ export interface ClusterSurroundings {
   readonly isFree: () => boolean;
 }
 
-/** The connection of one agent to the corosync of its machine. */
+/** The connection of one agent to its node's corosync. */
 export class SimCluster implements Cluster, CorosyncClient {
   readonly maxMessageBytes = maxMessageBytes;
   readonly pid: number;
@@ -36,7 +36,7 @@ export class SimCluster implements Cluster, CorosyncClient {
   #connected = false;
   #closed = false;
   #isFailureLogged = false;
-  /** By the configuration that the agent was told last. */
+  /** According to the configuration that the agent last received. */
   #hasTwoNode = false;
   /** Corosync has accepted the quorum device. */
   #hasDevice = false;
@@ -69,14 +69,14 @@ export class SimCluster implements Cluster, CorosyncClient {
     return new Promise((resolve) => timeline.after(afterMs, () => deliver(resolve)));
   }
 
-  /** The agent's process ends. */
+  /** The agent's process exits. */
   die(): void {
     this.#closed = true;
     this.#connected = false;
     this.#world.corosync.disconnect(this);
   }
 
-  /** Leaves the group, because the event loop has handled no event for too long. Connects again when it can. */
+  /** Leaves the group, because the event loop has handled no event for too long. Reconnects when it can. */
   leave(): void {
     if (!this.#connected) return;
     this.#world.corosync.disconnect(this);
@@ -84,9 +84,9 @@ export class SimCluster implements Cluster, CorosyncClient {
   }
 
   event(event: ClusterEvent): void {
-    if (event.type === 'configuration') this.#tell(this.#counted(event.configuration));
+    if (event.type === 'configuration') this.#report(this.#counted(event.configuration));
     else if (event.type === 'quorum') this.#onQuorum(event);
-    else this.#tell(event);
+    else this.#report(event);
   }
 
   /** Says whether the quorum device votes, as votequorum does. */
@@ -97,8 +97,8 @@ export class SimCluster implements Cluster, CorosyncClient {
     if (deviceVotes === 0) this.#hasDevice = false;
     else if (!this.#hasTwoNode) this.#hasDevice = true;
     this.#deviceIsVoting = this.#countsDevice();
-    const told = deviceVotes > 0 ? { ...configuration, deviceIsVoting: this.#deviceIsVoting } : configuration;
-    return { type: 'configuration', configuration: told };
+    const reported = deviceVotes > 0 ? { ...configuration, deviceIsVoting: this.#deviceIsVoting } : configuration;
+    return { type: 'configuration', configuration: reported };
   }
 
   #countsDevice(): boolean {
@@ -108,13 +108,13 @@ export class SimCluster implements Cluster, CorosyncClient {
 
   #onQuorum(event: ClusterEvent & { type: 'quorum' }): void {
     const { corosync } = this.#world;
-    if (this.#countsDevice() !== this.#deviceIsVoting) this.#tell(this.#counted(corosync.configuration));
+    if (this.#countsDevice() !== this.#deviceIsVoting) this.#report(this.#counted(corosync.configuration));
     // With two_node, votequorum needs a single vote in a ring of one or two nodes.
     const isAlwaysQuorate = this.#hasTwoNode && !this.#hasDevice && event.members.length <= 2;
-    this.#tell(isAlwaysQuorate ? { ...event, quorate: true } : event);
+    this.#report(isAlwaysQuorate ? { ...event, quorate: true } : event);
   }
 
-  #tell(event: ClusterEvent): void {
+  #report(event: ClusterEvent): void {
     const { deliver, isFree } = this.#world;
     if (event.type === 'disconnected') {
       this.#connected = false;
@@ -204,7 +204,7 @@ export class SimCodec implements MessageCodec {
     return new CarriedDecoder();
   }
 
-  /** Returns the codec of an agent of that protocol version. Like a real one, it refuses a log with anything newer. */
+  /** Returns the codec of an agent of that protocol version. Like a real one, it rejects a log with anything newer. */
   forVersion(protocol: number): MessageCodec {
     const newDecoder = (): MessageDecoder => {
       const decoder = this.newDecoder();

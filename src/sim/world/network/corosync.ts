@@ -1,7 +1,7 @@
 /**
- * The simulated corosync: one process per machine (`SimCorosync`), and the rings that they form (`Ring`). It keeps the
- * promises of extended virtual synchrony. What corosync does not promise, such as the order of its announcements about
- * quorum, is random.
+ * The simulated corosync: one process per node (`SimCorosync`), and the rings that they form (`Ring`). It provides the
+ * guarantees of extended virtual synchrony. What corosync does not guarantee, such as the order of its quorum
+ * notifications, is random.
  */
 
 import type {
@@ -14,14 +14,14 @@ import type {
 } from '../../../ports/cluster.js';
 import type { Random, Timeline } from '../time.js';
 
-/** The parts of corosync.conf in which machines may differ. */
+/** The parts of corosync.conf in which nodes may differ. */
 export interface CorosyncConf {
   readonly nodes: readonly ClusterNode[];
   /** Absent if there are none. */
   readonly witnessIds?: readonly number[];
   /** 0: there is no quorum device. */
   readonly deviceVotes: number;
-  /** Options that are switched on in the quorum section, `two_node` for example. */
+  /** Options that are enabled in the quorum section, `two_node` for example. */
   readonly quorumOptions: readonly string[];
 }
 
@@ -40,7 +40,7 @@ export function areQuorate(conf: CorosyncConf, nodeIds: readonly number[], withD
   return votesIn({ nodes, deviceVotes: withDevice ? conf.deviceVotes : 0 }) > votesIn(conf) / 2;
 }
 
-/** The times in corosync.conf, which are the same on all machines. */
+/** The timeouts in corosync.conf, which are the same on all nodes. */
 export interface CorosyncTimes {
   tokenMs: number;
   consensusMs: number;
@@ -55,7 +55,7 @@ export interface CorosyncClient {
   event(event: ClusterEvent): void;
 }
 
-/** Something that a ring delivers in order: a message, or the news that an agent has joined or left. */
+/** Something that a ring delivers in order: a message, or the notice that an agent has joined or left. */
 export type Item =
   | { readonly type: 'message'; readonly nodeId: number; readonly pid: number; readonly data: Uint8Array }
   | { readonly type: 'join' | 'leave'; readonly nodeId: number; readonly pid: number };
@@ -83,18 +83,18 @@ export interface CorosyncSurroundings {
   readonly onOutgoing: () => void;
 }
 
-/** The corosync process of one machine. */
+/** The corosync process of one node. */
 export class SimCorosync {
   readonly nodeId: number;
   /** `stopped`: by SIGSTOP. */
   state: 'down' | 'running' | 'stopped' = 'down';
-  /** The machine has been taken out of the network for good, and another one may have its node id. */
+  /** The host has been unplugged from the network for good, and another one may have its node id. */
   unplugged = false;
-  /** It cuts its messages into large packets, because these have passed on all its links. */
+  /** It fragments its messages into large packets, because these have passed on all its links. */
   sendsLarge = false;
   ring: Ring | null = null;
   client: CorosyncClient | null = null;
-  /** The members of the group that the client was last told about. */
+  /** The group members that were last reported to the client. */
   groupView: readonly GroupMember[] = [];
   /** Pid of the client whose join has come back through the ring; null: none. */
   joinedPid: number | null = null;
@@ -150,13 +150,13 @@ export class SimCorosync {
     return this.#listed.has(nodeId) && this.#listed.has(this.nodeId);
   }
 
-  /** Changes corosync.conf of this machine, and has the file read again. The caller tells the network. */
+  /** Changes this node's corosync.conf, and reloads it. The caller notifies the network. */
   configure(change: Partial<CorosyncConf>): void {
     this.#conf = { ...this.#conf, ...change };
     this.#listed = idsIn(this.#conf);
     if (this.state === 'down') return;
     this.#whenRunning(() => {
-      this.#tell({ type: 'configuration', configuration: this.configuration });
+      this.#report({ type: 'configuration', configuration: this.configuration });
       this.announceQuorum();
     });
   }
@@ -169,7 +169,7 @@ export class SimCorosync {
     this.#world.onChange();
   }
 
-  /** SIGKILL, or the machine loses power. Everything in memory is lost. */
+  /** SIGKILL, or the node loses power. Everything in memory is lost. */
   kill(reason: string): void {
     if (this.state === 'down') return;
     const { client } = this;
@@ -200,7 +200,7 @@ export class SimCorosync {
     const held = this.#held;
     this.#held = [];
     for (const run of held) run();
-    // It may hand its client back what that has sent meanwhile, before it notices that its ring is gone.
+    // It may deliver the client's recent messages back to it, before it notices that its ring is gone.
     if (this.ring?.whole === false && this.#world.random.chance(0.3))
       for (const item of this.outgoing.splice(0)) this.ring.cutShort(item, [this]);
     this.#world.onChange();
@@ -213,17 +213,16 @@ export class SimCorosync {
     if (this.state !== 'running') return false;
     this.client = client;
     this.groupView = [];
-    this.#tell({ type: 'configuration', configuration: this.configuration });
-    // The client hears of the ring either now or together with its own join. The real corosync does sometimes one and
-    // sometimes the other.
+    this.#report({ type: 'configuration', configuration: this.configuration });
+    // The client learns of the ring either now or together with its own join. The real corosync does both.
     this.#isRingLogged = false;
-    if (this.#world.random.chance(0.5)) this.#tellRing();
+    if (this.#world.random.chance(0.5)) this.#reportRing();
     this.#later(() => this.announceQuorum());
     this.#take({ type: 'join', nodeId: this.nodeId, pid: client.pid });
     return true;
   }
 
-  /** The client closes its connection or dies. The other nodes hear of it through the ring. */
+  /** The client closes its connection or dies. The other nodes learn of it through the ring. */
   disconnect(client: CorosyncClient): void {
     if (this.client !== client || this.state === 'down') return;
     this.client = null;
@@ -280,7 +279,7 @@ export class SimCorosync {
     const { client } = this;
     if (item.type === 'message') {
       // A client receives nothing from the group before its own join has come back.
-      if (client !== null && this.joinedPid === client.pid) this.#tell(item);
+      if (client !== null && this.joinedPid === client.pid) this.#report(item);
       return;
     }
     const { nodeId, pid } = item;
@@ -288,19 +287,19 @@ export class SimCorosync {
     if (isOwn && item.type === 'join' && client?.pid === pid) this.joinedPid = pid;
     if (isOwn && item.type === 'leave' && this.joinedPid === pid) this.joinedPid = null;
     if (client === null || this.joinedPid !== client.pid) return;
-    this.#tellGroup();
-    if (!this.#isRingLogged) this.#tellRing();
+    this.#reportGroup();
+    if (!this.#isRingLogged) this.#reportRing();
   }
 
-  #tellRing(): void {
+  #reportRing(): void {
     const { ring } = this;
     if (ring === null) return;
     this.#isRingLogged = true;
-    this.#tell({ type: 'ring', ring: ring.id, members: ring.memberIds });
+    this.#report({ type: 'ring', ring: ring.id, members: ring.memberIds });
   }
 
-  /** Tells the client how the group has changed since it was last told. */
-  #tellGroup(): void {
+  /** Reports to the client how the group has changed since the last report. */
+  #reportGroup(): void {
     const members = this.ring?.group() ?? [];
     const has = (list: readonly GroupMember[], one: GroupMember): boolean =>
       list.some(({ nodeId, pid }) => nodeId === one.nodeId && pid === one.pid);
@@ -309,8 +308,8 @@ export class SimCorosync {
     if (left.length === 0 && joined.length === 0) return;
     const kept = this.groupView.filter((one) => has(members, one));
     // CPG first reports who has left, in an event of its own.
-    if (left.length > 0) this.#tell({ type: 'group', members: kept, joined: [], left });
-    if (joined.length > 0) this.#tell({ type: 'group', members, joined, left: [] });
+    if (left.length > 0) this.#report({ type: 'group', members: kept, joined: [], left });
+    if (joined.length > 0) this.#report({ type: 'group', members, joined, left: [] });
     this.groupView = members;
   }
 
@@ -319,13 +318,13 @@ export class SimCorosync {
     for (const late of this.#late) this.#deliverLate(late);
   }
 
-  /** CPG tells of the new ring before it delivers anything in it. The quorum service may do so earlier or later. */
+  /** CPG reports the new ring before it delivers anything in it. The quorum service may do so earlier or later. */
   enter(ring: Ring): void {
     this.ring = ring;
     const quorum = (): void => this.announceQuorum();
     const group = (): void => {
-      this.#tellRing();
-      if (this.client !== null && this.joinedPid === this.client.pid) this.#tellGroup();
+      this.#reportRing();
+      if (this.client !== null && this.joinedPid === this.client.pid) this.#reportGroup();
     };
     const [first, second] = this.#world.random.chance(0.5) ? [quorum, group] : [group, quorum];
     first();
@@ -338,7 +337,7 @@ export class SimCorosync {
     const { ring } = this;
     if (ring === null || ring.awaitsDevice) return;
     const quorate = ring.isQuorate(this);
-    this.#tell({ type: 'quorum', quorate, ring: ring.id, members: ring.memberIds });
+    this.#report({ type: 'quorum', quorate, ring: ring.id, members: ring.memberIds });
   }
 
   #later(run: () => void): void {
@@ -353,7 +352,7 @@ export class SimCorosync {
     else this.#held.push(run);
   }
 
-  #tell(event: ClusterEvent): void {
+  #report(event: ClusterEvent): void {
     this.client?.event(event);
   }
 }
@@ -370,9 +369,9 @@ interface Tail {
 }
 
 /**
- * One membership of totem. While the ring is whole, every member delivers the items of every member, in one order. When
- * it breaks, nothing more is ordered, and the items on their way reach only some members. Members that enter the next
- * ring together deliver the same of those items (extended virtual synchrony).
+ * One totem membership. While the ring is whole, every member delivers the items of every member, in one order. When it
+ * breaks, nothing more is ordered, and the items in flight reach only some members. Members that enter the next ring
+ * together deliver the same of those items (extended virtual synchrony).
  */
 export class Ring {
   readonly id: RingId;
@@ -387,9 +386,9 @@ export class Ring {
   regatheredMs = 0;
   /** The quorum device votes for this ring, or the members have not noticed yet that it no longer does. */
   hasDeviceVotes = false;
-  /** The members that do not reach the device. Votequorum counts its vote only on a node to which it was cast. */
+  /** The members that cannot reach the device. Votequorum counts its vote only on a node to which it was cast. */
   withoutDevice: readonly SimCorosync[] = [];
-  /** Corosync does not tell its clients about quorum in a new ring before the quorum device has decided. */
+  /** Corosync does not report quorum in a new ring to its clients before the quorum device has decided. */
   awaitsDevice = false;
   readonly #tails: Tail[] = [];
   readonly #group = new Map<number, number>();
@@ -429,15 +428,15 @@ export class Ring {
   cutShort(item: Item, heldBy: readonly SimCorosync[]): void {
     const tail: Tail = { item, heldBy: new Set(heldBy), deliveredTo: new Set() };
     this.#tails.push(tail);
-    // A member that lacks an earlier item cannot deliver this one yet. A stopped one has it in a buffer of the kernel.
+    // A member that lacks an earlier item cannot deliver this one yet. A stopped one has it in a kernel buffer.
     for (const member of heldBy) {
       if (member.state !== 'running') continue;
       if (this.#tails.every((earlier) => earlier === tail || earlier.deliveredTo.has(member))) this.#give(tail, member);
     }
   }
 
-  /** The links work again before any member has given the ring up: everything is sent again. */
-  mend(): void {
+  /** The links recover before any member has given up on the ring: everything is retransmitted. */
+  heal(): void {
     for (const tail of this.#tails) for (const member of this.members) this.#give(tail, member);
     this.#tails.length = 0;
   }

@@ -1,4 +1,4 @@
-/** The links between machines, the rings that totem makes of them, and the quorum device that votes for one ring. */
+/** The links between nodes, the rings that totem forms over them, and the quorum device that votes for one ring. */
 
 import type { NetworkOptions } from '../options.js';
 import type { Random, Range, SimEvent, Timeline } from '../time.js';
@@ -12,26 +12,24 @@ const mergeMs = [100, 600] as const;
 const lossJitterMs = [0, 300] as const;
 /**
  * While links are not transitive or a node loses packets, a ring lasts for `standMs` milliseconds, and then there is
- * none for `silentMs`. The real corosync does the same, though for other times in each run: it delivers in 0 to 35 % of
- * the time, for 0.5 to 9 s, and is silent for 4 to 100 s (measured).
+ * none for `silentMs`. The real corosync does the same, though with different times in each run: it delivers in 0 to 35
+ * % of the time, for 0.5 to 9 s, and is silent for 4 to 100 s (measured).
  */
 const standMs = [500, 9_000] as const;
 const silentMs = [4_000, 40_000] as const;
 /** Corosync tolerates a loss of 10 % of the packets, but usually not of 20 % (measured). */
 const bearableLoss = 0.15;
-/** The MTU of all cards, and the size that passes where large packets are lost. */
-export const cardBytes = 9_000;
+/** The MTU of all NICs, and the size that passes where large packets are lost. */
+export const mtuBytes = 9_000;
 const smallBytes = 1_500;
-/**
- * Chance that a sender's waiting items were on their way when its ring broke. Otherwise it sends them in the next ring.
- */
+/** Chance that a sender's queued items were in flight when its ring broke. Otherwise it sends them in the next ring. */
 const cutShortRate = 0.5;
 
 export interface NetworkSurroundings {
   readonly timeline: Timeline;
   readonly random: Random;
   readonly times: CorosyncTimes;
-  /** Called when the machines that reach each other may have changed. */
+  /** Called when the reachability between nodes may have changed. */
   readonly onReach: () => void;
 }
 
@@ -90,8 +88,8 @@ export class SimNetwork {
    * Makes all links of a node lose large packets, or lets them pass again; null: the links of all nodes. Call `changed`
    * afterwards.
    *
-   * Corosync knows that large packets have passed, and goes on sending them. So it forms no stable ring until one corosync
-   * has been away and comes back.
+   * Corosync knows that large packets have passed, and keeps sending them. So it forms no stable ring until one
+   * corosync has been away and comes back.
    */
   setNarrow(nodeId: number | null, isNarrow: boolean): void {
     if (isNarrow && this.#narrow.size === 0) {
@@ -131,7 +129,7 @@ export class SimNetwork {
   changed(): void {
     const { timeline, random, times, onReach } = this.#world;
     this.#noteStarts();
-    for (const ring of this.rings()) this.#judge(ring);
+    for (const ring of this.rings()) this.#check(ring);
     timeline.after(random.within(mergeMs), () => this.#reform());
     timeline.after(times.tokenMs + times.consensusMs + random.within(lossJitterMs), () => this.#reform());
     onReach();
@@ -156,7 +154,7 @@ export class SimNetwork {
     return new Set(this.corosyncs.flatMap(({ ring }) => ring ?? []));
   }
 
-  #judge(ring: Ring): void {
+  #check(ring: Ring): void {
     const whole =
       !this.#isSilent(ring) &&
       ring.members.every((a) => a.ring === ring && ring.members.every((b) => this.reaches(a, b)));
@@ -165,7 +163,7 @@ export class SimNetwork {
     const { timeline, times } = this.#world;
     if (whole) {
       if (timeline.nowMs - ring.brokenMs > times.tokenMs) ring.regatheredMs = timeline.nowMs;
-      ring.mend();
+      ring.heal();
       for (const member of ring.members) this.outgoing(member);
     } else {
       ring.brokenMs = timeline.nowMs;
@@ -197,7 +195,7 @@ export class SimNetwork {
     return members.some((a) => a.sendsLarge && members.some((b) => a !== b && this.isNarrow(a.nodeId, b.nodeId)));
   }
 
-  /** All that this node reaches, directly or through others. */
+  /** All nodes that this one reaches, directly or through others. */
   #reachableFrom(corosync: SimCorosync): SimCorosync[] {
     const found = [corosync];
     for (const one of found) {
@@ -247,8 +245,8 @@ export class SimNetwork {
   }
 
   /**
-   * Groups in which everybody reaches everybody. Where rings do not settle, the groups are random, and there are none for
-   * most of the time.
+   * Groups in which every node reaches every other. Where rings do not settle, the groups are random, and there are
+   * none for most of the time.
    */
   #groups(): SimCorosync[][] {
     const { timeline, random } = this.#world;
@@ -257,7 +255,7 @@ export class SimNetwork {
       this.#flap ??= timeline.after(random.within(this.#stands ? standMs : silentMs), () => {
         this.#flap = null;
         this.#stands = !this.#stands;
-        for (const ring of this.rings()) this.#judge(ring);
+        for (const ring of this.rings()) this.#check(ring);
         this.#reform();
       });
       if (!this.#stands) order = order.filter((corosync) => !this.#hasFault(corosync));
@@ -332,18 +330,18 @@ export interface DeviceSurroundings {
   readonly rings: () => Iterable<Ring>;
   /** Called when the nodes that reach the device may have changed. */
   readonly onReach: () => void;
-  /** Called when a ring has got or lost the votes. */
+  /** Called when a ring has gained or lost the votes. */
   readonly onVotes: () => void;
 }
 
 /**
- * A quorum device with the algorithm ffsplit, for the nodes whose corosync.conf gives it votes. It votes for one ring:
+ * A quorum device with the ffsplit algorithm, for the nodes whose corosync.conf gives it votes. It votes for one ring:
  * the one with the most nodes that reach the device, or the one with the lowest node id among several such rings. The
- * ring that had its votes before may go on counting them for a while, so that two rings can be quorate at once.
+ * ring that had its votes before may keep counting them for a while, so two rings can be quorate at once.
  */
 export class SimQuorumDevice {
   up = true;
-  /** Nodes that do not reach it. */
+  /** Nodes that cannot reach it. */
   readonly #cutOff = new Set<number>();
   readonly #takingBack = new Set<Ring>();
   readonly #world: DeviceSurroundings;
@@ -364,7 +362,7 @@ export class SimQuorumDevice {
     this.#world.onReach();
   }
 
-  /** Ends all trouble with the device. */
+  /** Clears all faults of the device. */
   putRight(): void {
     this.#cutOff.clear();
     this.setUp(true);
@@ -392,7 +390,7 @@ export class SimQuorumDevice {
     const rings = [...this.#world.rings()];
     const best = this.#best();
     for (const ring of rings) if (ring !== best && ring.hasDeviceVotes) this.#takeBack(ring);
-    if (!rings.some((ring) => ring.awaitsDevice) && (best === undefined || this.#isTold(best))) return;
+    if (!rings.some((ring) => ring.awaitsDevice) && (best === undefined || this.#isAnnounced(best))) return;
     timeline.after(random.within(decideMs), () => {
       if (this.#generation === generation) this.#decide(best);
     });
@@ -402,27 +400,27 @@ export class SimQuorumDevice {
     if (this.#takingBack.has(ring)) return;
     this.#takingBack.add(ring);
     const { timeline, random, times } = this.#world;
-    // Votequorum may go on counting the votes for a while after the device has taken them back.
+    // Votequorum may keep counting the votes for a while after the device has withdrawn them.
     timeline.after(random.within([0, times.deviceTimeoutMs + times.deviceSyncTimeoutMs]), () => {
       this.#takingBack.delete(ring);
-      if (this.#best() !== ring) this.#tell(ring, false);
+      if (this.#best() !== ring) this.#announce(ring, false);
     });
   }
 
   #decide(best: Ring | undefined): void {
     for (const ring of this.#world.rings()) {
-      const isAsked = ring.awaitsDevice || (ring === best && !this.#isTold(ring));
+      const isAsked = ring.awaitsDevice || (ring === best && !this.#isAnnounced(ring));
       ring.awaitsDevice = false;
-      if (isAsked) this.#tell(ring, ring === best);
+      if (isAsked) this.#announce(ring, ring === best);
     }
   }
 
   /** True if exactly those members count the vote that reach the device. */
-  #isTold({ hasDeviceVotes, members, withoutDevice }: Ring): boolean {
+  #isAnnounced({ hasDeviceVotes, members, withoutDevice }: Ring): boolean {
     return hasDeviceVotes && members.every((member) => withoutDevice.includes(member) !== this.#isReachedBy(member));
   }
 
-  #tell(ring: Ring, hasVotes: boolean): void {
+  #announce(ring: Ring, hasVotes: boolean): void {
     ring.hasDeviceVotes = hasVotes;
     ring.withoutDevice = ring.members.filter((member) => !this.#isReachedBy(member));
     for (const member of ring.members) if (member.ring === ring) member.announceQuorum();

@@ -1,4 +1,4 @@
-/** The ports for pulses and for corosync's service of a simulated agent. */
+/** A simulated agent's ports for pulses and for the corosync service. */
 
 import type { Pulse } from '../../../core/links/links.js';
 import { probeBytes } from '../../../core/links/paths.js';
@@ -7,9 +7,9 @@ import type { CorosyncService } from '../../../ports/corosync-service.js';
 import type { Pulses } from '../../../ports/pulses.js';
 import type { Random, Timeline } from '../time.js';
 import type { SimCorosync } from './corosync.js';
-import { cardBytes, type SimNetwork } from './network.js';
+import { mtuBytes, type SimNetwork } from './network.js';
 
-/** Time that a datagram travels, milliseconds. */
+/** The latency of a datagram, milliseconds. */
 const travelMs = [0.1, 2] as const;
 /** Time that corosync takes to stop or to start, milliseconds. */
 const serviceMs = [20, 500] as const;
@@ -24,7 +24,7 @@ export interface PulseSurroundings {
   readonly portOf: (nodeId: number) => SimPulses | null;
   /** Runs a callback in the agent's event loop. */
   readonly deliver: (run: () => void) => void;
-  /** False: the machine has been taken out of the network for good. */
+  /** False: the host has been unplugged from the network for good. */
   readonly isPlugged: () => boolean;
 }
 
@@ -47,9 +47,9 @@ export class SimPulses implements Pulses {
   send(toId: number, pulse: Pulse): void {
     const { timeline, random, network, nodeId, portOf, isPlugged } = this.#world;
     if (!isPlugged() || network.options.blocksPulses || !network.passes(nodeId, toId)) return;
-    const probe = probeBytes(pulse.number, cardBytes);
+    const probe = probeBytes(pulse.number, mtuBytes);
     const probes = probe !== null && network.passes(nodeId, toId, probe) ? [probe] : [];
-    const arriving = { largest: cardBytes, arrival: { link: 0, probes }, ...pulse };
+    const arriving = { largest: mtuBytes, arrival: { link: 0, probes }, ...pulse };
     timeline.after(random.within(travelMs), () => portOf(toId)?.receive(nodeId, arriving));
   }
 
@@ -91,7 +91,7 @@ export function simCorosyncService(
 }
 
 interface ServiceHost {
-  /** The machine is still on, in the same boot. */
+  /** The node is still on, in the same boot. */
   readonly isUp: () => boolean;
   /** Stores this on the disk. */
   readonly remember: (memory: AsideMemory | null) => void;
