@@ -49,7 +49,7 @@ function noWatchdog(detail: RegExp) {
 
 t.test('during a validation an agent uses no watchdog, not even another one', async (t) => {
   const status = await statusAfter(t, `${JSON.stringify(begin)}\n`);
-  const why = /^\/dev\/watchdog0 is being validated by process \d+, which resets this machine: .* restart this agent$/;
+  const why = /^\/dev\/watchdog0 is being validated by process \d+, which will reset this node: .* restart this agent$/;
   t.match(status, noWatchdog(why));
 });
 

@@ -33,7 +33,7 @@ t.test('no node is powered off for a validation while another node is missing', 
   world.node(2).killAgent();
   await world.runFor(10_000);
   t.same(shots, []);
-  t.ok(lines.some((line) => line.includes('not switched off for a test now, because another node is out of reach')));
+  t.ok(lines.some((line) => line.includes('is cancelled, because another node is unreachable')));
   t.equal(world.state.fenceDevices?.['node3/2']?.machine, 'machine3', 'it proves as much as before');
   t.equal(world.state.nodes[3]?.power, undefined);
 });

@@ -94,7 +94,7 @@ t.test('a device that does not help costs no time', async (t) => {
     await untilElsewhere(world, 3);
     const seconds = (world.nowMs - cutMs) / 1_000;
     t.ok(seconds > 55 && seconds < 65, `${JSON.stringify(fault)}: ${seconds} s`);
-    t.match(lines.join('\n'), /node3 could not be switched off: the fence device node3\/2 did not answer/);
+    t.match(lines.join('\n'), /node3 could not be powered off: the fence device node3\/2 did not answer/);
     t.same(world.violations, []);
   }
 });
@@ -156,7 +156,7 @@ t.test('an operator validates the devices of an empty node', async (t) => {
   await world.runFor(2_000);
   t.match(
     await refusal,
-    /node3 would be switched off with its services: run 'holdfast maintenance enable node3' first/,
+    /node3 would be powered off with its resources: run 'holdfast maintenance enable node3' first/,
   );
   for (const name of ['node3', 'node1']) {
     // The second time, the devices of the leader are validated.
@@ -183,7 +183,7 @@ t.test('an operator validates the devices of an empty node', async (t) => {
 
 t.test('a device of another node, one that lies, and one that fails prove nothing', async (t) => {
   const cases = [
-    [2, { switches: 'node2' }, /node2 vanished when they switched off node3/],
+    [2, { switches: 'node2' }, /node2 went down when the devices powered off node3/],
     [2, { refuses: true }, /node3\/2 has not powered the node off within 60 s.*it did not answer/],
     [1, {}, /node3\/1 says that the machine is off/],
   ] as const;

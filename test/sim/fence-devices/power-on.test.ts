@@ -67,7 +67,7 @@ t.test('a node that catches up does not mistake a refused validation for a power
   await world.runFor(150_000);
   const { bootId } = world.node(2);
   const validation = { type: 'node-power', nodeId: 2, bootId, phase: 'off', testedLevel: 2 } as const;
-  t.match(await ask(world, validation, 'node2'), /node1 is out of reach/);
+  t.match(await ask(world, validation, 'node2'), /node1 is unreachable/);
   world.node(2).powerOff();
   await world.runFor(10_000);
   world.networkOn(1);

@@ -85,7 +85,7 @@ t.test('with fence-silence=60, a node that writes a crash dump is not powered of
   t.ok(seconds < 66, `failover after ${seconds} s`);
   await world.runFor(600_000);
   t.same(
-    lines.filter((line) => line.includes('switched off')),
+    lines.filter((line) => line.includes('powered off')),
     [],
   );
   t.ok(isAtHome(world.node(1)));

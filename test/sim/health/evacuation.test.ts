@@ -200,8 +200,8 @@ t.test('the status of every node says that a VM is paused', async (t) => {
   };
   world.supplies.setStorage(1, '/srv/a', 'fails');
   t.same(await shown(), [
-    'paused by an error of its storage',
-    "an error of the storage has paused vm:1 on node1: repair the storage, or make room on it; if vm:1 stays paused after that, it needs 'holdfast stop vm:1 0' and 'holdfast start vm:1'",
+    'paused on an I/O error',
+    "an I/O error has paused vm:1 on node1: repair the storage or free up space; if vm:1 then stays paused, run 'holdfast stop vm:1 0' and 'holdfast start vm:1'",
   ]);
   world.supplies.setStorage(1, '/srv/a', 'works');
   t.same(await shown(), [null]);

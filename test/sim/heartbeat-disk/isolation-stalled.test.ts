@@ -182,7 +182,7 @@ t.test('a restarted agent self-fences if its store lacks a resource that runs th
   await restartWhileIsolated(world);
   await until(world, 'it has stopped what it knows', () => !isAtHome(world.node(3)));
   await world.runFor(5_000);
-  t.match(JSON.stringify(statusOf(world.node(3)).warnings), /It stops its services now/);
+  t.match(JSON.stringify(statusOf(world.node(3)).warnings), /It is stopping its resources/);
   await world.runFor(180_000);
   t.strictSame(lostIn(world), [3]);
   t.equal(world.where('vm:9').length, 1);

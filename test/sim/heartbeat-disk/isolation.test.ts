@@ -247,7 +247,7 @@ t.test('probes of stopped resources do not arm the watchdog of a node that has r
   for (let seed = 1; seed <= 20; seed++) {
     let notices = 0;
     const log: WorldOptions['log'] = ({ text }) => {
-      if (text.startsWith('nothing runs here any more')) notices++;
+      if (text.startsWith('this node has released its resources')) notices++;
     };
     const world = await clusterAtHome(seed, 3, { resources: () => ({ monitorMs: [2, 15] }), log });
     for (let i = 10; i < 22; i++) {

@@ -289,14 +289,14 @@ t.test(
     await world.runFor(5_000);
     t.throws(() => control().forcedQuorumPlan(), { code: 'HF_BUSY' });
     await world.runFor(20_000);
-    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /node2 and node3 .* still running/ });
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /node2 and node3 .* still up/ });
     world.heal();
     await powerOutage(world, 1);
     world.node(2).powerOn();
     await world.runUntil(() => world.node(2).agent !== null, world.nowMs + 5_000);
     world.node(2).killAgent();
     await world.runFor(20_000);
-    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /^node2 .* still running/ });
+    t.throws(() => control().forcedQuorumPlan(), { code: 'HF_CONFLICT', message: /^node2 .* still up/ });
     world.node(2).powerOff();
     await world.runFor(20_000);
     t.match(control().forcedQuorumPlan(), { present: ['node1'], off: ['node2', 'node3'] });

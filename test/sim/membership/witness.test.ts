@@ -107,7 +107,7 @@ t.test('every status shows the witness, and none misses its watchdog or its hear
     t.strictSame(report.warnings, [], node.name);
     t.match(text, /^lrm node3 \(witness, /m);
     t.match(text, /^fencing armed$/m);
-    t.match(text, /^pulse disk OK \(2 of 2 nodes/m);
+    t.match(text, /^heartbeat disk OK \(2 of 2 nodes/m);
   }
 });
 

@@ -90,10 +90,10 @@ t.test('a VM that was migrated to a node without an agent is not started, and do
   await migrate(3);
   await hosts.sleep(120_000);
   t.same(places(), [3]);
-  t.match(shown(), { running: false, isUnknown: true, detail: /migrated to node3, which cannot be asked/ });
+  t.match(shown(), { running: false, isUnknown: true, detail: /migrated to node3, where it cannot be probed/ });
   t.equal(runningOf(statusOf(world.node(2))).missing.length, 1);
   const [input, service] = [world.node(2).agent?.managerInput(), world.state.services['vm:web']];
-  t.match(input && service && explain(input, service).sentences[0], /not known where it runs/);
+  t.match(input && service && explain(input, service).sentences[0], /not known whether or where it is running/);
   await hosts.change(1, '/v1/resources/vm:web/relocate', { node: 'node2' });
   await hosts.sleep(20_000);
   world.node(3).startAgent();
