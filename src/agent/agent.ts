@@ -51,24 +51,24 @@ export interface AgentPorts {
   readonly pulseDisk: HeartbeatDisk | null;
   readonly corosync: CorosyncService;
   readonly store: Store;
-  /** Null if this node has no watchdog. Then it runs no services. */
+  /** Null if this node has no watchdog, in which case it runs no resources. */
   readonly watchdog: Watchdog | null;
   readonly fenceDevices: FenceDevices;
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
-  /** Null if loads are not measured. Then placement only counts services. */
+  /** Null if loads are not measured, in which case placement only counts resources. */
   readonly loads: LoadMeter | null;
-  /** Keeps the incidents. Absent: nobody does. */
+  /** Records the incidents. If absent, none are recorded. */
   readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'>;
-  /** Absent: nobody watches the storage of guests. */
+  /** If absent, VM storage is not monitored. */
   readonly storageWatch?: StorageWatch;
-  /** Absent: nobody watches the networks of guests. */
+  /** If absent, VM networks are not monitored. */
   readonly guestNetworks?: GuestNetworks;
-  /** Returns what was last found, without blocking. Absent: nobody looks for shared storage. */
+  /** Returns the last result without blocking. If absent, shared storage is not detected. */
   readonly sharedStorage?: () => readonly SharedStorage[];
-  /** Absent: nothing keeps other programs from starting a resource here. */
+  /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   readonly log: AgentLog;
-  /** Stores durably why this node may be reset soon. */
+  /** Durably records why this node may be reset soon. */
   readonly lastWords: () => Promise<void>;
   /** Encodes messages; as bytes if absent. The simulator saves time with another codec. */
   readonly codec?: MessageCodec;
@@ -84,7 +84,7 @@ export interface AgentLog {
 
 const maxSubscribers = 64;
 
-/** If a command is older than this, its log line says how old it is. */
+/** The log line of a command that is older than this states its age. */
 const staleAfterS = 5;
 
 /**
@@ -96,7 +96,7 @@ export class Agent {
   readonly #ports: AgentPorts;
   readonly #requests: PendingRequests;
   readonly #saver: RecordSaver;
-  /** Cancels the migrations under way, by operation. */
+  /** Cancels the migrations in progress, by operation. */
   readonly #moves = new Map<number, AbortController>();
   readonly #subscribers = new Set<(event: AgentEvent) => void>();
   readonly #codec: MessageCodec;
@@ -115,7 +115,8 @@ export class Agent {
   #connected = false;
   #waitingFor: string | null = null;
   /**
-   * Set when an assertion has failed. The agent then stops working, and the watchdog resets the node if services run.
+   * Set when an assertion has failed. The agent then stops working, and the watchdog resets the node if it runs
+   * resources.
    */
   #failed: Error | null = null;
   #stopped = false;
@@ -168,12 +169,12 @@ export class Agent {
     pulseDisk?.start((fromId, pulse) => this.dispatch({ type: 'disk-pulse', fromId, pulse }));
     if (aside === null) connect();
     else {
-      log.warn({}, 'this node had stepped aside because of bad links: corosync stays stopped until they are good');
+      log.warn({}, 'this node left the ring because of bad links: corosync stays stopped until they recover');
       pulses.configure(aside.configuration);
       pulseDisk?.configure(aside.configuration);
       this.dispatch({ type: 'configuration', configuration: aside.configuration, isRemembered: true });
-      // After a reboot, corosync has started with the machine, and disturbs the others again. Nothing runs here yet. If it
-      // runs in the same boot, somebody has started it, and stopping it could reset a healthy node.
+      // After a reboot, corosync has started with the node and disrupts the ring again. Nothing runs here yet. If it
+      // runs in the same boot, an operator has started it, and stopping it could reset a healthy node.
       if (aside.bootId === bootId) connect();
       else this.#stepAside(aside.returns).finally(connect);
     }
@@ -202,13 +203,15 @@ export class Agent {
     return this.#failed;
   }
 
-  /** Returns what the manager would decide by if this node led now; null if corosync has not answered yet. */
+  /**
+   * Returns the input that the manager would get if this node were the leader; null if corosync has not answered yet.
+   */
   managerInput(): ManagerInput | null {
     const { cluster } = this.node;
     return cluster && managerInput(this.node, cluster, this.#ports.clock.bootMs());
   }
 
-  /** Gives an event to the core, and carries out the effects that it returns. */
+  /** Passes an event to the core, and executes the effects that it returns. */
   dispatch(event: NodeEvent): void {
     this.#revision += 1;
     if (this.#failed !== null || this.#stopped) return;
@@ -226,9 +229,9 @@ export class Agent {
   }
 
   /**
-   * Puts a command into the log. Resolves with its log index when it is committed. Rejects with HF_OUTCOME_UNKNOWN if
+   * Submits a command to the log. Resolves with its log index when it is committed. Rejects with HF_OUTCOME_UNKNOWN if
    * the command may still be committed, and with another code if it will not be.
-   * @param user the one who has asked for it; null: this agent
+   * @param user who requested it; null for this agent
    */
   request(command: Command, user: string | null = null): Promise<number> {
     if (this.#failed !== null) {
@@ -256,7 +259,7 @@ export class Agent {
 
   subscribe(listener: (event: AgentEvent) => void): () => void {
     if (this.#subscribers.size >= maxSubscribers) {
-      const text = `${maxSubscribers} clients already follow the events: end one of them`;
+      const text = `${maxSubscribers} clients are already watching the events: close one of them`;
       throw new HoldfastError('HF_BUSY', text);
     }
     this.#subscribers.add(listener);
@@ -264,9 +267,9 @@ export class Agent {
   }
 
   /**
-   * Prepares the shutdown of the machine as the shutdown policy wants it. Resolves when nothing runs here any more and
-   * the watchdog is released. Rejects if a service could not be stopped, which leaves the watchdog armed, or if this
-   * agent does not know what runs here.
+   * Applies the shutdown policy to this node. Resolves when nothing runs here any more and the watchdog is released.
+   * Rejects if a resource could not be stopped, which leaves the watchdog armed, or if this agent does not know what
+   * runs here.
    */
   prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void> {
     if (this.#failed !== null || this.#stopped) {
@@ -291,7 +294,7 @@ export class Agent {
     return this.#history.after(number);
   }
 
-  /** Stops the agent. Services go on running, with the watchdog armed; it is released only if nothing runs here. */
+  /** Stops the agent. Resources keep running, with the watchdog armed; it is released only if nothing runs here. */
   async stop(): Promise<void> {
     this.dispatch({ type: 'shutdown', kind: 'restart' });
     await this.#watchdogCommands?.done;
@@ -342,12 +345,12 @@ export class Agent {
     if (report !== null) this.dispatch({ type: 'report', report });
   }
 
-  /** Logs why no view begins, once for each reason. */
+  /** Logs why no view can start, once per reason. */
   #logWaiting(): void {
     const { cluster } = this.node;
     const waitingFor = cluster !== null && stallOf(this.node, cluster) !== null ? cluster.replica.waitingFor : null;
     if (waitingFor !== null && waitingFor !== this.#waitingFor) {
-      this.#ports.log.warn({}, `the cluster cannot decide anything yet: ${waitingFor}`);
+      this.#ports.log.warn({}, `the cluster cannot commit yet: ${waitingFor}`);
     }
     this.#waitingFor = waitingFor;
   }
@@ -355,10 +358,10 @@ export class Agent {
   #fail(error: Error): void {
     this.#failed = error;
     this.#definitions.stop();
-    const next = 'it stops working, and if services run here, the watchdog resets this node when the lease ends';
+    const next = 'it stops working, and if this node runs resources, the watchdog resets it when the lease expires';
     this.#ports.log.fatal({ err: error }, `this agent has failed (${error.message}): ${next}`);
     this.#requests.leaveAllOpen('the agent has failed');
-    this.#shutdown.abandon(`this agent has failed (${error.message}), and can no longer stop services: restart it`);
+    this.#shutdown.abandon(`this agent has failed (${error.message}), and can no longer stop resources: restart it`);
     this.#onFailure(error);
   }
 
@@ -385,13 +388,12 @@ export class Agent {
     if (event.type === 'group') for (const { nodeId, pid } of event.left) this.#decoder.forget(`${nodeId}/${pid}`);
     if (event.type === 'disconnected') this.#onDisconnected(event.reason);
     this.dispatch(event);
-    // The first heartbeat in a view should carry the load, because the manager may place services right after it.
+    // The first heartbeat in a view should carry the load, because the manager may place resources right after it.
     if (event.type === 'configuration') this.#publish(this.#reporter.periodic());
   }
 
   #onDisconnected(reason: string): void {
-    if (this.node.cluster === null)
-      this.#ports.log.warn({ reason }, `corosync does not answer (${reason}): trying again until it does`);
+    if (this.node.cluster === null) this.#ports.log.warn({ reason }, `corosync does not answer (${reason}): retrying`);
     this.#connected = false;
     this.#decoder = this.#codec.newDecoder();
     this.#requests.leaveAllOpen('the connection to corosync was lost');
@@ -449,7 +451,9 @@ export class Agent {
       case 'last-words':
         this.#ports
           .lastWords()
-          .catch((error) => this.#ports.log.warn({ err: error }, 'the cause of a coming reset could not be stored'));
+          .catch((error) =>
+            this.#ports.log.warn({ err: error }, 'the cause of the imminent reset could not be stored'),
+          );
         return;
       case 'notice':
         this.#notice(effect.notice);
@@ -502,7 +506,7 @@ export class Agent {
     }
     this.counts.onApplied(entry);
     const event = this.#eventOf(entry);
-    this.#tell(event);
+    this.#publishEvent(event);
     this.#followIncidents(entry, event.text, this.node.log.committed);
   }
 
@@ -534,7 +538,7 @@ export class Agent {
     const { operationId, operation, service } = effect;
     const resource = resourceOf(this.node, service);
     const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
-    // The promise settles after the other effects of this step are carried out, as the core requires.
+    // The promise settles after the other effects of this step have been executed, as the core requires.
     operate(this.#ports.drivers, effect, resource, this.#nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
@@ -565,14 +569,14 @@ export class Agent {
 
   #notice({ kind: type, level, text, detail }: Notice): void {
     const { clock } = this.#ports;
-    this.#tell({ type, bootMs: clock.bootMs(), wallMs: clock.wallMs(), level, text, detail });
+    this.#publishEvent({ type, bootMs: clock.bootMs(), wallMs: clock.wallMs(), level, text, detail });
   }
 
-  /** Logs an event and passes it on. */
-  #tell(event: Omit<AgentEvent, 'number'>): void {
+  /** Logs an event and publishes it. */
+  #publishEvent(event: Omit<AgentEvent, 'number'>): void {
     const { clock, log } = this.#ports;
     const ageS = Math.round((clock.wallMs() - event.wallMs) / 1_000);
-    // A node that catches up logs old commands.
+    // A node that is catching up logs old commands.
     const age = ageS < staleAfterS ? '' : ` (${ageS} s ago)`;
     log[event.level]({ kind: event.type, ...event.detail }, event.text + age);
     const numbered = this.#history.add(event);
@@ -581,7 +585,7 @@ export class Agent {
         subscriber(numbered);
       } catch (error) {
         this.#subscribers.delete(subscriber);
-        log.error({ err: error }, 'a subscriber has failed, and gets no more events');
+        log.error({ err: error }, 'a subscriber failed and gets no more events');
       }
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Finds out, again and again, which resources of the cluster this node could not run. Its load reports tell the others, and
- * the manager places services elsewhere. A check may be minutes old, so a start still finds out for itself.
+ * Periodically checks which of the cluster's resources this node could not run. Its load reports carry the result, so
+ * that the manager places them elsewhere. A check may be minutes old, so a start still does its own checks.
  */
 
 import { HoldfastError } from '../core/errors.js';
@@ -12,7 +12,7 @@ import { tracksOwnership } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
 import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
-/** One resource is checked in this time, so that a thousand cost next to nothing. */
+/** The interval between two checks, so that a thousand resources cost next to nothing. */
 const gapMs = 1_000;
 /** All resources are checked again after this time, or later if there are many. */
 const roundMs = 60_000;
@@ -34,7 +34,7 @@ export class Checks {
   #selfId: number | null = null;
   readonly #request: (command: Command) => Promise<unknown>;
 
-  /** @param request puts a command into the log */
+  /** @param request submits a command to the log */
   constructor(
     drivers: ReadonlyMap<string, ResourceDriver>,
     request: (command: Command) => Promise<unknown> = async () => undefined,
@@ -43,20 +43,20 @@ export class Checks {
     this.#request = request;
   }
 
-  /** Begins the next check if it is due. */
+  /** Starts the next check if it is due. */
   advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
     this.#selfId = selfId;
     if (this.#isChecking || nowMs - this.#lastMs < gapMs) return;
     this.#lastMs = nowMs;
-    // The simulated drivers check nothing, and thousands of services would be listed for that.
+    // The simulated drivers check nothing, so listing thousands of resources would be wasted.
     if ([...this.#drivers.values()].every(({ check }) => check === undefined)) return;
     const sids = Object.keys(services);
     if (sids.length !== this.#known || (this.#waiting.length === 0 && nowMs - this.#roundMs >= roundMs)) {
       this.#roundMs = nowMs;
       this.#known = sids.length;
       const checked = sids.filter((sid) => driverOf(this.#drivers, sid)?.check !== undefined);
-      // The last one is the next. New resources come first.
+      // Consumed from the end. New resources come first.
       this.#waiting = [true, false].flatMap((isKnown) => checked.filter((sid) => this.#found.has(sid) === isKnown));
       for (const sid of this.#found.keys()) if (services[sid] === undefined) this.#found.delete(sid);
       for (const sid of this.#checked.keys()) if (services[sid] === undefined) this.#checked.delete(sid);
@@ -72,14 +72,17 @@ export class Checks {
       .then(({ located }) => {
         if (isRecorder && located !== null) this.#record(service, located, state, selfId);
       })
-      // Nobody can tell at the moment, so the last result remains.
+      // The check is inconclusive for now, so the last result stands.
       .catch(() => undefined)
       .finally(() => {
         this.#isChecking = false;
       });
   }
 
-  /** Returns a resource whose disks may have changed since its last check. A failover must not come before the next round. */
+  /**
+   * Returns a resource whose disks may have changed since its last check. A failover could happen before the next
+   * round.
+   */
   #nextChanged({ services }: ClusterState): string | undefined {
     for (const [sid, before] of this.#checked) {
       const now = services[sid];
@@ -94,15 +97,15 @@ export class Checks {
   #record(service: ServiceRecord, located: LocatedDisks, { nodes }: ClusterState, nodeId: number): void {
     const diskLocations = nextRecord(service, located, { nodeId, node: nodes[nodeId]?.name ?? `node ${nodeId}` });
     if (diskLocations === null) return;
-    // If the cluster does not take it, the next check asks again.
+    // If the cluster does not commit it, the next check retries.
     this.#request({ type: 'service-disks-located', sid: service.sid, expectUid: service.uid, diskLocations }).catch(
       () => undefined,
     );
   }
 
   /**
-   * Returns the blocked resource that was checked first, so that it does not wait for a long round after its obstacle has gone.
-   * A check moves it to the end.
+   * Returns the blocked resource with the oldest check, so that it does not wait for a long round after its obstacle
+   * has cleared. A check moves it to the end.
    */
   #nextObstacle(nowMs: number): string | undefined {
     if (nowMs < this.#obstacleDueMs) return undefined;
@@ -111,12 +114,15 @@ export class Checks {
     return undefined;
   }
 
-  /** Checks one resource now. Rejects with a HoldfastError if nobody can tell. */
+  /** Checks one resource now. Rejects with a HoldfastError if the check is inconclusive. */
   async of(resource: ResourceDefinition): Promise<readonly Finding[]> {
     return (await this.#check(resource, false)).found;
   }
 
-  /** Finds the storage behind the disks of a resource; null if its type has none. Rejects with a HoldfastError if nobody can tell. */
+  /**
+   * Finds the storage behind the disks of a resource; null if its type has none. Rejects with a HoldfastError if that
+   * cannot be determined.
+   */
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks | null> {
     return (await driverOf(this.#drivers, resource.sid)?.locateDisks?.(resource).catch(unanswered)) ?? null;
   }
@@ -130,7 +136,7 @@ export class Checks {
     return { found, located };
   }
 
-  /** Returns what was found last. A resource that runs here can run here, whatever the check has said. */
+  /** Returns the latest findings. A resource that runs here can run here, regardless of the check. */
   obstacles(runsHere: (service: ServiceRecord) => boolean, { services }: ClusterState): Obstacle[] {
     const obstacles: Obstacle[] = [];
     for (const [sid, findings] of this.#found) {

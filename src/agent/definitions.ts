@@ -1,6 +1,7 @@
 /**
- * Has the drivers keep each definition on its owner, whether the resource runs or not, and puts the edits that they find into
- * the log. A resource is synced when its record changes, when its driver asks for it, and slowly in the background.
+ * Keeps each definition on its owner through the drivers, whether or not the resource runs, and submits the edits that
+ * they find to the log. A resource is synced when its record changes, when its driver asks for it, and slowly in the
+ * background.
  */
 
 import { hasCaughtUp } from '../core/log/replica.js';
@@ -31,14 +32,14 @@ export interface DefinitionsOptions {
 interface Followed {
   service: ServiceRecord;
   dueMs: number;
-  /** Syncs that have failed in a row. */
+  /** Consecutive failed syncs. */
   failures: number;
 }
 
 const backgroundMs = 60_000;
 const retryMs = 5_000;
 
-/** Returns the service as drivers get it, with what the log says about this node. */
+/** Returns the resource as drivers receive it, with what the log says about this node. */
 export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDefinition {
   const { bootId } = node.options;
   const isAssigned = mayRun(service.state) && service.bootId === bootId;
@@ -57,7 +58,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
   const isMigrating = targetBootId !== null && (nodeId === selfId || targetId === selfId);
   const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating;
   const isUnowned = nodeId === null || state === 'ignored';
-  // While another node may be starting it without the edit, nobody knows which of the two will count.
+  // While another node may be starting it without the edit, it is not known which version will win.
   const isHeld = mayRun(state) && state !== 'error';
   return {
     role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
@@ -71,7 +72,7 @@ export class Definitions {
   readonly #options: DefinitionsOptions;
   readonly #keepers = new Map<string, DefinitionKeeper>();
   readonly #followed = new Map<string, Followed>();
-  /** The definitions that are on their way into the log. */
+  /** The definitions that are submitted but not yet committed. */
   readonly #proposed = new Map<string, string>();
   /** The log index that `#followed` reflects. */
   #index = -1;
@@ -97,7 +98,7 @@ export class Definitions {
     this.#isStopped = true;
   }
 
-  /** Begins the syncs that are due, one after the other. A node whose log may be outdated changes nothing. */
+  /** Starts the syncs that are due, one at a time. A node whose log may be stale changes nothing. */
   tick(): void {
     const { cluster } = this.#options.node;
     if (this.#keepers.size === 0 || this.#isSyncing || this.#isStopped) return;
@@ -114,7 +115,10 @@ export class Definitions {
     });
   }
 
-  /** Proposes a change that was found while the log said `service`. If that fails, the next sync finds it again. */
+  /**
+   * Proposes a change that was found while the committed record was `service`. If that fails, the next sync finds it
+   * again.
+   */
   store(service: ServiceRecord, { definition, summary }: DefinitionChange): void {
     const { node, request, warn } = this.#options;
     const { sid } = service;
@@ -169,7 +173,7 @@ export class Definitions {
       if (change !== undefined && node.log.committed.services[service.sid] === service) this.store(service, change);
       if (changesFindings) void check(resource).catch(() => undefined);
     } catch (error) {
-      // One failure is often a race with virsh. A node without libvirt fails every time, and `check` says so.
+      // A single failure is often a race with virsh. A node without libvirt fails every time, which `check` reports.
       const isOwner = service.nodeId === node.cluster?.selfId;
       if (++followed.failures === 2 && isOwner) {
         warn(

@@ -1,6 +1,5 @@
 /**
- * Carries out the effects of the core that take time: operations on resources, commands to the watchdog, and the
- * preparation of a shutdown.
+ * Executes the core's asynchronous effects: resource operations, watchdog commands, and the preparation of a shutdown.
  */
 
 import { AssertionError, HoldfastError } from '../core/errors.js';
@@ -17,14 +16,14 @@ import type { Watchdog } from '../ports/watchdog.js';
 
 // ---- resources ----
 
-/** The monitor interval of a resource whose driver cannot name one. */
+/** The monitor interval of a resource whose driver cannot supply one. */
 const defaultIntervalMs = 10_000;
 /** The monitor interval of a resource for which this node has no driver. */
 const driverlessIntervalMs = 60_000;
 
 /**
- * Has the driver of the resource's type carry out an operation. A failure is part of the outcome; the promise rejects
- * only if the code is wrong.
+ * Runs an operation through the driver of the resource's type. A failure is part of the outcome; the promise rejects
+ * only on a bug.
  */
 export async function operate(
   drivers: ReadonlyMap<string, ResourceDriver>,
@@ -50,7 +49,7 @@ export async function operate(
     drive(driver, effect, service, targetName, watch),
     driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
   ]);
-  // Only the node that the log names may change the definition: the one of a second copy may be years old.
+  // Only the owner according to the log may change the definition, because that of a duplicate may be years old.
   const changed = definition === undefined || service.isElsewhere ? {} : { definition };
   return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
@@ -64,19 +63,19 @@ function drive(
 ): Promise<OperationResult> {
   if (operation !== 'migrate') return driver.run(operation, service, timeoutMs ?? undefined);
   if (driver.migrate !== undefined) return driver.migrate(service, targetName, watch);
-  throw new AssertionError(`${service.sid} is to be migrated, but its driver cannot do that`);
+  throw new AssertionError(`${service.sid} should be migrated, but its driver does not support that`);
 }
 
 // ---- the watchdog ----
 
 export interface WatchdogListener {
-  /** Takes the result of a command back to the core. */
+  /** Returns the result of a command to the core. */
   readonly event: (event: NodeEvent) => void;
-  /** Called with an error that no port may throw: the agent has to stop working. */
+  /** Called with an error that no port is allowed to throw. The agent must then stop working. */
   readonly failed: (error: Error) => void;
 }
 
-/** Passes the core's commands to the watchdog, one after the other. */
+/** Passes the core's commands to the watchdog, one at a time. */
 export class WatchdogCommands {
   readonly #watchdog: Watchdog;
   readonly #node: LocalNode;
@@ -89,17 +88,17 @@ export class WatchdogCommands {
     this.#listener = listener;
   }
 
-  /** Resolves when all commands so far have been carried out. Never rejects. */
+  /** Resolves when all commands so far have been executed. Never rejects. */
   get done(): Promise<void> {
     return this.#last;
   }
 
-  /** Tells the core if this node has outlived its watchdog. */
+  /** Notifies the core if this node has outlived its watchdog. */
   look(): void {
     const { cluster } = this.#node;
     if (cluster?.watchdog.state !== 'armed' || this.#watchdog.stats().state !== 'gone') return;
     const limitS = cluster.times.budget.effectiveMs / 1_000;
-    const detail = `its watchdog accepts no pets, and has not reset it within ${limitS} s`;
+    const detail = `its watchdog cannot be petted, and has not reset it within ${limitS} s`;
     this.#listener.event({ type: 'watchdog', event: { type: 'gone', detail } });
   }
 
@@ -124,7 +123,7 @@ export class WatchdogCommands {
         try {
           this.#watchdog.extend(effect.leaseDeadlineMs, this.#leaseMs());
         } catch (error) {
-          // The core must not get an event before the other effects of this step are carried out.
+          // The core must not get an event before the other effects of this step have been executed.
           queueMicrotask(() => this.#failed(error));
         }
         return;
@@ -135,7 +134,7 @@ export class WatchdogCommands {
         this.#queue(() => this.#watchdog.release(), { type: 'released' });
         break;
       case 'watchdog-reset':
-        // Not queued, because an earlier command that hangs must not delay the reset.
+        // Not queued, because a hung earlier command must not delay the reset.
         this.#watchdog.reset(effect.reason);
         return;
     }
@@ -164,19 +163,19 @@ export class WatchdogCommands {
 
   async #arm(leaseDeadlineMs: number): Promise<void> {
     const { cluster } = this.#node;
-    if (cluster === null) throw new AssertionError('the watchdog is to be armed before the cluster is known');
+    if (cluster === null) throw new AssertionError('the watchdog is being armed before the cluster is known');
     const { timeoutS, petIntervalMs } = cluster.times.budget;
     try {
       await this.#watchdog.arm({ timeoutS, petIntervalMs, leaseDeadlineMs, leaseMs: this.#leaseMs() });
     } catch (error) {
-      // The device may be open and counting down. If services run here, that reset is needed; if not, it is prevented.
+      // The device may be open and counting down. If resources run here, that reset is needed; if not, it is prevented.
       if (cluster.watchdog.state === 'arming' && runsNothing(this.#node)) await this.#watchdog.release();
       throw error;
     }
   }
 }
 
-// ---- the shutdown of the machine ----
+// ---- node shutdown ----
 
 interface WaitingClient {
   readonly resolve: () => void;
@@ -185,14 +184,14 @@ interface WaitingClient {
 
 const maxWaitingClients = 256;
 
-/** Answers those who wait until this node is ready to shut down. */
+/** Answers the clients that wait for this node to be ready to shut down. */
 export class ShutdownPreparation {
   readonly #released: () => Promise<void>;
   readonly #waiting: WaitingClient[] = [];
   /** True if the preparation has ended with nothing running here; null if it has not ended. */
   #clean: boolean | null = null;
 
-  /** `released` resolves when the watchdog has carried out its last command. */
+  /** `released` resolves when the watchdog has executed its last command. */
   constructor(released: () => Promise<void>) {
     this.#released = released;
   }
@@ -201,7 +200,7 @@ export class ShutdownPreparation {
   wait(): Promise<void> {
     if (this.#clean !== null) return this.#answer(this.#clean);
     if (this.#waiting.length >= maxWaitingClients) {
-      const text = `${maxWaitingClients} clients already wait for the shutdown: end one of them`;
+      const text = `${maxWaitingClients} clients are already waiting for the shutdown: close one of them`;
       return Promise.reject(new HoldfastError('HF_BUSY', text));
     }
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
@@ -213,7 +212,7 @@ export class ShutdownPreparation {
     for (const { resolve, reject } of this.#waiting.splice(0)) this.#answer(clean).then(resolve, reject);
   }
 
-  /** The agent cannot go on with the preparation. */
+  /** The agent cannot continue the preparation. */
   abandon(why: string): void {
     for (const { reject } of this.#waiting.splice(0)) reject(new HoldfastError('HF_BUSY', why));
   }
@@ -221,7 +220,7 @@ export class ShutdownPreparation {
   #answer(clean: boolean): Promise<void> {
     if (clean) return this.#released();
     const text =
-      'a resource could not be stopped, so the watchdog stays armed: shut this machine down now, before it is reset';
+      'a resource could not be stopped, so the watchdog stays armed: shut this node down now, before it is reset';
     return Promise.reject(new HoldfastError('HF_AGENT', text));
   }
 }

@@ -1,6 +1,6 @@
 import type { AgentEvent } from '../status/report.js';
 
-/** A committed command, described for people. */
+/** A committed command, described for operators. */
 export interface Decision {
   readonly index: number;
   /** Wall clock of the leader. */
@@ -8,11 +8,11 @@ export interface Decision {
   readonly text: string;
   readonly sid: string | null;
   readonly node: string | null;
-  /** The user who has asked for it, and the node on which he did; null if Holdfast has decided it, or an old agent was asked. */
+  /** Who requested it, and on which node; null if Holdfast decided it, or the request went to an old agent. */
   readonly by: { readonly user: string; readonly node: string } | null;
 }
 
-/** The latest events of an agent, for clients that come later, or that were away for a while. */
+/** The latest events of an agent, for clients that connect late or reconnect. */
 export class EventHistory {
   #events: AgentEvent[] = [];
   /** Decisions have a list of their own, because a broken network can cause thousands of other events. */
@@ -31,7 +31,7 @@ export class EventHistory {
     return this.#events.filter((event) => event.number > number).slice(-mostKept);
   }
 
-  /** Returns what the manager and the users have decided, newest first. */
+  /** Returns the decisions of the manager and the users, newest first. */
   decisions(limit: number, nameOf: (nodeId: number) => string): readonly Decision[] {
     return this.#decisions
       .slice(-limit)
@@ -57,7 +57,7 @@ function latest(events: AgentEvent[], event: AgentEvent): AgentEvent[] {
   return events.length >= mostKept + slack ? events.slice(-mostKept) : events;
 }
 
-/** A refused command has an event of the cluster. */
+/** A refused command is logged as a cluster event. */
 function isDecision({ type, detail: { command } }: AgentEvent): boolean {
   return type !== 'cluster' && command !== undefined && command !== 'service-running' && command !== 'service-forget';
 }

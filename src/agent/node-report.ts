@@ -35,8 +35,9 @@ const unknownLoad: Measurement = {
 };
 
 /**
- * The load is reported as unknown only if more than this many measurements have failed and none has worked. That lifts the
- * memory limit of this node, which the manager itself does only after 25 s without a report (core/manager/memory/limit.ts).
+ * The load is reported as unknown only if more than this many measurements have failed and none has succeeded. That
+ * lifts the memory limit of this node, which the manager itself does only after 25 s without a report
+ * (core/manager/memory/limit.ts).
  */
 const toleratedFailures = 3;
 
@@ -44,7 +45,7 @@ export class NodeReporter {
   readonly #node: LocalNode;
   readonly #ports: ReportPorts;
   readonly #checks: Checks;
-  readonly #supplies: HealthWatch;
+  readonly #health: HealthWatch;
   #attemptedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at the last measurement, where the next measured period begins. */
   #measuredIndex: number;
@@ -55,7 +56,7 @@ export class NodeReporter {
     this.#node = node;
     this.#ports = ports;
     this.#checks = checks;
-    this.#supplies = supplies;
+    this.#health = supplies;
     this.#measuredIndex = node.log.record.commitIndex;
   }
 
@@ -74,7 +75,7 @@ export class NodeReporter {
       obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),
       ...(fenceProblems.length > 0 && { fenceProblems }),
       ...(incidents !== undefined && { incidents: incidents.news() }),
-      ...this.#supplies.report(nowMs),
+      ...this.#health.report(nowMs),
     };
   }
 
@@ -82,17 +83,17 @@ export class NodeReporter {
   afterHealthChange(): NodeReport | null {
     const last = this.#node.cluster?.heartbeats.report ?? null;
     const nowMs = this.#ports.clock.bootMs();
-    return last === null || !this.#supplies.hasChanged(nowMs) ? null : { ...last, ...this.#supplies.report(nowMs) };
+    return last === null || !this.#health.hasChanged(nowMs) ? null : { ...last, ...this.#health.report(nowMs) };
   }
 
   /**
-   * Returns null if there are no figures to report yet. A failure must not hold back the rest of the report, so the last figures
-   * are repeated then. They keep their `sinceIndex`, by which the manager tells that they are old.
+   * Returns null if there are no figures to report yet. A failure must not hold back the rest of the report, so the
+   * last figures are repeated then. They keep their `sinceIndex`, which shows the manager that they are stale.
    */
   #measure(meter: LoadMeter, { lrm }: ClusterPart, nowMs: number): Measurement | null {
     try {
       const node = meter.node();
-      // The meter has no figures yet: the next tick asks again.
+      // The meter has no figures yet, so the next tick retries.
       if (node === null) return null;
       const services = meter.services(lrm.mine);
       this.#measurement = { sinceIndex: this.#measuredIndex, node, otherGuests: meter.otherGuests(), services };
@@ -101,7 +102,7 @@ export class NodeReporter {
       return this.#measurement;
     } catch (error) {
       this.#attemptedMs = nowMs;
-      const text = `the load of this node cannot be measured: trying again in ${intervalMs / 1_000} s`;
+      const text = `the load of this node cannot be measured: retrying in ${intervalMs / 1_000} s`;
       this.#ports.log.warn({ err: error }, text);
       return this.#measurement ?? (++this.#failures > toleratedFailures ? unknownLoad : null);
     }

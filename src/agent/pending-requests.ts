@@ -9,7 +9,7 @@ interface PendingRequest {
 
 const limits = { requests: 256, answerMs: 20_000 } as const;
 
-/** The changes that users of this node have asked for, until the log answers. */
+/** The changes that users of this node have requested, until the log answers. */
 export class PendingRequests {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #requests = new Map<string, PendingRequest>();
@@ -18,17 +18,17 @@ export class PendingRequests {
     this.#clock = clock;
   }
 
-  /** Returns why no other request can be added now, or null. */
+  /** Returns why no further request can be added now, or null. */
   get refusal(): string | null {
     const isFull = this.#requests.size >= limits.requests;
-    return isFull ? `${limits.requests} changes are already under way: try again later` : null;
+    return isFull ? `${limits.requests} changes are already in progress: try again later` : null;
   }
 
   /** Resolves with the log index of the change, and rejects with the reason if it was refused. */
   add(requestId: string): Promise<number> {
     return new Promise((resolve, reject) => {
       const cancelTimeout = this.#clock.after(limits.answerMs, () =>
-        this.#leaveOpen(requestId, `no answer came within ${limits.answerMs / 1_000} s`),
+        this.#leaveOpen(requestId, `no answer within ${limits.answerMs / 1_000} s`),
       );
       this.#requests.set(requestId, { resolve, reject, cancelTimeout });
     });
@@ -42,13 +42,13 @@ export class PendingRequests {
     this.#take(requestId)?.reject(error);
   }
 
-  /** Ends all requests, because this agent will not hear the answers. */
+  /** Ends all requests, because this agent will not receive the answers. */
   leaveAllOpen(why: string): void {
     for (const requestId of this.#requests.keys()) this.#leaveOpen(requestId, why);
   }
 
   #leaveOpen(requestId: string, why: string): void {
-    const text = `the change may or may not have been made (${why}): check with 'holdfast config' before you repeat it`;
+    const text = `the change may or may not have been made (${why}): check with 'holdfast config' before you retry`;
     this.reject(requestId, new HoldfastError('HF_OUTCOME_UNKNOWN', text));
   }
 

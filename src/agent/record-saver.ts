@@ -5,13 +5,13 @@ import type { Store } from '../ports/store.js';
 
 interface Listener {
   readonly event: (event: NodeEvent) => void;
-  /** The store has failed in a way that it may not. */
+  /** The store has failed in a way that its contract does not allow. */
   readonly failed: (error: Error) => void;
 }
 
-/** Saves one record at a time. Of those that come during a save, only the newest is saved next. */
+/** Saves one record at a time. Of those that arrive during a save, only the newest is saved next. */
 export class RecordSaver {
-  /** The reason why the last save failed; null if it succeeded. */
+  /** Why the last save failed; null if it succeeded. */
   problem: string | null = null;
   readonly #store: Store;
   readonly #listener: Listener;

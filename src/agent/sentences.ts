@@ -1,4 +1,4 @@
-/** Puts the committed commands of the log into sentences, for log lines and for `holdfast decisions`. */
+/** Describes committed commands in words, for log lines and for `holdfast decisions`. */
 
 import { proofWords } from '../core/fencing/proofs.js';
 import type { Command } from '../core/state/cluster-state.js';
@@ -33,7 +33,7 @@ export function describe(command: Command, name: Name): string {
     case 'options-set':
       // See core/node/shutdown/agent-end.ts.
       if (Object.keys(command.changes).length === 0)
-        return 'a node whose agent was stopped makes sure that this is known';
+        return 'a node whose agent was stopped is confirming that the cluster knows';
       return `options were changed: ${Object.entries<ClusterOption>(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(
@@ -42,16 +42,16 @@ export function describe(command: Command, name: Name): string {
         )
         .join(', ')}`;
     case 'disarm':
-      return `disarming was requested (${command.mode}): operations under way are finished first`;
+      return `disarming was requested (${command.mode}): operations in progress are finished first`;
     case 'disarmed':
-      return "the cluster is disarmed: no node is fenced and no service is recovered until 'holdfast arm'";
+      return "the cluster is disarmed: no node is fenced and no resource is recovered until 'holdfast arm'";
     case 'arm':
       return 'the cluster is armed again';
     case 'cluster-version':
-      return `the cluster version is now ${command.version}: agents of earlier versions are left out`;
+      return `the cluster version is now ${command.version}: older agents are excluded`;
     case 'quorum-forced': {
       const off = list(command.offIds.map(name));
-      return `quorum was forced${off === '' ? '' : ` without ${off}`}: the cluster continues with the newest log that is left`;
+      return `quorum was forced${off === '' ? '' : ` without ${off}`}: the cluster continues with the newest remaining log`;
     }
     case 'electorate':
       return `the votes ${command.electorate.former ? 'are changing to' : 'are now'} ${votes(command.electorate)}`;
@@ -68,17 +68,17 @@ export function describe(command: Command, name: Name): string {
     case 'fence-device-remove':
       return `the fence device ${command.id} was removed`;
     case 'fence-device-judged':
-      return judged(command);
+      return describeVerdict(command);
     default:
       return describeNode(command, name);
   }
 }
 
-function judged({ ids, machine, problem }: Command & { type: 'fence-device-judged' }): string {
+function describeVerdict({ ids, machine, problem }: Command & { type: 'fence-device-judged' }): string {
   const devices = ids.length === 1 ? `the fence device ${ids[0]}` : `the fence devices ${list(ids)}`;
   const isMany = ids.length > 1;
   if (machine !== null) return `${devices} ${isMany ? 'are' : 'is'} validated`;
-  return `${devices} ${isMany ? 'prove' : 'proves'} nothing any more, because ${problem}`;
+  return `${devices} ${isMany ? 'are' : 'is'} no longer trusted, because ${problem}`;
 }
 
 /** Definitions are long, and parameters and probes may contain passwords. */
@@ -90,7 +90,7 @@ function changed([name, value]: readonly [string, unknown]): string {
 
 function stopWithin(timeoutS: number | null): string {
   if (timeoutS === null) return '';
-  return timeoutS === 0 ? ', at once and by force' : `, within ${timeoutS} s`;
+  return timeoutS === 0 ? ', immediately and by force' : `, within ${timeoutS} s`;
 }
 
 function votes({ nodes, expectedVotes, deviceVotes = 0 }: Votes): string {
@@ -103,13 +103,13 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-state':
       return `${command.sid} ${newState(command.state, name(command.nodeId), name(command.targetId))}: ${command.reason}`;
     case 'service-order-dropped':
-      return `the requested move of ${command.sid} is dropped: ${command.reason}`;
+      return `the requested move of ${command.sid} was dropped: ${command.reason}`;
     case 'service-found':
-      return `${command.sid} was found running on ${name(command.nodeId)}: it is taken over there as soon as that node is protected`;
+      return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node is protected`;
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':
-      return `Holdfast may move ${command.sid} again: it left its last node more than an hour ago`;
+      return `Holdfast may move ${command.sid} again: its evacuation was more than an hour ago`;
     case 'service-disks-located': {
       const places = command.diskLocations.map(({ storage, node }) => `${storage} (seen by ${node})`);
       return `the disks of ${command.sid} are on ${list([...new Set(places)]) || 'no storage with a path'}`;
@@ -122,25 +122,25 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
 function newState(state: ServiceState, host: string, target: string): string {
   switch (state) {
     case 'request_start':
-      return 'is to be started';
+      return 'will be started';
     case 'request_start_balance':
-      return `is to be started on ${host}`;
+      return `will be started on ${host}`;
     case 'started':
       return `is assigned to ${host}`;
     case 'request_stop':
-      return `is to be stopped on ${host}`;
+      return `is being stopped on ${host}`;
     case 'stopped':
       return 'is stopped';
     case 'migrate':
-      return `moves from ${host} to ${target} while it runs`;
+      return `is migrating live from ${host} to ${target}`;
     case 'relocate':
-      return `is to be stopped on ${host} and started on ${target}`;
+      return `is being relocated from ${host} to ${target}`;
     case 'fence':
-      return `waits until ${host} is fenced`;
+      return `is waiting for ${host} to be fenced`;
     case 'recovery':
-      return 'is to be recovered';
+      return 'is being recovered';
     case 'freeze':
-      return `is left as it is on ${host}`;
+      return `is frozen on ${host}`;
     case 'error':
       return `is in error on ${host}`;
     case 'ignored':
@@ -157,32 +157,32 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
     case 'node-fenced':
       return `${name(command.nodeId)} ${proofWords[command.proof].event}`;
     case 'node-released':
-      return `${name(command.nodeId)} runs nothing any more`;
+      return `${name(command.nodeId)} no longer runs any resources`;
     case 'node-protected':
       return `${name(command.nodeId)} is protected by its watchdog again`;
     case 'node-unprotected':
-      return `${name(command.nodeId)} is not protected any more: its watchdog does not reset it`;
+      return `${name(command.nodeId)} is no longer protected: its watchdog would not reset it`;
     case 'node-forget':
-      return `${name(command.nodeId)} is forgotten`;
+      return `${name(command.nodeId)} was removed from the cluster state`;
     case 'node-stable':
-      return `${name(command.nodeId)} has been up for long enough, so its earlier crashes no longer count`;
+      return `${name(command.nodeId)} has been up long enough that its earlier crashes no longer count`;
     case 'node-power':
       return `${name(command.nodeId)} ${powerStep(command)}`;
     case 'node-maintenance':
-      return `${name(command.nodeId)} ${command.enabled ? 'goes into maintenance' : 'is no longer in maintenance'}`;
+      return `${name(command.nodeId)} ${command.enabled ? 'is entering maintenance' : 'is no longer in maintenance'}`;
   }
 }
 
 function powerStep({ phase, testedLevel }: Command & { type: 'node-power' }): string {
-  const why = testedLevel === null ? 'so that its services can start elsewhere' : 'to validate its fence devices';
-  if (phase === 'off') return `is to be switched off, ${why}`;
-  return phase !== 'done' ? 'is to be switched on again' : 'is not being switched off or on any more';
+  const why = testedLevel === null ? 'so that its resources can start elsewhere' : 'to validate its fence devices';
+  if (phase === 'off') return `is being powered off, ${why}`;
+  return phase !== 'done' ? 'is being powered on again' : 'is no longer being powered off or on';
 }
 
 const nodeStates = {
-  unknown: 'is out of reach: its services wait until it is back or has lost its lease',
-  fence: 'has lost its lease: its services are recovered as soon as it is fenced',
-  gone: "is no longer in corosync's list of nodes",
+  unknown: 'is unreachable: its resources wait until it returns or its lease expires',
+  fence: 'has lost its lease: its resources will be recovered as soon as it is fenced',
+  gone: "is no longer in corosync's node list",
 } as const;
 
 /** Returns the scalar fields of a command, for the structured part of a log line. */

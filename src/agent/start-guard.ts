@@ -1,9 +1,9 @@
 /**
- * Decides which managed resources other programs may start on this node, and tells the start guard.
+ * Decides which managed resources other programs may start on this node, and passes the rulings to the start guard.
  *
- * A start is allowed only while the committed state assigns the resource to this boot and wants it to run. That alone is not
- * enough, because the stored state of a restarted agent may be stale: the agent must also have started the resource, or have
- * seen it run here.
+ * A start is allowed only while the committed state assigns the resource to this boot and wants it to run. That alone
+ * is not enough, because the stored state of a restarted agent may be stale: the agent must also have started the
+ * resource, or have seen it run here.
  */
 
 import type { Lrm } from '../core/lrm/lrm.js';
@@ -15,7 +15,10 @@ import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 
-/** The guard gets the rulings again after this time, so that it repairs what it could not write or somebody has deleted. */
+/**
+ * The rulings are resent at this interval, so that the guard repairs files that it could not write or that were
+ * deleted.
+ */
 const repeatMs = 10_000;
 
 export class StartRulings {
@@ -29,8 +32,8 @@ export class StartRulings {
   }
 
   /**
-   * To be called after each step of the core, before its effects are carried out. So a start is allowed before it begins, and
-   * refused before another node can hear that the resource is stopped here.
+   * Call after each step of the core, before its effects are executed. A start is then allowed before it begins, and
+   * refused before another node can learn that the resource is stopped here.
    */
   follow(node: LocalNode, effects: readonly Effect[], nowMs: number): void {
     const { committed, record } = node.log;
@@ -57,7 +60,7 @@ export class StartRulings {
 
 function verdicts(node: LocalNode): (service: ServiceRecord) => StartRuling['verdict'] {
   const { cluster, options, shutdown } = node;
-  // Such a node may tell the others that it runs nothing, and never learn where its resources went.
+  // Such a node may report that it runs nothing, and never learn where its resources went.
   const isDown = isEnding(node) && shutdown?.kind !== 'restart';
   const isGivingUp = cluster !== null && (isDown || rightsOf[cluster.acting.standing].stopsAll);
   return (service) => {
@@ -84,7 +87,7 @@ function refusalOf({ sid, state, nodeId, bootId }: ServiceRecord, { nodes }: Clu
   }
   if (state === 'error') return `${sid} has failed, and Holdfast decides where it starts next: ${explain}`;
   if (seeksNode(state)) return `Holdfast is choosing a node for ${sid}: ${explain}`;
-  if (state === 'fence') return `${sid} may still run on a node that has failed: ${explain}`;
+  if (state === 'fence') return `${sid} may still be running on a failed node: ${explain}`;
   if (bootId === ownBootId) return `Holdfast is starting, stopping or moving ${sid}: ${explain}`;
   const owner = (nodeId === null ? undefined : nodes[nodeId]?.name) ?? 'another node';
   return `Holdfast has assigned ${sid} to ${owner}, so it would run twice: to run it here, use 'holdfast migrate ${sid} NODE'`;

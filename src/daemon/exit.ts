@@ -1,4 +1,7 @@
-/** Ends the daemon even if a file system hangs. systemd starts the next agent only then, and the watchdog is counting. */
+/**
+ * Exits the daemon even if a file system is hung. Only then does systemd start the next agent, and the watchdog is
+ * counting down.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -6,8 +9,8 @@ const patienceMs = 1_000;
 const pollMs = 20;
 
 /**
- * process.exit() joins the threads that do file I/O, and one that waits for a dead NFS server never returns. A fatal signal
- * needs no such thing, and systemd counts SIGTERM as a clean exit.
+ * process.exit() joins the threads that do file I/O, and one that waits for a dead NFS server never returns. A fatal
+ * signal does not join them, and systemd counts SIGTERM as a clean exit.
  */
 export async function exit(code: number): Promise<void> {
   const isBusy = () => process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'));

@@ -67,10 +67,10 @@ import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchd
 
 /**
  * The daemon of one node. `main` is its start-up sequence, and the only place where the ports, the agent and the status
- * socket are put together.
+ * socket are wired together.
  */
 
-/** The exit code of sysexits(3) for a configuration that cannot be used. A restart would not help. */
+/** The sysexits(3) code for an unusable configuration. A restart would not help. */
 const exitConfig = 78;
 const exitFailed = 70;
 const socketRetryMs = 5_000;
@@ -81,11 +81,11 @@ const handOverMs = 2_000;
 
 const usage = `usage: holdfastd [--config FILE] [--check] [--trust-store]
 
-Runs the Holdfast agent of this node. The default of FILE is ${defaultConfigFile}.
+Runs the Holdfast agent of this node. FILE defaults to ${defaultConfigFile}.
 
---check        Does not run the agent. Exits with 0 if it could use the configuration and the store.
---trust-store  Does not run the agent. Declares that the copy of the log that was restored on this node is the newest one
-               that the node has written. If that is wrong, commands are lost.`;
+--check        Does not run the agent. Exits with 0 if the configuration and the store are usable.
+--trust-store  Does not run the agent. Declares that the log restored on this node is the newest one that the node
+               has written. If it is not, committed changes are lost.`;
 
 async function main(argv: readonly string[]): Promise<void> {
   const { config: configFile, check, 'trust-store': trustsStore } = parseArguments(argv);
@@ -98,7 +98,7 @@ async function main(argv: readonly string[]): Promise<void> {
       new HostCorosyncService(corosync, stateDir).recall(),
       new ResetFiles(stateDir).loadNotes(),
     ]);
-    // An agent starts all the same, because it can do without the disk.
+    // An agent starts anyway, because it can do without the disk.
     const hidden = heartbeatDisk && sandboxProblem(heartbeatDisk);
     if (hidden) throw new HoldfastError('HF_CONFIG', `the heartbeat disk ${heartbeatDisk} ${hidden}`);
     return;
@@ -191,9 +191,9 @@ async function main(argv: readonly string[]): Promise<void> {
     resourceTypes,
     hypervisor,
   });
-  const news = new News({ agent, status: reports.status, notifier, incidents, clock, log });
-  news.start();
-  const control = new LocalControl(agent, drivers, { ...reports, testNotifications: () => news.test() });
+  const notifications = new News({ agent, status: reports.status, notifier, incidents, clock, log });
+  notifications.start();
+  const control = new LocalControl(agent, drivers, { ...reports, testNotifications: () => notifications.test() });
   const adminGroup = new AdminGroup(config.adminGroup, { log });
   const userNames = new UserNames();
   const server = createStatusServer({
@@ -210,20 +210,25 @@ async function main(argv: readonly string[]): Promise<void> {
 
   // The reasons to stop.
   const stop = stopper(agent, server, notes, watchdog, log);
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => stop(0, `${signal}: holdfastd stops`));
-  // The watchdog was judged at the start, by the validations known then. A restart takes new ones into account.
+  for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    process.on(signal, () => stop(0, `${signal}: holdfastd is stopping`));
+  // The watchdog was assessed at startup, from the validations known then. A restart takes new ones into account.
   watchdog.changes.watch(
     () => isIdle(watchdog),
-    () => stop(exitFailed, 'the validation records have changed: holdfastd stops, so that its supervisor restarts it'),
+    () =>
+      stop(
+        exitFailed,
+        'the validation records have changed: holdfastd is stopping, so that its supervisor restarts it',
+      ),
   );
 
   log.info(
     { version, incarnation: options.incarnation, bootId: options.bootId, config: configFile ?? defaultConfigFile },
-    `holdfastd ${version} starts: fence bound ${config.fenceBoundMs} ms, watchdog ${watchdog.info?.device ?? 'none'}`,
+    `holdfastd ${version} is starting: fence bound ${config.fenceBoundMs} ms, watchdog ${watchdog.info?.device ?? 'none'}`,
   );
   for (const warning of watchdogWarnings(watchdog, hypervisor)) log.warn({}, warning);
   agent.start();
-  reportToSystemd(native, (why) => log.error({}, `systemd cannot be told that holdfastd runs: ${why}`));
+  reportToSystemd(native, (why) => log.error({}, `cannot notify systemd that holdfastd is ready: ${why}`));
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);
 
   const bootedMs = Math.max(0, Math.round(clock.wallMs() - clock.bootMs()));
@@ -237,11 +242,11 @@ async function main(argv: readonly string[]): Promise<void> {
     });
 }
 
-// ---- the start ----
+// ---- startup ----
 
 /**
- * Reads the configuration. If it has a fault, a service of systemd goes by its copy of the last good one: without an agent,
- * the watchdog would reset a node that runs services.
+ * Reads the configuration. If it is invalid, an agent under systemd falls back to its copy of the last good one:
+ * without an agent, the watchdog would reset a node that runs resources.
  */
 async function usableConfig(file: string | undefined): Promise<UsableConfig> {
   const directory = process.env.STATE_DIRECTORY;
@@ -250,7 +255,7 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
   try {
     const config = loadConfig(file);
     const text = await readFile(file ?? defaultConfigFile, 'utf8').catch(() => '');
-    // If the disk is full, there is only no copy.
+    // A full disk only means that there is no copy.
     await writeDurably(copy, () => text).catch(() => undefined);
     return { config, problem: null };
   } catch (error) {
@@ -264,9 +269,9 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
 }
 
 interface Drivers {
-  /** By the type of their resources. */
+  /** By resource type. */
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
-  /** Runs programs outside of the agent's sandbox. */
+  /** Runs programs outside the agent's sandbox. */
   readonly run: CommandRunner;
 }
 
@@ -274,7 +279,7 @@ interface Drivers {
 function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, guard: HostStartGuard, log: Logger): Drivers {
   const bus = new Bus();
   const systemd = new Systemd(bus);
-  // As a service of systemd, this agent runs in a sandbox.
+  // Under systemd, this agent runs in a sandbox.
   const operationsDirectory = join(dirname(socket), 'operations');
   const services = isService() ? new TransientServices(systemd, operationsDirectory) : null;
   const operations = services === null ? {} : { operations: services };
@@ -293,11 +298,11 @@ function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, guard:
       onPrepared: (sid) => guard.allowPrepared(sid),
     }),
   ];
-  const tell = (text: string) => log.warn({}, text);
-  return { drivers: new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, tell)])), run };
+  const warn = (text: string) => log.warn({}, text);
+  return { drivers: new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)])), run };
 }
 
-/** The guard's script cannot read the configuration, and looks in the directories of the unit. */
+/** The guard's script cannot read the configuration, and uses the directories of the unit. */
 function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartGuard {
   return new HostStartGuard({
     runtimeDirectory: process.env.RUNTIME_DIRECTORY ?? dirname(socket),
@@ -343,10 +348,10 @@ function parseArguments(args: readonly string[]): {
   }
 }
 
-/** Without this, closing the terminal would end the process, and reset a node that runs services. */
+/** Without this, closing the terminal would kill the process, and reset a node that runs resources. */
 function ignoreHangup(log: Logger): void {
   process.on('SIGHUP', () => {
-    log.warn({}, 'SIGHUP is ignored: to read a changed configuration, restart holdfastd');
+    log.warn({}, 'SIGHUP is ignored: restart holdfastd to reload the configuration');
   });
 }
 
@@ -356,12 +361,13 @@ async function loadRecord(store: Store, stateDir: string, log: Logger): Promise<
   const loaded = await store.load();
   if (loaded.outcome === 'loaded') return loaded.record;
   const isDamaged = loaded.outcome === 'damaged';
-  if (isDamaged) log.error({}, `the stored state is damaged (${loaded.detail}): this node gets it from the others`);
-  else log.info({}, 'nothing is stored on this node yet: it gets the state of the cluster from the others');
+  if (isDamaged)
+    log.error({}, `the stored state is damaged (${loaded.detail}): this node will fetch it from the other nodes`);
+  else log.info({}, 'nothing is stored on this node yet: it will fetch the cluster state from the other nodes');
   return blankRecord(isDamaged);
 }
 
-/** Left by the last agent of this node for this one. */
+/** What the previous agent of this node left for this one. */
 interface Memory {
   readonly aside: AsideMemory | null;
   readonly lastView: LastView | null;
@@ -402,8 +408,8 @@ function nodeOptions(
 }
 
 /**
- * Opens the status socket, and tries again in the background if that fails. The services of this node depend on its
- * agent, not on the socket: if the agent ended here, the watchdog would reset the node.
+ * Opens the status socket, and retries in the background if that fails. This node's resources depend on its agent, not
+ * on the socket: if the agent exited here, the watchdog would reset the node.
  * @throws HF_EXISTS if another agent runs on this node
  */
 async function openSocket(server: StatusServer, log: Logger): Promise<void> {
@@ -411,7 +417,10 @@ async function openSocket(server: StatusServer, log: Logger): Promise<void> {
     await server.listen();
   } catch (error) {
     if (!(error instanceof HoldfastError) || error.code === 'HF_EXISTS') throw error;
-    log.error({ err: error }, `'holdfast' cannot reach this agent, which goes on without its socket: ${error.message}`);
+    log.error(
+      { err: error },
+      `'holdfast' cannot reach this agent, which keeps running without its socket: ${error.message}`,
+    );
     const timer = setInterval(() => {
       server.listen().then(
         () => {
@@ -425,17 +434,18 @@ async function openSocket(server: StatusServer, log: Logger): Promise<void> {
   }
 }
 
-/** Writes the metrics again and again, one write at a time, so that a disk that hangs holds up nothing else. */
+/** Writes the metrics periodically, one write at a time, so that a hung disk blocks nothing else. */
 async function writeMetrics(file: string, control: AgentControl, log: Logger): Promise<void> {
   let problem: string | null = null;
   for (;;) {
     try {
       await publish(file, metricsText(control.reports.summary()));
-      if (problem !== null) log.info({}, `the metrics are written to ${file} again`);
+      if (problem !== null) log.info({}, `the metrics are being written to ${file} again`);
       problem = null;
     } catch (error) {
       const { message } = error as Error;
-      if (message !== problem) log.warn({ err: error }, `the metrics are not written: ${message}: check metricsFile`);
+      if (message !== problem)
+        log.warn({ err: error }, `the metrics cannot be written (${message}): check metricsFile`);
       problem = message;
     }
     await sleep(metricsIntervalMs, undefined, { ref: false });
@@ -443,8 +453,9 @@ async function writeMetrics(file: string, control: AgentControl, log: Logger): P
 }
 
 function logPulseProblem(problem: string | null, log: Logger): void {
-  if (problem === null) log.info({}, 'this node can send pulses on all links');
-  else log.error({}, `this node cannot send pulses on all links, so a broken network can reset it: ${problem}`);
+  if (problem === null) log.info({}, 'this node can send direct heartbeats on all links');
+  else
+    log.error({}, `this node cannot send direct heartbeats on all links, so a network fault can reset it: ${problem}`);
 }
 
 function clientCredentials(native: Native, fd: number): { pid: number; uid: number; gid: number } {
@@ -466,12 +477,14 @@ async function logLastReset(
   const { problem } = history.report();
   if (problem !== null) log.warn({}, problem);
   const [newest] = history.unexplained();
-  if (newest !== undefined) log.warn({ reset: newest }, `the last reset of this machine: ${newest.summary}`);
+  if (newest !== undefined) log.warn({ reset: newest }, `the last reset of this node: ${newest.summary}`);
 }
 
-// ---- the end ----
+// ---- shutdown ----
 
-/** An armed watchdog resets this node after the agent has failed. If none is armed, the process can end at once. */
+/**
+ * An armed watchdog resets this node after the agent has failed. If none is armed, the process can exit immediately.
+ */
 function onAgentFailure(watchdog: LocalWatchdog, notes: NotesWriter): void {
   if (isIdle(watchdog)) process.exit(exitFailed);
   // The core has failed in the middle of an event, and must not be read before that is over.
@@ -501,7 +514,7 @@ function stopper(
   };
 }
 
-/** If the machine shuts down, this takes as long as the services need to stop or to move. */
+/** If the node is shutting down, this takes as long as the resources need to stop or move. */
 async function stopInOrder(
   agent: Agent,
   server: StatusServer,
@@ -509,7 +522,7 @@ async function stopInOrder(
   watchdog: LocalWatchdog,
   log: Logger,
 ): Promise<void> {
-  const ending = await endingUnderWay((why) => log.error({}, `${why}: the services here are left as they are`));
+  const ending = await endingUnderWay((why) => log.error({}, `${why}: the resources here are left as they are`));
   if (ending === 'stop') await leaveServices(agent);
   else if (ending !== null) {
     await agent.prepareShutdown(ending).catch((error: Error) => log.error({ err: error }, error.message));
@@ -527,17 +540,17 @@ async function stopInOrder(
   }
 }
 
-/** Lets what runs here go on without an agent. The core decides in time whether that is possible. */
+/** Lets the resources here keep running without an agent. The core decides in time whether that is possible. */
 async function leaveServices(agent: Agent): Promise<void> {
   agent.dispatch({ type: 'end' });
   while (agent.failed === null && agent.node.end?.isPrepared === false) await sleep(50);
 }
 
-/** Some watchdogs cannot be stopped, and nobody pets them after this agent. */
+/** Some watchdogs cannot be stopped, and nothing pets them after this agent exits. */
 async function warnOfParked({ keeper }: LocalWatchdog, log: Logger): Promise<void> {
   if (keeper?.stats().state !== 'parked') return;
   const { device, timeoutS, kappa } = await keeper.inspect();
-  const text = `${device} cannot be stopped, and resets this machine in ${kappa * timeoutS} s: start holdfast before that`;
+  const text = `${device} cannot be stopped, and will reset this node in ${kappa * timeoutS} s: start holdfast before then`;
   log.error({ device, timeoutS }, text);
 }
 

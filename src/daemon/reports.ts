@@ -1,4 +1,4 @@
-/** Puts together the reports for the status socket that need more than the agent: its watchdog and earlier resets. */
+/** Assembles the reports for the status socket that need more than the agent: its watchdog and earlier resets. */
 
 import type { Agent } from '../agent/agent.js';
 import type { Reports } from '../control/local-control.js';
@@ -24,7 +24,7 @@ export function ownResets(history: ResetHistory): OwnReset[] {
 
 export interface ReportSources {
   readonly agent: Agent;
-  /** The reason why the agent does not go by the present configuration; null if it does. */
+  /** Why the agent is not using the current configuration; null if it is. */
   readonly configProblem: Problem | null;
   readonly watchdog: LocalWatchdog;
   readonly history: ResetHistory;

@@ -18,17 +18,17 @@ import type { Protection, WatchdogInfo } from '../ports/watchdog.js';
 import type { BootNotes } from '../resets/notes.js';
 
 export interface LocalWatchdog {
-  /** Null if there is no usable watchdog. Then this node runs no services. */
+  /** Null if there is no usable watchdog, in which case this node runs no resources. */
   readonly keeper: KeeperWatchdog | null;
   readonly info: WatchdogInfo | null;
-  /** The reason why there is no usable watchdog, or why it is not trusted; null if all is well. */
+  /** Why there is no usable watchdog, or why it is not trusted; null if all is well. */
   readonly problem: Problem | null;
   readonly protection: Protection;
-  /** Notices validations that are made while the daemon runs. */
+  /** Detects validations that are made while the daemon runs. */
   readonly changes: ValidationChanges;
 }
 
-/** True if the daemon can end without a reset. The next one has time enough to take over a parked watchdog. */
+/** True if the daemon can exit without a reset. The next one has enough time to take over a parked watchdog. */
 export function isIdle({ keeper }: LocalWatchdog): boolean {
   return ['idle', 'parked'].includes(keeper?.stats().state ?? 'idle');
 }
@@ -60,8 +60,8 @@ export async function findWatchdog(
 }
 
 /**
- * If a validation has reset this machine, this stores its verdict, so that the watchdog is trusted from now on. Returns
- * why nothing may run here as long as there is no verdict, or null.
+ * If a validation has reset this node, stores its verdict, so that the watchdog is trusted from now on. Returns why
+ * nothing may run here while there is no verdict, or null.
  */
 async function completeLastValidation(stateDir: string, clock: Clock, log: Logger): Promise<string | null> {
   try {
@@ -72,7 +72,7 @@ async function completeLastValidation(stateDir: string, clock: Clock, log: Logge
     } else if (completion.outcome === 'untried') log.warn({}, completion.sentence);
     else if (completion.outcome === 'under-way') {
       const { device, pid } = completion;
-      return `${device} is being validated by process ${pid}, which resets this machine: if no reset follows, restart this agent`;
+      return `${device} is being validated by process ${pid}, which will reset this node: if no reset follows, restart this agent`;
     }
     return null;
   } catch (error) {
@@ -113,12 +113,13 @@ async function findDevice(
 }
 
 /**
- * If an earlier agent has parked the watchdog, nothing runs here, and this agent goes on petting it. Returns the watchdog
- * as the core has to see it.
+ * If an earlier agent has parked the watchdog, nothing runs here, and this agent keeps petting it. Returns the watchdog
+ * as the core must see it.
  */
 async function takeParked(keeper: KeeperWatchdog, earlier: EarlierNotes): Promise<WatchdogInfo> {
   const info = await keeper.inspect();
-  // The notes are up to a second late. A watchdog that was armed since has a shorter timeout, whatever was configured then.
+  // The notes lag by up to a second. A watchdog that has been armed since has a shorter timeout, whatever was
+  // configured then.
   const longestArmedS = armedTimeoutS({ ...info, kappa: 1 }, limits.longestFenceBoundMs);
   const isParked = info.timeoutS > longestArmedS && info.timeoutS >= parkedTimeoutS(info.maxTimeoutS);
   if (!info.active || !earlier?.parked || !isParked) return info;
@@ -126,7 +127,7 @@ async function takeParked(keeper: KeeperWatchdog, earlier: EarlierNotes): Promis
   return { ...info, active: false };
 }
 
-/** Tells the agent when the lease has run out, and logs what the keeper cannot do. */
+/** Notifies the agent when the lease has expired, and logs the keeper's failures. */
 export function followKeeper({ keeper }: LocalWatchdog, agent: Agent, log: Logger): void {
   keeper?.onEvent((event) => {
     switch (event.type) {
@@ -136,7 +137,7 @@ export function followKeeper({ keeper }: LocalWatchdog, agent: Agent, log: Logge
       case 'pet-failed':
         log.error(
           { error: event.error },
-          `the watchdog cannot be petted (${event.error}): unless that ends, it resets this node`,
+          `the watchdog cannot be petted (${event.error}): if this persists, it will reset this node`,
         );
         break;
       case 'pet-works':
@@ -145,13 +146,13 @@ export function followKeeper({ keeper }: LocalWatchdog, agent: Agent, log: Logge
       case 'parked':
         log.info(
           { why: event.why, timeoutS: event.timeoutS },
-          `the watchdog cannot be stopped (${event.why}): it is petted until this machine goes down, quorum or not`,
+          `the watchdog cannot be stopped (${event.why}): it will be petted until this node goes down, with or without quorum`,
         );
         break;
       case 'reset-failed':
         log.error(
           { error: event.error },
-          `this node cannot reset itself at once (${event.error}): its watchdog resets it soon`,
+          `this node cannot reset itself immediately (${event.error}): its watchdog will reset it soon`,
         );
         break;
     }

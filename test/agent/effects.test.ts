@@ -6,7 +6,7 @@ import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { nodeUp, serviceState } from '../fixtures/core/service-commands.js';
 
-t.test('only the node that the log names may change the definition of a resource', async (t) => {
+t.test('only the owner according to the log may change the definition of a resource', async (t) => {
   const state = emptyState();
   apply(state, nodeUp(1), 1);
   apply(state, add('vm:1'), 2);

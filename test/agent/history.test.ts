@@ -1,4 +1,4 @@
-/** The events that an agent keeps for clients that come later. */
+/** The events that an agent keeps for clients that connect later. */
 
 import t from 'tap';
 import { EventHistory } from '../../src/agent/history.js';
@@ -19,7 +19,7 @@ t.test('a client gets the events that it has missed', async (t) => {
   t.match(history.after(2)[0], { number: 3 });
 });
 
-t.test('only the latest events are kept, and their numbers go on', async (t) => {
+t.test('only the latest events are kept, and their numbers keep counting', async (t) => {
   const history = new EventHistory();
   for (let i = 1; i <= 10_000; i++) history.add(event(`${i}`));
   const events = history.after(0);

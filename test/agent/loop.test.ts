@@ -1,4 +1,4 @@
-/** The loop of the agent, with ports that fail and hang on demand. */
+/** The agent's loop, with ports that fail and hang on demand. */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
@@ -15,7 +15,7 @@ function add(sid: string, comment = ''): Command {
   return addWith(sid, { comment });
 }
 
-/** A cluster of one node, which leads it. */
+/** A one-node cluster, with that node as the leader. */
 async function leading(): Promise<World> {
   const all = world();
   await all.settle();
@@ -27,7 +27,7 @@ function ask({ agent }: World, command: Command): Promise<string | null> {
   return codeOf(agent.request(command));
 }
 
-/** The error of a watchdog that does not work. */
+/** The error of a broken watchdog. */
 const broken = new HoldfastError('HF_WATCHDOG', 'the device answers EIO');
 
 t.test('a change is stored, committed, and answered with its log index', async (t) => {
@@ -37,7 +37,7 @@ t.test('a change is stored, committed, and answered with its log index', async (
   const index = await asked;
   t.equal(all.agent.node.log.committed.services['ocf:web']?.addedIndex, index);
   t.ok(all.store.saved.some((record) => lastIndex(record) >= index));
-  t.ok(all.driver.running.has('ocf:web'), 'the service is started');
+  t.ok(all.driver.running.has('ocf:web'), 'the resource is started');
   const again = ask(all, add('ocf:web'));
   await all.settle();
   t.equal(await again, 'HF_EXISTS');
@@ -71,7 +71,7 @@ t.test('decisions from before a restart name the nodes and the users', async (t)
   );
 });
 
-t.test('records that come during a save are saved together, as the newest one', async (t) => {
+t.test('of the records that arrive during a save, only the newest is saved', async (t) => {
   const all = await leading();
   const before = all.store.saved.length;
   all.store.held = true;
@@ -113,7 +113,7 @@ t.test('the outcome of a change is unknown if the connection to corosync is lost
   t.equal(await ask(all, add('ocf:c')), 'HF_NO_QUORUM', 'later changes are refused');
 });
 
-t.test('a change is refused if the queue of corosync is full', async (t) => {
+t.test("a change is refused if corosync's queue is full", async (t) => {
   const all = await leading();
   all.cluster.answers = ['full'];
   t.equal(await ask(all, add('ocf:web')), 'HF_BUSY');
@@ -140,7 +140,7 @@ t.test('the outcome of a change is unknown after 20 s without an answer', async 
   t.strictSame(all.failures, [], 'a later answer is ignored');
 });
 
-t.test('the number of changes under way is limited', async (t) => {
+t.test('the number of changes in progress is limited', async (t) => {
   const all = await leading();
   const asked = Array.from({ length: 256 }, (_, i) => ask(all, add(`ocf:r${i}`)));
   t.equal(await ask(all, add('ocf:last')), 'HF_BUSY');
@@ -160,7 +160,7 @@ t.test('a watchdog that cannot be armed is released if nothing runs here', async
   t.strictSame(all.failures, []);
 });
 
-t.test('a watchdog that cannot be armed is kept open if services run here', async (t) => {
+t.test('a watchdog that cannot be armed is kept open if resources run here', async (t) => {
   const all = await leading();
   all.driver.running.add('ocf:web');
   all.watchdog.armFailure = broken;
@@ -195,7 +195,7 @@ t.test('a failed assertion stops the agent, and all clients get an answer', asyn
   const before = [all.cluster.sends, all.store.saved.length];
   await all.settle(10_000);
   t.strictSame([all.cluster.sends, all.store.saved.length], before, 'it no longer sends or saves anything');
-  t.match(warnings(all), [/has failed and has stopped working/]);
+  t.match(warnings(all), [/has failed and stopped working/]);
 });
 
 t.test('a driver that rejects, which none may do, stops the agent', async (t) => {
@@ -245,7 +245,7 @@ t.test('a resource without a driver fails, after the step that asked for it', as
   t.strictSame([all.agent.nested, all.failures], [[], []]);
 });
 
-t.test('an agent that stops releases a watchdog that is not needed, and answers all clients', async (t) => {
+t.test('a stopping agent releases a watchdog that is not needed, and answers all clients', async (t) => {
   const all = await leading();
   all.agent.request(add('ocf:web')).catch(() => undefined);
   await all.settle();
@@ -267,7 +267,7 @@ t.test('an agent that stops releases a watchdog that is not needed, and answers 
   t.equal(all.cluster.sends, before, 'it no longer sends anything');
 });
 
-t.test('an agent that stops leaves the watchdog armed if services run here', async (t) => {
+t.test('a stopping agent leaves the watchdog armed if resources run here', async (t) => {
   const all = await leading();
   all.agent.request(add('ocf:web')).catch(() => undefined);
   await all.settle();
@@ -276,7 +276,7 @@ t.test('an agent that stops leaves the watchdog armed if services run here', asy
   t.notOk(all.watchdog.calls.includes('release'));
 });
 
-t.test('all clients learn that the shutdown is prepared, also those that ask later', async (t) => {
+t.test('all clients learn that the shutdown is prepared, including those that ask later', async (t) => {
   const all = await leading();
   all.agent.request(add('ocf:web')).catch(() => undefined);
   await all.settle();
@@ -288,7 +288,7 @@ t.test('all clients learn that the shutdown is prepared, also those that ask lat
   t.equal(await codeOf(all.agent.prepareShutdown('poweroff')), null);
 });
 
-t.test('a shutdown cannot be prepared if a service does not stop', async (t) => {
+t.test('a shutdown cannot be prepared if a resource does not stop', async (t) => {
   const all = await leading();
   all.agent.request(add('ocf:web')).catch(() => undefined);
   await all.settle();
@@ -376,7 +376,7 @@ t.test('a node that has never measured its load reports it as unknown, after a f
   t.match(report(all).nodes, [{ load: null, otherGuests: null }]);
 });
 
-t.test('a finding that lasts does not keep the node busy', async (t) => {
+t.test('a persistent finding does not keep the node busy', async (t) => {
   for (const [prevents, least, most] of [
     [false, 5, 7],
     [true, 55, 75],
@@ -393,7 +393,7 @@ t.test('a finding that lasts does not keep the node busy', async (t) => {
   }
 });
 
-t.test('every resource is checked again and again, and the load report says what is wrong', async (t) => {
+t.test('every resource is checked periodically, and the load report carries the findings', async (t) => {
   const node = () => ({ cpus: 4, memoryBytes: 8, usedCpus: 1, usedMemoryBytes: 1 });
   const all = world(undefined, { loads: { node, otherGuests: () => 0, services: () => [] } });
   const missing = { text: 'its disk is missing: mount it', prevents: true };
@@ -415,7 +415,7 @@ t.test('every resource is checked again and again, and the load report says what
   );
   answer = () => Promise.reject(new Error('the disk does not answer'));
   await all.settle(80_000);
-  t.equal(told()?.length, 2, 'the last result remains while nobody can tell');
+  t.equal(told()?.length, 2, 'the last result remains while the check is inconclusive');
   answer = async () => [];
   await all.settle(80_000);
   await change({ type: 'resource-set', sid: 'ocf:a', changes: { requested: 'started' }, unset: [] });
@@ -455,22 +455,19 @@ function report({ agent, clock }: World): StatusReport {
   });
 }
 
-t.test(
-  'a node that had stepped aside stops its corosync again only if that has started with the machine',
-  async (t) => {
-    const aside = { returns: 1, configuration: configuration.configuration };
-    const rebooted = world(undefined, { connects: false, aside: { ...aside, bootId: 'b0' } });
-    await turn();
-    t.strictSame(rebooted.corosync.calls, ['stop']);
+t.test('a node that had left the ring stops its corosync again only if that was started at boot', async (t) => {
+  const aside = { returns: 1, configuration: configuration.configuration };
+  const rebooted = world(undefined, { connects: false, aside: { ...aside, bootId: 'b0' } });
+  await turn();
+  t.strictSame(rebooted.corosync.calls, ['stop']);
 
-    const restarted = world(undefined, { connects: false, aside: { ...aside, bootId: 'b1' } });
-    await turn();
-    t.strictSame(restarted.corosync.calls, []);
-    restarted.cluster.connect();
-    t.strictSame(restarted.corosync.calls, ['forgetStop'], 'somebody has started it by hand');
-    await restarted.settle();
-    t.equal(restarted.agent.node.cluster?.aside.state, 'in');
-    restarted.cluster.emit(configuration);
-    t.strictSame(restarted.corosync.calls, ['forgetStop'], 'once for each connection');
-  },
-);
+  const restarted = world(undefined, { connects: false, aside: { ...aside, bootId: 'b1' } });
+  await turn();
+  t.strictSame(restarted.corosync.calls, []);
+  restarted.cluster.connect();
+  t.strictSame(restarted.corosync.calls, ['forgetStop'], 'an operator has started it by hand');
+  await restarted.settle();
+  t.equal(restarted.agent.node.cluster?.aside.state, 'in');
+  restarted.cluster.emit(configuration);
+  t.strictSame(restarted.corosync.calls, ['forgetStop'], 'once for each connection');
+});

@@ -1,4 +1,4 @@
-/** The agent, with probes around its driver that reach a real socket. */
+/** The agent, with health probes around its driver that reach a real socket. */
 
 import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
@@ -10,7 +10,7 @@ function times({ logged }: World, text: string): number {
   return logged.filter((line) => line.text.endsWith(text)).length;
 }
 
-t.test('a resource whose probe fails is started again, each time after a longer pause', async (t) => {
+t.test('a resource whose health probe fails is restarted, with a growing delay', async (t) => {
   const server = createServer((socket) => void socket.on('error', () => undefined).end());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.teardown(() => server.close());

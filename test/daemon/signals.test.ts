@@ -13,7 +13,7 @@ import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
 
 const daemon = fileURLToPath(new URL('../../src/daemon/holdfastd.js', import.meta.url));
 
-/** Node may take this long to start on a loaded machine. */
+/** Node may take this long to start on a loaded host. */
 const startLimitMs = 20_000;
 /** The daemon waits 4 s for its watchdog and corosync when it stops. */
 const endLimitMs = 10_000;
@@ -53,13 +53,15 @@ async function stopped(child: ChildProcess): Promise<unknown> {
 
 t.test('SIGHUP is ignored and logged', async (t) => {
   const { child, said } = start(t);
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('holdfastd') && line.includes('starts'))));
+  t.ok(
+    await until(startLimitMs, () => said.some((line) => line.includes('holdfastd') && line.includes('is starting'))),
+  );
   child.kill('SIGHUP');
   t.ok(await until(startLimitMs, () => said.some((line) => line.includes('SIGHUP is ignored'))));
   t.equal(await stopped(child), 0, 'SIGTERM stops it');
 });
 
-t.test('the daemon ends although a write never returns', async (t) => {
+t.test('the daemon exits although a write never returns', async (t) => {
   const { child, stateDir } = start(t);
   const notes = join(stateDir, 'resets', 'boot.json');
   t.ok(await until(startLimitMs, () => existsSync(notes)));
@@ -69,9 +71,9 @@ t.test('the daemon ends although a write never returns', async (t) => {
   t.equal(child.signalCode, 'SIGTERM');
 });
 
-t.test('the daemon survives the end of its terminal', async (t) => {
+t.test('the daemon survives the loss of its terminal', async (t) => {
   const { child, said } = start(t);
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('starts'))));
+  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
   child.stdout.destroy();
   child.kill('SIGHUP');
   await sleep(500);
@@ -83,15 +85,15 @@ t.test(
   'the daemon stops after a new validation, if nothing is armed, so that its restart takes it into account',
   async (t) => {
     const { child, said, stateDir } = start(t);
-    t.ok(await until(startLimitMs, () => said.some((line) => line.includes('starts'))));
+    t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
     const ended = once(child, 'exit').then(([code]) => code);
     mkdirSync(join(stateDir, 'watchdog'), { recursive: true });
     writeFileSync(join(stateDir, 'watchdog', 'watchdog0.json'), 'whatever it says');
-    // The daemon looks for new validations every 5 s.
+    // The daemon polls for new validations every 5 s.
     t.equal(await Promise.race([ended, sleep(5_000 + endLimitMs, 'still running', { ref: false })]), 70);
     t.match(
       said.find((line) => line.includes('validation records have changed')),
-      /holdfastd stops, so that its supervisor restarts it/,
+      /holdfastd is stopping, so that its supervisor restarts it/,
     );
   },
 );
@@ -105,14 +107,14 @@ t.test('the daemon writes its metrics to a file', async (t) => {
 });
 
 t.test('the daemon works without its socket, and opens it as soon as it can', async (t) => {
-  // The configuration file stands where the directory of the socket should be.
+  // The configuration file is where the directory of the socket should be.
   const { child, said, directory } = start(t, 'holdfast.conf');
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('starts'))));
-  t.ok(said.some((line) => line.includes('goes on without its socket: cannot listen on')));
+  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
+  t.ok(said.some((line) => line.includes('keeps running without its socket: cannot listen on')));
   t.ok(said.some((line) => line.includes('only root may make changes')));
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('the metrics are not written: ENOTDIR'))));
+  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('the metrics cannot be written (ENOTDIR'))));
   rmSync(join(directory, 'holdfast.conf'));
-  // It tries every 5 s.
+  // It retries every 5 s.
   t.ok(await until(startLimitMs, () => existsSync(join(directory, 'holdfast.conf', 'socket'))));
   t.equal(await stopped(child), 0);
 });

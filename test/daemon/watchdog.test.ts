@@ -1,4 +1,4 @@
-/** A new agent, and the watchdog that an earlier agent of the same boot has left counting. */
+/** A new agent, and the watchdog that an earlier agent of the same boot has left counting down. */
 
 import { join } from 'node:path';
 import { pino } from 'pino';
@@ -25,14 +25,14 @@ async function inherit(
   return findWatchdog(parseConfig(config, ''), native, createHostClock(native), log, earlier);
 }
 
-t.test('a watchdog that is armed over running services is left alone, whatever its timeout', async (t) => {
+t.test('a watchdog that is armed for running resources is left alone, whatever its timeout', async (t) => {
   const lab = await EmulatedMachine.start(t, '--nowayout');
   const { keeper, info } = await inherit(t, lab, 60, { armed: true, parked: false });
   t.match(info, { active: true, timeoutS: 60 });
   t.equal(keeper?.stats().state, 'idle');
 });
 
-t.test('a parked watchdog goes on being petted', async (t) => {
+t.test('a parked watchdog is still petted', async (t) => {
   const lab = await EmulatedMachine.start(t, '--nowayout');
   const { keeper, info } = await inherit(t, lab, 600, { armed: true, parked: true });
   t.match(info, { active: false });

@@ -1,4 +1,4 @@
-/** Says what the storage and the networks of a VM mean for one node. */
+/** Decides whether the storage and the networks of a VM matter on a given node. */
 
 import { typeOf } from '../../core/names.js';
 import type { CompiledRules } from '../../core/placement/rules.js';
@@ -8,7 +8,7 @@ export function runsOn({ state, running, nodeId }: ServiceRecord, selfId: number
   return state === 'started' && running && nodeId === selfId;
 }
 
-/** False if a strict rule keeps the service off the node, and it is not there all the same. */
+/** False if a strict rule keeps the resource off the node, unless it is there anyway. */
 export function mayRunOn(
   { sid, nodeId, targetId }: ServiceRecord,
   self: { readonly nodeId: number; readonly name: string },
@@ -21,9 +21,9 @@ export function mayRunOn(
 }
 
 /**
- * True if the disks of the service may be unusable on the node by design: it depends on a resource that does not run there, and
- * that may activate a volume or mount a file system. A VM cannot do that for its node, and neither does a resource that runs
- * on another node than the service.
+ * True if the resource's disks may be unusable on the node by design: it depends on a resource that does not run there,
+ * and that may activate a volume or mount a file system. A VM cannot do that for its host, and neither can a dependency
+ * that runs on a different node from the resource.
  */
 export function awaitsProvider(service: ServiceRecord, selfId: number, services: ClusterState['services']): boolean {
   if (service.running && service.nodeId === selfId) return false;

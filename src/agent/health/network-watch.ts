@@ -1,22 +1,22 @@
-/** Turns the carriers and the beacons of the guests' networks into the times that a load report gives. */
+/** Turns the carrier state and the beacons of the VM networks into the durations in a load report. */
 
 import { lastingS } from '../../core/manager/health/faults.js';
 import type { BridgeHealth } from '../../core/protocol/messages.js';
 import { wholeSeconds } from '../../core/text.js';
 import type { BridgeCondition } from '../../ports/guest-networks.js';
 
-/** Beacons come every second. */
-const deafAfterMs = 5_000;
+/** Beacons are sent every second. */
+const silentAfterMs = 5_000;
 /** A new agent reports a silent bridge after this time. It has to do so before the manager trusts its storage, after 25 s. */
 const listenMs = 10_000;
-/** With spanning tree, a switch port forwards nothing for 30 s after its link has come up (twice the default forward delay). */
+/** With spanning tree, a switch port blocks for 30 s after its link comes up (twice the default forward delay). */
 const settleMs = 40_000;
 
-/** What has been seen of one network. */
+/** The observations of one network. */
 interface History {
-  /** Since when this agent has listened for beacons. */
+  /** When this agent started listening for beacons. */
   listeningSinceMs: number;
-  /** Since when no uplink has had a carrier; null if one has. */
+  /** When the last uplink lost its carrier; null if one has a carrier. */
   downSinceMs: number | null;
   linkUps: number;
   hadUplink: boolean;
@@ -48,9 +48,9 @@ export class NetworkWatch {
     if (condition.isCarrierOnly) history.listeningSinceMs = nowMs;
     const heardMs = lastHeardMs(condition);
     if (linkUps !== history.linkUps) {
-      // A link that flaps must not put off the alarm for ever.
+      // A flapping link must not postpone the alarm forever.
       if (nowMs - (heardMs ?? history.listeningSinceMs) < lastingS * 1_000) history.settlesMs = nowMs + settleMs;
-      // The uplink has worked between two looks.
+      // The uplink was up between two polls.
       if (history.downSinceMs !== null) history.downSinceMs = Math.max(history.downSinceMs, heardMs ?? 0);
     }
     history.linkUps = linkUps;
@@ -59,7 +59,7 @@ export class NetworkWatch {
     return history;
   }
 
-  /** True if this agent has not listened for long enough to say that nobody is heard. */
+  /** True if this agent has not listened long enough to conclude that no beacons arrive. */
   hasJustBegun({ bridge, heardMs, isCarrierOnly }: BridgeCondition, nowMs: number): boolean {
     if (isCarrierOnly || heardMs.size > 0) return false;
     return nowMs - (this.#histories.get(bridge)?.listeningSinceMs ?? nowMs) < listenMs;
@@ -74,7 +74,7 @@ export class NetworkWatch {
     const { downSinceMs, settlesMs } = history;
     const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, wholeSeconds(nowMs - downSinceMs));
     if (condition.isCarrierOnly) return { downS, deafS: 0, isCarrierOnly: true };
-    const deafS = heardMs === null ? null : nowMs - heardMs < deafAfterMs ? 0 : wholeSeconds(nowMs - heardMs);
+    const deafS = heardMs === null ? null : nowMs - heardMs < silentAfterMs ? 0 : wholeSeconds(nowMs - heardMs);
     return { downS, deafS, ...(deafS !== 0 && nowMs < settlesMs && { isSettling: true }) };
   }
 }

@@ -1,4 +1,7 @@
-/** Keeps the record of where a VM's disks are (core/state/disk-locations.ts), and tells people which disks are not shared. */
+/**
+ * Maintains the record of where a VM's disks are (core/state/disk-locations.ts), and reports the disks that are not
+ * shared.
+ */
 
 import { problem } from '../../core/problem.js';
 import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
@@ -32,16 +35,16 @@ function findingOn(mismatch: DiskMismatch, owner: DiskOwner): Finding | null {
   if (dependsOnOthers(owner) && mismatch.recorded.kind !== 'root') return null;
   if (mismatch.sameness === 'unknown') {
     const remedy = `if it is shared or replicated, run 'holdfast set ${sid} --unshared-disks replicated'`;
-    return { ...problem(`${what}, and it would start here all the same`, remedy), prevents: false };
+    return { ...problem(`${what}, but it would start here anyway`, remedy), prevents: false };
   }
   if (unsharedDisks === 'refuse') return { ...problem(what, remedyForUnshared(sid)), prevents: true, isFinal: true };
-  // The driver reports a disk that is missing.
+  // A missing disk is reported by the driver.
   if (mismatch.found === null) return null;
   const remedy = `run 'holdfast set ${sid} --unshared-disks refuse', or 'replicated' if the copies are kept in sync`;
-  return { ...problem(`${what}, so it would start here from another file`, remedy), prevents: false };
+  return { ...problem(`${what}, so it would start here from a different file`, remedy), prevents: false };
 }
 
-/** Says what this node alone can tell about the disks of a VM that is being added. */
+/** Returns what this node alone can determine about the disks of a VM that is being added. */
 export function sharingRemarks(owner: DiskOwner, located: LocatedDisks): string[] {
   if (owner.unsharedDisks === 'replicated') return [];
   const effect =
@@ -67,8 +70,8 @@ export function firstRecord(located: LocatedDisks, self: Recorder): RecordedLoca
 }
 
 /**
- * Returns the record that a VM of this node should have; null if it has it. That a VM is assigned to a node proves nothing about
- * its data, so another node's entry is replaced only while the VM runs here.
+ * Returns the record that a VM of this node should have; null if it is up to date. A VM's assignment to a node proves
+ * nothing about its data, so another node's entry is replaced only while the VM runs here.
  */
 export function nextRecord(service: ServiceRecord, located: LocatedDisks, self: Recorder): RecordedLocation[] | null {
   const before = service.diskLocations ?? [];

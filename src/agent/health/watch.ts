@@ -1,6 +1,7 @@
 /**
- * Watches what the guests of the cluster need from this node: the storage behind their disks, and the bridges of their networks.
- * A node can have quorum and still be of no use to its guests. The load reports tell the others, and `status/health.ts` compares them.
+ * Monitors what the cluster's VMs need from this node: the storage behind their disks, and the bridges of their
+ * networks. A node can be quorate and still degraded. The load reports carry the results to the other nodes, and
+ * `status/health.ts` compares them.
  */
 
 import { loadsOf, type Peers } from '../../core/log/membership.js';
@@ -19,18 +20,18 @@ import { awaitsProvider, mayRunOn, runsOn } from './needs.js';
 import { NetworkWatch } from './network-watch.js';
 
 const gapMs = 5_000;
-/** Changes are checked for this often, which also limits the reports about a link that flaps. */
+/** The polling interval for changes, which also rate-limits the reports of a flapping link. */
 const changeGapMs = 1_000;
-/** Definitions that are read at a time, since each takes up to a millisecond. */
+/** The batch size for parsing definitions, since each takes up to a millisecond. */
 const readAtOnce = 50;
-/** A network or a pool of libvirt may have become active since. */
+/** A libvirt network or pool may have become active in the meantime. */
 const readAgainMs = 600_000;
-/** Storage is asked every ten seconds, and may be slow. */
+/** Storage is probed every ten seconds, and may be slow. */
 const silentAfterMs = 20_000;
-/** Machines wait at most this long for a new agent's first look. That is enough to read a thousand definitions. */
+/** VMs wait at most this long for a new agent's first probe. That is enough to read a thousand definitions. */
 const firstProbeMs = 120_000;
 const lastingMs = lastingS * 1_000;
-/** Storage and bridges that were lost may be lost again. For this long, nothing moves back to them. */
+/** Storage and bridges that have failed may fail again, so nothing fails back to them for this long. */
 const suspectMs = 600_000;
 
 const nothing: Supplies = { disks: [], bridges: [] };
@@ -58,7 +59,7 @@ export interface Surroundings {
   readonly isBehind?: boolean;
 }
 
-/** A disk that this node has tried, with the resources that use it. */
+/** A disk that this node has probed, with the resources that use it. */
 interface Tried {
   readonly condition: StorageCondition;
   readonly sids: readonly string[];
@@ -68,11 +69,13 @@ export class HealthWatch {
   readonly #ports: HealthPorts;
   readonly #known = new Map<string, Known>();
   readonly #networks = new NetworkWatch();
-  /** The time at which each storage and each bridge was last seen to be lost. */
+  /** When each storage and each bridge was last seen failing. */
   readonly #badMs = new Map<string, number>();
   /** The resources here that are paused, each with the reason. */
   readonly #paused = new Map<string, Pause>();
-  /** The resources that were last seen not to run here. After `virsh migrate`, the log takes a while to say so. */
+  /**
+   * The resources that were last seen not running here. After `virsh migrate`, the log takes a while to reflect that.
+   */
   readonly #gone = new Set<string>();
   /** The storages that some node has been able to read. */
   readonly #readable = new Set<string>();
@@ -87,7 +90,7 @@ export class HealthWatch {
   #isBehind = false;
   /** True once the storage and the bridges of all definitions have been handed to the ports. */
   #watchesAll = false;
-  /** The first look ends at this time, or has ended then. Null before the first report. */
+  /** When the first probe ends, or ended. Null before the first report. */
   #firstProbeEndMs: number | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   /** The `#outline` of the last report; null before the first one. */
@@ -99,7 +102,7 @@ export class HealthWatch {
   }
 
   /**
-   * Looks at the next definitions, and watches what they need.
+   * Reads the next definitions, and monitors what they need.
    * @param surroundings called only every few seconds
    */
   advance(
@@ -115,7 +118,7 @@ export class HealthWatch {
     for (const bySid of [this.#known, this.#awaitedMs, this.#gone]) {
       for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
     }
-    for (const sid of this.#paused.keys()) if (!isLookedAt(services[sid])) this.#paused.delete(sid);
+    for (const sid of this.#paused.keys()) if (!isMonitored(services[sid])) this.#paused.delete(sid);
     const around = surroundings?.();
     if (!this.#isReading) this.#read(services, nowMs);
     const wasBehind = this.#isBehind;
@@ -124,7 +127,7 @@ export class HealthWatch {
     this.#watchesAll = this.#hasReadAll && !wasBehind && !this.#isBehind;
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
-    // Only released agents do not say which protocol they speak.
+    // Only released agents do not announce their protocol version.
     const older = [...(around?.peers.values() ?? [])].filter(({ heartbeat }) => heartbeat && !heartbeat.protocol);
     guestNetworks?.configure(identity);
     guestNetworks?.watch(
@@ -157,7 +160,7 @@ export class HealthWatch {
       const service = this.#services[sid];
       return service !== undefined && runsOn(service, selfId) && !this.#gone.has(sid);
     };
-    // This is asked before each read, so it has to go by the latest state.
+    // This is called before each read, so it must use the latest state.
     const isInUse = (disk: string): boolean => users.get(disk)?.some(runsHere) ?? false;
     const disks = this.#needed('disks');
     this.#ports.storageWatch?.watch([...disks.filter(isInUse), ...disks.filter((disk) => !isInUse(disk))], isInUse);
@@ -165,17 +168,17 @@ export class HealthWatch {
 
   async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
     this.#isReading = true;
-    const news = Object.values(services).filter(({ sid, definition }) => {
+    const unread = Object.values(services).filter(({ sid, definition }) => {
       const known = this.#known.get(sid);
       return known?.definition !== definition || nowMs - known.readMs >= readAgainMs;
     });
-    for (const service of news.slice(0, readAtOnce)) {
+    for (const service of unread.slice(0, readAtOnce)) {
       const driver = this.#ports.drivers.get(typeOf(service.sid));
       const supplies = (await driver?.healthNeedsOf?.(service).catch(() => nothing)) ?? nothing;
       this.#known.set(service.sid, { definition: service.definition, readMs: nowMs, supplies });
     }
     this.#isReading = false;
-    this.#hasReadAll = news.length <= readAtOnce;
+    this.#hasReadAll = unread.length <= readAtOnce;
   }
 
   #needed(kind: keyof Supplies): string[] {
@@ -191,7 +194,7 @@ export class HealthWatch {
     return users;
   }
 
-  /** Notes after each operation whether the resource is paused here, or gone. */
+  /** Records after each operation whether the resource is paused here, or gone. */
   noteResult(sid: string, { outcome, paused }: Pick<OperationResult, 'outcome' | 'paused'>): void {
     if (outcome === 'running' && paused !== undefined) this.#paused.set(sid, paused);
     else this.#paused.delete(sid);
@@ -199,7 +202,7 @@ export class HealthWatch {
     else if (outcome === 'running') this.#gone.delete(sid);
   }
 
-  /** Returns what the others have to know, for the load report. */
+  /** Returns the health part of the load report. */
   report(nowMs: number): { readonly supplies?: HealthReport } {
     const { storageWatch, guestNetworks } = this.#ports;
     if ((storageWatch ?? guestNetworks) === undefined) return {};
@@ -208,12 +211,13 @@ export class HealthWatch {
     const bridges = faultsFirst(this.#bridges(nowMs));
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
     const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
-    return { supplies: { storage, bridges, ...pauses, ...(this.#isLooking(nowMs) && { isLooking: true }) } };
+    return { supplies: { storage, bridges, ...pauses, ...(this.#isProbing(nowMs) && { isLooking: true }) } };
   }
 
   /**
-   * True if something has failed, recovered, paused or resumed since the last report. That cannot wait for the next periodic one:
-   * the manager compares the reports of all nodes, and would move a VM by a mix of old and new facts.
+   * True if something has failed, recovered, paused or resumed since the last report. That cannot wait for the next
+   * periodic one: the manager compares the reports of all nodes, and would move a VM based on a mix of old and new
+   * facts.
    */
   hasChanged(nowMs: number): boolean {
     if (this.#reported === null || nowMs - this.#comparedMs < changeGapMs) return false;
@@ -235,8 +239,8 @@ export class HealthWatch {
     return JSON.stringify([failing, bridges, [...this.#paused]]);
   }
 
-  /** True until this agent knows for the first time whether each storage and each bridge works. */
-  #isLooking(nowMs: number): boolean {
+  /** True until every storage and bridge has been probed once. */
+  #isProbing(nowMs: number): boolean {
     this.#firstProbeEndMs ??= nowMs + firstProbeMs;
     if (nowMs >= this.#firstProbeEndMs) return false;
     const { storageWatch, guestNetworks } = this.#ports;
@@ -258,7 +262,7 @@ export class HealthWatch {
 
   #storage(nowMs: number): StorageHealth[] {
     const users = this.#usersBy('disks');
-    // The volumes of a group may lie on different disks, so one place can have several conditions.
+    // The volumes of a group may be on different disks, so one place can have several conditions.
     const places = new Map<string, Tried[]>();
     for (const [disk, condition] of this.#ports.storageWatch?.conditions() ?? []) {
       if (!isTried(condition, nowMs)) continue;
@@ -268,7 +272,7 @@ export class HealthWatch {
     return [...places].flatMap(([place, disks]) => this.#storageAt(place, disks, nowMs) ?? []);
   }
 
-  /** Returns null if the storage is not known to work here, and is not at fault either. */
+  /** Returns null if the storage is known neither to work nor to be faulty here. */
   #storageAt(place: string, disks: readonly Tried[], nowMs: number): StorageHealth | null {
     const faults = disks.flatMap(({ condition, sids }) =>
       sids.flatMap((sid) => {
@@ -300,11 +304,11 @@ export class HealthWatch {
     return { place: name, silentS: 0, error: null, isRead: true, ...users };
   }
 
-  /** Returns for how long the storage has been at fault, as far as the resource is concerned. */
+  /** Returns how long the storage has been faulty, as far as the resource is concerned. */
   #faultMs(condition: StorageCondition, sid: string, nowMs: number): number {
     if (condition.refusal !== undefined && !this.#readable.has(condition.place)) return 0;
     const silentMs = silenceOf(condition, nowMs) ?? 0;
-    // A volume that is not activated gives errors, but never hangs.
+    // An inactive volume returns errors, but never hangs.
     const awaitedMs = condition.error === null ? undefined : this.#awaitedMs.get(sid);
     return awaitedMs === undefined ? silentMs : Math.min(silentMs, nowMs - awaitedMs);
   }
@@ -323,9 +327,9 @@ export class HealthWatch {
   }
 
   /**
-   * Returns the resources that need a storage or a bridge, unless it has been well for a while. Those that may not run here are
-   * among them, because a change of the rules can send them here at once.
-   * @param isBad the trouble has lasted for so long that the next one may follow soon
+   * Returns the resources that need a storage or a bridge, unless it has been healthy for a while. This includes those
+   * that may not run here, because a rule change can send them here at once.
+   * @param isBad the fault has lasted long enough that another may follow soon
    */
   #usersOf(
     name: string,
@@ -343,14 +347,14 @@ export class HealthWatch {
     return sids.every((sid) => this.#forbidden.has(sid)) ? { sids, isUnused: true } : { sids };
   }
 
-  /** Says what is not monitored; null if everything is. */
+  /** Describes what is not monitored; null if everything is. */
   get problem(): Problem | null {
     const { storageWatch } = this.#ports;
     if (storageWatch === undefined) return null;
     const conditions = [...storageWatch.conditions()];
     if (conditions.some(([, { error }]) => error?.startsWith('connect '))) {
       return problem(
-        'nobody sees whether the storage of guests hangs, because holdfast-probe does not run',
+        'VM storage is not monitored because holdfast-probe is not running',
         "run 'systemctl enable --now holdfast-probe.socket'",
       );
     }
@@ -376,7 +380,7 @@ export class HealthWatch {
     if (length === 0) return null;
     return problem(
       `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages`,
-      'put disks together in volume groups or file systems',
+      'consolidate the disks into fewer volume groups or file systems',
     );
   }
 
@@ -386,17 +390,17 @@ export class HealthWatch {
   }
 }
 
-/** Nobody would notice that a service goes on while it is ignored or frozen. */
-function isLookedAt(service: ServiceRecord | undefined): boolean {
+/** An ignored or frozen resource is not monitored, so a resume would go unnoticed. */
+function isMonitored(service: ServiceRecord | undefined): boolean {
   return service !== undefined && service.state !== 'ignored' && service.state !== 'freeze';
 }
 
-/** Returns for how long the storage has not answered; null if nobody has asked it. */
+/** Returns how long the storage has not answered; null if it has not been probed. */
 function silenceOf({ answeredMs, watchedMs }: StorageCondition, nowMs: number): number | null {
   return watchedMs === null ? null : Math.max(0, nowMs - Math.max(answeredMs ?? 0, watchedMs));
 }
 
-/** False while this agent has only begun to ask. */
+/** False while the first probe is pending. */
 function isTried(condition: StorageCondition | undefined, nowMs: number): boolean {
   if (condition === undefined) return false;
   const { answeredMs, isAbsent, refusal } = condition;
@@ -409,8 +413,8 @@ function works(condition: StorageCondition, nowMs: number): boolean {
   return !condition.isAbsent && (silenceOf(condition, nowMs) ?? silentAfterMs) < silentAfterMs;
 }
 
-/** Cuts a list down to what a report has room for. */
-function faultsFirst<Supply extends StorageHealth | BridgeHealth>(supplies: readonly Supply[]): readonly Supply[] {
+/** Truncates a list to what fits into a report. */
+function faultsFirst<Item extends StorageHealth | BridgeHealth>(supplies: readonly Item[]): readonly Item[] {
   if (supplies.length <= limits.supplies) return supplies;
   return [...supplies].sort((a, b) => b.sids.length - a.sids.length).slice(0, limits.supplies);
 }

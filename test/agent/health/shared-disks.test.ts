@@ -1,4 +1,4 @@
-/** What `add`, the checks of the nodes and the log make of the storage that each node finds. */
+/** How `add`, the node checks and the log interpret the storage that each node finds. */
 
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
@@ -45,7 +45,7 @@ class Cluster {
     if (!result.ok) throw new Error(result.message);
   }
 
-  /** Adds the VM on node1, and returns what is said. */
+  /** Adds the VM on node1, and returns the warnings. */
   async add(options: ResourceOptions = {}): Promise<string> {
     const drivers = this.#drivers(1);
     const context: ChangeContext = {
@@ -143,7 +143,7 @@ t.test('a VM of an earlier version gets a warning, and can still fail over', asy
   t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*--unshared-disks refuse/]);
 });
 
-t.test('what nobody can tell is called unknown', async (t) => {
+t.test('what cannot be determined is reported as unknown', async (t) => {
   const cluster = new Cluster([onDrbd, onDrbd]);
   t.match(await cluster.add(), /^it is unknown whether its disk .* is shared/);
   t.match(await cluster.reports(), [nothing, /^warning: it is unknown whether .*--unshared-disks replicated/]);
@@ -165,7 +165,7 @@ t.test('shared storage, and storage that another resource activates, raise no al
   }
 });
 
-t.test('a node that has lost the VM meanwhile records nothing', async (t) => {
+t.test('a node that has lost the VM in the meantime records nothing', async (t) => {
   const cluster = new Cluster([onRoot, onRoot]);
   await cluster.add();
   const expectUid = cluster.index;

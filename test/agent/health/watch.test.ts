@@ -16,7 +16,7 @@ const supplies: Readonly<Record<string, Supplies>> = {
   'vm:2': { disks: ['/dev/vg/c'], bridges: ['br0', 'br1'] },
 };
 
-/** A node with two machines, of which it runs the first. */
+/** A node with two VMs, of which it runs the first. */
 function world() {
   const cluster = new ManagerWorld(2);
   for (const sid of Object.keys(supplies)) cluster.run(add(sid));
@@ -66,7 +66,7 @@ function world() {
     watched,
     asked,
     peers,
-    /** What people are told, if only this node reports. */
+    /** The warnings, if only this node reports. */
     told: (nowMs: number) => faultsToReport(new Map([[1, watch.report(nowMs)]])).map(({ name }) => name),
     advance,
     report: (nowMs: number) => watch.report(nowMs),
@@ -74,7 +74,7 @@ function world() {
   };
 }
 
-/** Changes the record of a service, as the log would. */
+/** Changes the record of a resource, as the log would. */
 function set({ state }: ManagerWorld, sid: string, change: Partial<ServiceRecord>): void {
   const service = state.services[sid];
   if (service !== undefined) state.services[sid] = { ...service, ...change };
@@ -88,7 +88,7 @@ function peerWith(parts: object): Peer {
   return { nodeId: 2, incarnation: null, heartbeat: null, load: null, loadMs: 0, heardMs: 0, ...parts };
 }
 
-t.test('the storage and bridges of all machines are watched, and those of removed ones no more', async (t) => {
+t.test('the storage and bridges of all VMs are monitored, until the VM is removed', async (t) => {
   const { cluster, watched, advance } = world();
   await advance(0);
   await advance(1_000);
@@ -103,7 +103,7 @@ t.test('the storage and bridges of all machines are watched, and those of remove
   t.same(watched.slice(4), [['/srv/nas/a.img', '/srv/nas/b.img'], ['br0']]);
 });
 
-t.test('silent storage is reported with the machines that need it', async (t) => {
+t.test('hung storage is reported with the VMs that need it', async (t) => {
   const { storage, advance, report } = world();
   await advance(0);
   const condition = { watchedMs: 0, answeredMs: 60_000, error: null };
@@ -132,21 +132,21 @@ t.test('silent storage is reported with the machines that need it', async (t) =>
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas', answeredMs: 690_000 });
   t.same(report(690_000).supplies?.storage[0], all[0], 'it has been well for ten minutes');
   storage.set('/srv/nas/a.img', { ...condition, place: '/srv/nas', answeredMs: null, watchedMs: null });
-  t.same(report(90_000).supplies?.storage.length, 1, 'nobody has asked');
+  t.same(report(90_000).supplies?.storage.length, 1, 'it has not been probed');
 });
 
-t.test('storage that nobody watches is told', async (t) => {
+t.test('unmonitored storage is reported', async (t) => {
   const { storage, advance, problem } = world();
   await advance(0);
   t.equal(problem(), null);
   const condition = { place: '/srv/nas', watchedMs: null, answeredMs: null, error: 'connect ENOENT' };
   storage.set('/srv/nas/a.img', condition);
-  t.match(problem(), /holdfast-probe does not run: run 'systemctl/);
+  t.match(problem(), /holdfast-probe is not running: run 'systemctl/);
   storage.set('/srv/nas/a.img', { ...condition, error: 'qemu-io cannot be run' });
   t.match(problem(), /is not monitored on this node \(qemu-io cannot be run\): install/);
 });
 
-t.test('a bridge that has lost its uplink is told apart from a private one', async (t) => {
+t.test('a bridge that has lost its uplink is distinguished from a private one', async (t) => {
   const { bridges, advance, report } = world();
   const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier, linkUps: 0 }];
   bridges.push({ bridge: 'br0', exists: true, uplinks: uplink(true), heardMs: new Map([[2, 9_000]]) });
@@ -165,7 +165,7 @@ t.test('a bridge that has lost its uplink is told apart from a private one', asy
   t.match(report(50_000).supplies?.bridges, [{ bridge: 'br0', downS: 30 }], 'its card has gone');
 });
 
-t.test('an uplink without a carrier is down, whatever is heard', async (t) => {
+t.test('an uplink without a carrier is down, whatever beacons arrive', async (t) => {
   const { bridges, advance, report } = world();
   const heardMs = new Map([[2, 9_000]]);
   const uplink = { name: 'eth1', hasCarrier: false, linkUps: 0 };
@@ -176,12 +176,12 @@ t.test('an uplink without a carrier is down, whatever is heard', async (t) => {
   t.match(report(40_000).supplies?.bridges, [{ downS: 30 }]);
   uplink.linkUps = 1;
   await advance(45_000);
-  t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'unless it has been up between two looks');
+  t.match(report(50_000).supplies?.bridges, [{ downS: 12 }], 'unless it has been up between two polls');
 });
 
-t.test('a short loss of the link raises no alarm while spanning tree blocks the port', async (t) => {
+t.test('a short link loss raises no alarm while spanning tree blocks the port', async (t) => {
   const hearing = { supplies: { storage: [], bridges: [{ bridge: 'br0', downS: 0, deafS: 0, sids: [] }] } };
-  /** Returns after how many seconds of silence it counts. */
+  /** Returns the seconds of silence after which it counts as a fault. */
   const countsAfterS = async (linkUpsAfter: (silentS: number) => number): Promise<number | null> => {
     const { bridges, advance, report } = world();
     const uplink = { name: 'eth1', hasCarrier: true, linkUps: 0 };
@@ -235,7 +235,7 @@ t.test('an uplink that has its carrier again is not reported as lost', async (t)
 
 const failing = { place: '/dev/vg', watchedMs: 0, answeredMs: null, error: 'EIO' };
 
-t.test('what only VMs need that may not run here is no cause for alarm', async (t) => {
+t.test('a fault raises no alarm if it only affects VMs that may not run here', async (t) => {
   const { cluster, storage, advance, report, told } = world();
   storage.set('/dev/vg/c', failing);
   set(cluster, 'vm:2', runsOn(2));
