@@ -1,8 +1,8 @@
 /**
- * The alerts that people get, with the sentences for each. They are written for somebody who is called at night: what has
- * happened, why, and what comes next. What is told the next morning is in src/incidents.
+ * The alerts, with the text of each. They are written for an operator who is paged at night: what has happened, why,
+ * and what comes next. The report for the next morning is in src/incidents.
  *
- * An alert begins with one command of the log, or with a state of this node. Whatever follows from it belongs to it, so the
+ * An alert begins with one committed command, or with a state of this node. All its consequences belong to it, so the
  * loss of a node with 200 resources leads to two or three messages and not to 600.
  */
 
@@ -37,16 +37,19 @@ import type { Decisions } from './stall-detector.js';
 export interface Alert {
   readonly event: NotificationEvent;
   readonly node: string | null;
-  /** It concerns the node that tells about it, so it goes on without a view of the cluster. */
+  /** It concerns the notifying node itself, so it continues without a view of the cluster. */
   readonly isLocal?: true;
-  /** Returns what to tell about it; null as long as it is too early for that. */
+  /** Returns the notification to send; null while it is too early for that. */
   begin(ageMs: number): Account | null;
-  /** An alert that is over before it was told is forgotten. */
+  /** An alert that is over before it was sent is dropped. */
   isOver(): boolean;
   end(): Account;
-  /** Asked before `begin` has told anything: will it tell about this event too? Then the event needs no alert of its own. */
+  /**
+   * Called before `begin` has returned anything. True if it will include this event, which then needs no alert of its
+   * own.
+   */
   covers?(event: AgentEvent['detail']): boolean;
-  /** Asked after `begin` has told something: does this event only repeat it? */
+  /** Called after `begin` has returned something. True if this event only repeats it. */
   repeats?(event: AgentEvent['detail']): boolean;
 }
 
@@ -55,28 +58,31 @@ export interface Account {
   /** Sentences and lines that follow the title. */
   readonly more: string;
   readonly resources?: readonly string[];
-  /** False: all is well again, so there will be no end to tell. Default true. */
+  /** False if all is well again, so that no `solved` message follows. Default true. */
   readonly isProblem?: boolean;
-  /** The age of the trouble, if it began before the alert. */
+  /** The age of the fault, if it began before the alert. */
   readonly ageMs?: number | null;
 }
 
-/** All that alerts are judged by. The report takes a while to make, so it is only asked for when there is news. */
+/** Everything that alerts are evaluated on. The report is expensive, so it is only built for a notification. */
 export interface Knowledge {
   readonly node: LocalNode;
   readonly status: () => StatusReport;
   readonly decisions: Pick<Decisions, 'areMissing' | 'isNotifier'>;
 }
 
-/** A restart of the agent or of corosync is over by then. */
+/** An agent or corosync restart takes less than this. */
 const patienceMs = 15_000;
-/** A cluster that has just been switched on gets its quorum within this time. */
+/** A cluster that has just been powered on reaches quorum within this time. */
 const assemblyMs = 60_000;
 /** The resources of a lost node have this long to start elsewhere. Those that take longer are named as not running. */
 const recoveryMs = 120_000;
-/** Nothing can be decided for this long. A view change, or a restart of corosync that ends such trouble, takes less. */
+/**
+ * How long the cluster must be unable to commit. A view change takes less, as does a corosync restart that clears the
+ * fault.
+ */
 const undecidedMs = 60_000;
-/** Resources that fail together are told about together. */
+/** Resources that fail together share one notification. */
 const gatherMs = 10_000;
 const maxLines = 10;
 const maxMonitored = 3;
@@ -87,13 +93,13 @@ export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof 
   if (command === 'service-state' && state === 'error') return resourceError(known, String(sid));
   if (command === 'node-fenced' && record !== undefined && typeof proof === 'string' && isProof(proof))
     return nodeFenced(known, record, proof);
-  // A node that goes down in order is still in the view when it says that it runs nothing.
+  // A node that shuts down cleanly is still in the view when it reports that it runs nothing.
   const { cluster } = known.node;
   const isIsolated = command === 'node-released' && (cluster === null || !isInView(cluster, record?.nodeId ?? null));
   if (isIsolated && record !== undefined) return nodeFenced(known, record, 'withdrawal');
-  // The loss of a node in maintenance is no news, because an administrator has planned it.
-  const isNews = command === 'node-state' && state === 'unknown' && record?.maintenance === false;
-  return isNews ? nodeLost(known, record) : null;
+  // The loss of a node in maintenance is planned, so it needs no notification.
+  const isUnplanned = command === 'node-state' && state === 'unknown' && record?.maintenance === false;
+  return isUnplanned ? nodeLost(known, record) : null;
 }
 
 // ---- nodes ----
@@ -109,7 +115,7 @@ function nodeLost({ node, status }: Knowledge, { nodeId, name }: NodeRecord): Al
         .filter((service) => service.nodeId === nodeId && needsFencing(service.state) && isWanted(service))
         .map(({ sid }) => sid);
       const shown = status().nodes.find((each) => each.nodeId === nodeId);
-      const more = `The other nodes do not hear it any more. ${shown === undefined ? '' : fateOf(shown, sids, isKept(shown, status()))}`;
+      const more = `It is unreachable from the other nodes. ${shown === undefined ? '' : fateOf(shown, sids, isKept(shown, status()))}`;
       return { title: `${name} is lost`, more, resources: sids };
     },
     isOver: () => now() !== 'unknown' && now() !== 'fence',
@@ -117,25 +123,24 @@ function nodeLost({ node, status }: Knowledge, { nodeId, name }: NodeRecord): Al
   };
 }
 
-/** Says what becomes of the resources of a lost node. */
+/** Describes what happens to the resources of a lost node. */
 function fateOf(node: NodeStatus, sids: readonly string[], isKept: boolean): string {
   const { name, unprotected, takeoverInMs, state, heardOnDiskOnly } = node;
-  if (state === 'released')
-    return 'It is cut off from them, and has stopped its resources, so that they start elsewhere now.';
-  if (sids.length === 0) return 'Nothing ran there that has to start elsewhere.';
+  if (state === 'released') return 'It is isolated and has released its resources, which now start elsewhere.';
+  if (sids.length === 0) return 'It ran nothing that needs to fail over.';
   if (unprotected) {
-    const remedy = `Start its agent, or switch its machine off and run 'holdfast confirm-off ${name} --yes' to start them elsewhere`;
-    return `No watchdog resets it, so its resources cannot start elsewhere before it is back: ${list(sids)}. ${remedy}.`;
+    const remedy = `Start its agent, or power the node off and run 'holdfast confirm-off ${name} --yes' to start them elsewhere`;
+    return `No watchdog will reset it, so its resources cannot fail over until it is back: ${list(sids)}. ${remedy}.`;
   }
-  if (isKept) return `It is cut off from them, and goes on with its resources, which nobody can move: ${list(sids)}.`;
+  if (isKept) return `It is isolated and keeps running its resources, which cannot be moved: ${list(sids)}.`;
   if (heardOnDiskOnly)
-    return `It is cut off from them, and stops its resources, so that they start elsewhere: ${list(sids)}.`;
+    return `It is isolated and is releasing its resources, so that they can start elsewhere: ${list(sids)}.`;
   const inS = Math.ceil((takeoverInMs ?? 0) / 1_000);
   const when = state === 'fenced' || inS <= 0 ? 'now' : `in about ${inS} s, when it must have been reset`;
-  return `Other nodes start its resources ${when}: ${list(sids)}.`;
+  return `Its resources fail over ${when}: ${list(sids)}.`;
 }
 
-/** Returns null if the node ran nothing that has to start again. */
+/** Returns null if the node ran nothing that has to be recovered. */
 function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: Proof): Alert | null {
   const { services } = known.node.log.committed;
   const sids = Object.values(services)
@@ -154,10 +159,10 @@ function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: Proof
       down = left;
       const head = `${name} ${proofWords[proof].title}`;
       if (left.length === 0) {
-        const title = `${head}, and its resources run again`;
-        return { title, more: `They are ${list(sids)}.`, resources: sids, isProblem: false };
+        const title = `${head}, and its resources are running again`;
+        return { title, more: `Recovered: ${list(sids)}.`, resources: sids, isProblem: false };
       }
-      const title = `${head}, and ${left.length} of its ${sids.length} resources ${plural(left.length, 'does', 'do')} not run again`;
+      const title = `${head}, and ${left.length} of its ${sids.length} resources ${plural(left.length, 'is', 'are')} still down`;
       return { title, more: reasons(known, left), resources: left };
     },
     isOver: () => down?.every((sid) => isFine(known, sid)) ?? false,
@@ -180,8 +185,8 @@ function resourceError(known: Knowledge, first: string): Alert {
       const title = `${list(sids)} ${plural(sids.length, 'is', 'are')} in error`;
       const name = sids.length === 1 ? sids[0] : 'SID';
       const next = known.node.log.committed.options.retryErrors
-        ? `Holdfast tries again every few minutes until the cause has ended. 'holdfast disable ${name}' ends the attempts.`
-        : `Nothing more is tried until you have solved the cause, and then run 'holdfast disable ${name}' and 'holdfast enable ${name}'.`;
+        ? `Holdfast retries every few minutes until the cause is fixed. 'holdfast disable ${name}' ends the attempts.`
+        : `Holdfast does not retry. Fix the cause, then run 'holdfast disable ${name}' and 'holdfast enable ${name}'.`;
       return { title, more: `${reasons(known, sids)}\n${next}`, resources: sids };
     },
     isOver: () => sids.every((sid) => isFine(known, sid)),
@@ -205,7 +210,7 @@ function isRunning(known: Knowledge, sid: string): boolean {
   return service?.state === 'migrate' || (service?.state === 'started' && service.running);
 }
 
-/** True if the resource runs, or is not to run any more. */
+/** True if the resource runs, or is no longer supposed to. */
 function isFine(known: Knowledge, sid: string): boolean {
   const service = serviceOf(known, sid);
   return service === undefined || !isWanted(service) || isRunning(known, sid);
@@ -227,14 +232,15 @@ function recovered(known: Knowledge, sids: readonly string[]): Account {
   const running = sids.filter((sid) => isRunning(known, sid));
   const title =
     running.length > 0
-      ? `${list(running)} ${plural(running.length, 'runs', 'run')} again`
-      : `${list(sids)} ${plural(sids.length, 'is', 'are')} not to run any more`;
+      ? `${list(running)} ${plural(running.length, 'is', 'are')} running again`
+      : `${list(sids)} ${plural(sids.length, 'is', 'are')} no longer supposed to run`;
   return { title, more: '', resources: sids };
 }
 
 // ---- the whole cluster ----
 
-// Both last as long as all nodes see them, and the node with the lowest id tells. So a change of that node ends none.
+// Both last as long as all nodes see them, and the node with the lowest id notifies. So a change of that node ends
+// neither.
 
 function noDecisions({ decisions, node, status }: Knowledge): Alert {
   return {
@@ -245,21 +251,21 @@ function noDecisions({ decisions, node, status }: Knowledge): Alert {
       if (ageMs < undecidedMs || !decisions.isNotifier) return null;
       const { cutOff } = status();
       if (cutOff?.kind === 'no-network') {
-        const title = 'No node reaches another over the network';
+        const title = 'The network between the nodes is down';
         return { title, more: `${isolationWarning(cutOff).text}.`, ageMs: cutOff.ms };
       }
       const causes = ['links', 'corosync', 'quorum'].flatMap((about) =>
         status().warnings.filter((warning) => warning.about === about && warning.level !== 'note'),
       );
       const more = [
-        'Nothing has been decided for a minute. Resources that fail now do not start elsewhere, nor do those of a node that is lost.',
+        'Nothing has been committed for a minute. If a resource or a node fails now, there is no failover.',
         ...causes.map(({ text }) => oneLine(text)),
         ...[node.cluster?.replica.waitingFor ?? []].flat(),
       ].join('\n');
-      return { title: 'The cluster cannot decide anything', more };
+      return { title: 'The cluster cannot commit', more };
     },
     isOver: () => !decisions.areMissing,
-    end: () => ({ title: 'The cluster decides again', more: '' }),
+    end: () => ({ title: 'The cluster can commit again', more: '' }),
   };
 }
 
@@ -283,7 +289,7 @@ function largePacketsLost({ node, decisions }: Knowledge): Alert {
   };
 }
 
-/** The disk is only needed when the network fails, and a short restart of the storage is no news. */
+/** The disk is only needed when the network fails, so a short storage restart needs no notification. */
 const diskPatienceMs = 60_000;
 
 function heartbeatDiskFailed({ node, decisions }: Knowledge): Alert {
@@ -297,12 +303,12 @@ function heartbeatDiskFailed({ node, decisions }: Knowledge): Alert {
       if (ageMs < diskPatienceMs || !decisions.isNotifier) return null;
       const nodes = failing();
       const reasons = nodes.map(({ node: name, path, problem }) =>
-        oneLine(`${name}: ${path} ${problem ?? 'is another disk than on the other nodes'}`),
+        oneLine(`${name}: ${path} ${problem ?? 'is not the same disk as on the other nodes'}`),
       );
       return {
-        title: `${list(nodes.map(({ node: name }) => name))} ${plural(nodes.length, 'does', 'do')} not reach the pulse disk`,
+        title: `${list(nodes.map(({ node: name }) => name))} cannot reach the heartbeat disk`,
         more: [
-          'Resources go on running. If all links of the network fail before it is back, nodes are reset.',
+          'Resources keep running. If the whole network fails before the disk is back, nodes will self-fence.',
           ...reasons,
         ].join('\n'),
       };
@@ -310,14 +316,14 @@ function heartbeatDiskFailed({ node, decisions }: Knowledge): Alert {
     isOver: () => failing().length === 0,
     end: () => {
       const unproven = all().flatMap(({ node: name, state }) => (state === 'ok' ? [] : [name]));
-      if (unproven.length === 0) return { title: 'All nodes reach the pulse disk again', more: '' };
+      if (unproven.length === 0) return { title: 'All nodes can reach the heartbeat disk again', more: '' };
       const more = `It is not known to work on ${list(unproven)}: see 'holdfast disk'.`;
-      return { title: 'No node reports a fault of the heartbeat disk any more', more };
+      return { title: 'No node reports a heartbeat disk fault any more', more };
     },
   };
 }
 
-/** A BMC that restarts answers again before that. */
+/** A BMC restart takes less than this. */
 const devicePatienceMs = 300_000;
 
 function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
@@ -333,15 +339,15 @@ function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
       const names = sortedUnique(devices.map((device) => device.node));
       const nodes = list(names);
       return {
-        title: `the fence devices of ${nodes} do not work`,
+        title: `The fence devices of ${nodes} are not working`,
         more: [
-          `If ${plural(names.length, nodes, 'one of these nodes')} is lost now, its resources start elsewhere only after a minute.`,
+          `If ${plural(names.length, nodes, 'one of these nodes')} is lost now, its failover takes a minute.`,
           ...textsOf(fenceWarnings(devices)).map(oneLine),
         ].join('\n'),
       };
     },
     isOver: () => failing().length === 0,
-    end: () => ({ title: 'all fence devices work again', more: '' }),
+    end: () => ({ title: 'All fence devices are working again', more: '' }),
   };
 }
 
@@ -365,23 +371,23 @@ function healthFaultAlert({ node }: Knowledge, name: string): Alert {
         ageMs: lastingS * 1_000,
       };
     },
-    // Only its own report counts: the trouble does not end when other nodes leave, or when corosync delivers nothing.
+    // Only its own report counts: the fault does not end when other nodes leave, or when corosync delivers nothing.
     isOver: () => {
       const own = self();
       return own?.load != null && healthFaults(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
     },
-    end: () => ({ title: `${name} has the storage and the networks of its virtual machines again`, more: '' }),
+    end: () => ({ title: `The VM storage and networks of ${name} are working again`, more: '' }),
   };
 }
 
-/** A restart of libvirtd or systemd, or the search for a VM that has vanished, is over by then. */
+/** A restart of libvirtd or systemd, or the search for a vanished VM, takes less than this. */
 const unknownMs = 60_000;
 
 function resourcesUnknown(known: Knowledge, name: string): Alert {
   const sids = (): string[] => {
     const { cluster, log } = known.node;
     if (cluster === null) return [];
-    // What has vanished belongs to no node, so the leader tells.
+    // A vanished VM belongs to no node, so the leader notifies.
     const all = leads(cluster.replica) ? Object.values(log.committed.services) : [];
     const vanished = all.filter((service) => service.hasVanished && isWanted(service));
     return sortedUnique([...unseen(cluster.lrm), ...vanished].map(({ sid }) => sid));
@@ -393,7 +399,7 @@ function resourcesUnknown(known: Knowledge, name: string): Alert {
     begin: (ageMs) => {
       if (ageMs < unknownMs) return null;
       const resources = sids();
-      const title = `${name} cannot tell whether ${list(resources)} ${plural(resources.length, 'runs', 'run')}`;
+      const title = `${name} cannot determine whether ${list(resources)} ${plural(resources.length, 'is', 'are')} running`;
       return { title, more: `Nothing is restarted until that is known.\n${reasons(known, resources)}`, resources };
     },
     isOver: () => sids().length === 0,
@@ -401,7 +407,7 @@ function resourcesUnknown(known: Knowledge, name: string): Alert {
   };
 }
 
-/** Returns the alerts that only this node can give: they are not in the log, or the log is out of reach. */
+/** Returns the alerts that only this node can raise, because they are not in the log or the log is unavailable. */
 export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
   const { node, status } = known;
   return [
@@ -418,8 +424,8 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
       begin: (ageMs) => {
         if (ageMs < patienceMs) return null;
         const more =
-          `The reason: ${status().watchdog.detail ?? 'its watchdog does not work'}. No more resources start there. If it ` +
-          "is lost now, those that run there cannot start elsewhere before it is back. See 'holdfast watchdog list'.";
+          `Reason: ${status().watchdog.detail ?? 'its watchdog does not work'}. The node gets no new resources. If it ` +
+          "is lost now, its resources cannot fail over until it is back. See 'holdfast watchdog list'.";
         return { title: `${name} is not protected by its watchdog`, more };
       },
       isOver: () => node.cluster === null || protectionOf(node, node.cluster) !== 'UNPROTECTED (no watchdog)',
@@ -431,7 +437,7 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
       isLocal: true,
       begin: (ageMs) => {
         if (ageMs < patienceMs) return null;
-        const more = `The reason: ${status().store.detail ?? 'unknown'}. The cluster goes on without its vote. If too many nodes have this trouble, nothing can be decided.`;
+        const more = `Reason: ${status().store.detail ?? 'unknown'}. The cluster continues without its vote. If too many nodes have this fault, the cluster cannot commit.`;
         return { title: `${name} cannot write to its disk`, more };
       },
       isOver: () => node.cluster?.replica.storing !== false,
@@ -446,15 +452,15 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
         const isDoomed = cluster?.leaseWatch.isRunningOut === true && isEnforced(cluster.watchdog);
         if (ageMs < (isDoomed ? patienceMs : assemblyMs)) return null;
         const { cutOff, lease } = status();
-        // All nodes have this trouble, and one of them tells that nothing can be decided.
+        // All nodes have this fault, and one of them reports that the cluster cannot commit.
         if (cutOff?.kind === 'no-network') return null;
         if (cutOff !== null)
-          return { title: `${name} has no quorum`, more: `The reason: ${isolationWarning(cutOff).text}.` };
+          return { title: `${name} has no quorum`, more: `Reason: ${isolationWarning(cutOff).text}.` };
         const inS = Math.round(lease.remainingMs / 1_000);
         const next = isDoomed
-          ? `Unless it hears enough of them again, it is reset in ${inS} s, so that they can run its resources.`
-          : 'No resource starts there until it hears enough of them.';
-        return { title: `${name} has no quorum`, more: `It hears too few other nodes. ${next}` };
+          ? `Unless it regains quorum, it self-fences in ${inS} s, so that its resources can fail over.`
+          : 'No resource starts there until it regains quorum.';
+        return { title: `${name} has no quorum`, more: `Too few other nodes are reachable. ${next}` };
       },
       isOver: () => !isInquorate(node.membership),
       end: () => ({ title: `${name} has quorum again`, more: '' }),

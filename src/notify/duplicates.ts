@@ -5,33 +5,35 @@ import { list } from '../core/text.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Account, Alert } from './alerts.js';
 
-/** The alert waits this long for the stop, so that one message and the incident can say what has happened. */
+/** The alert waits this long for the stop, so that one message and the incident can report the outcome. */
 const verdictMs = 2_000;
-/** A copy that is not proved to be a second one may be a VM that was migrated with virsh, which is adopted within this time. */
+/**
+ * A copy that is not a proven duplicate may be a VM that was migrated with virsh, which is adopted within this time.
+ */
 const adoptionMs = 10_000;
 const maxLines = 10;
 
 interface Copy {
   readonly owner: string;
-  news: DuplicateUpdate;
+  update: DuplicateUpdate;
   isProved: boolean;
 }
 
 /**
- * Returns the alert that begins with this event of the node `name`; null if none does. Copies that are found together share
- * an alert. It follows events rather than state, so it is sent even if the copy is gone before anybody looks.
+ * Returns the alert that begins with this event of the node `name`; null if none does. Copies that are found together
+ * share an alert. It follows events rather than state, so it is sent even if the copy is gone before the next poll.
  */
 export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert | null {
   if (first.duplicate !== 'found') return null;
   const copies = new Map<string, Copy>();
-  let isTold = false;
+  let isNotified = false;
   const note = ({ sid, duplicate, owner }: AgentEvent['detail']): boolean => {
     if (duplicate === undefined) return false;
-    const isNew = duplicate === 'found' && !isTold && !copies.has(String(sid));
-    if (isNew) copies.set(String(sid), { owner: String(owner), news: 'found', isProved: false });
+    const isNew = duplicate === 'found' && !isNotified && !copies.has(String(sid));
+    if (isNew) copies.set(String(sid), { owner: String(owner), update: 'found', isProved: false });
     const copy = copies.get(String(sid));
     if (copy === undefined || hasEnded(copy)) return false;
-    copy.news = duplicate as DuplicateUpdate;
+    copy.update = duplicate as DuplicateUpdate;
     copy.isProved ||= duplicate === 'proved';
     return true;
   };
@@ -44,10 +46,10 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
     begin: (ageMs) => {
       const isAnyProved = [...copies.values()].some(({ isProved }) => isProved);
       if (ageMs < (isAnyProved ? verdictMs : adoptionMs) && !haveAllEnded()) return null;
-      isTold = true;
+      isNotified = true;
       return account(name, copies);
     },
-    isOver: () => (isTold ? haveAllEnded() : [...copies.values()].every(isAdopted)),
+    isOver: () => (isNotified ? haveAllEnded() : [...copies.values()].every(isAdopted)),
     end: () => {
       const sids = [...copies.keys()];
       const title = `No unassigned copy of ${list(sids)} is left on ${name}`;
@@ -58,12 +60,12 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
   };
 }
 
-function isAdopted({ news, isProved }: Copy): boolean {
-  return news === 'assigned' && !isProved;
+function isAdopted({ update, isProved }: Copy): boolean {
+  return update === 'assigned' && !isProved;
 }
 
-function hasEnded({ news }: Copy): boolean {
-  return news !== 'found' && news !== 'proved';
+function hasEnded({ update }: Copy): boolean {
+  return update !== 'found' && update !== 'proved';
 }
 
 function account(name: string, copies: ReadonlyMap<string, Copy>): Account {
@@ -83,7 +85,7 @@ function lines(name: string, copies: ReadonlyMap<string, Copy>): string {
   return [...shown, ...(copies.size > maxLines ? [`And ${copies.size - maxLines} more.`] : [])].join('\n');
 }
 
-function sentence(sid: string, name: string, { owner, news, isProved }: Copy): string {
+function sentence(sid: string, name: string, { owner, update, isProved }: Copy): string {
   const fates: Readonly<Record<DuplicateUpdate, string>> = {
     found: '',
     proved: `; the copy on ${name} is being stopped`,
@@ -92,8 +94,8 @@ function sentence(sid: string, name: string, { owner, news, isProved }: Copy): s
     assigned: `; it is now assigned to ${name}`,
   };
   return isProved
-    ? `${sid} ran on both ${owner} and ${name}${fates[news]}: check its data`
-    : `${sid} was found running on ${name} while it was assigned to ${owner}${fates[news]}`;
+    ? `${sid} ran on both ${owner} and ${name}${fates[update]}: check its data`
+    : `${sid} was found running on ${name} while it was assigned to ${owner}${fates[update]}`;
 }
 
 function ifUnproved(name: string, owner: string): string {

@@ -1,9 +1,9 @@
 /**
- * Decides who tells people about a failure, and when.
+ * Decides which node sends the notifications about a failure, and when.
  *
- * Every node follows all alerts, and one of them sends the messages: the node that led when the alert began. If
- * its agent is gone, the present leader goes on in its place, and repeats what was told in the last minute, because the
- * messages may have died with it. They have the same id, so that receivers can drop those that they know.
+ * Every node tracks all alerts, and one of them sends the messages: the node that was the leader when the alert began.
+ * If its agent is gone, the current leader takes over and resends the last minute's messages, which may have been lost
+ * with it. They keep their id, so that receivers can deduplicate them.
  */
 
 import { hostname } from 'node:os';
@@ -21,7 +21,7 @@ import { Decisions } from './stall-detector.js';
 export interface NotificationOptions extends Pick<Knowledge, 'status'> {
   readonly agent: Pick<Agent, 'node' | 'subscribe'>;
   readonly notifier: Notifier;
-  /** Keeps what is not in the log. */
+  /** Records what is not in the log. */
   readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf'>;
   readonly clock: Clock;
   readonly log: Pick<AgentLog, 'error'>;
@@ -31,17 +31,17 @@ interface Followed {
   readonly id: string;
   readonly alert: Alert;
   readonly sinceMs: number;
-  /** The incarnation of the agent that tells about it. */
-  teller: string;
-  isTold: boolean;
+  /** The incarnation of the agent that sends its notifications. */
+  sender: string;
+  isNotified: boolean;
 }
 
-interface Told {
+interface Outgoing {
   readonly notification: Notification;
-  /** Wall clock at the beginning of the trouble. People are told later, in case it ends by itself. */
+  /** Wall clock at the start of the fault. The notification is delayed, in case the fault clears by itself. */
   readonly beganMs: number;
   readonly atMs: number;
-  teller: string;
+  sender: string;
   isSent: boolean;
 }
 
@@ -50,7 +50,7 @@ const repeatedMs = 60_000;
 /** An entry is committed in the view in which it was ordered, or in one soon after. */
 const viewsKept = 8;
 const maxResources = 100;
-/** The log does not tell about these. */
+/** These leave no trace in the log. */
 const unlogged: readonly NotificationEvent[] = [
   'node-unprotected',
   'no-decisions',
@@ -68,7 +68,7 @@ export class News {
   readonly #decisions = new Decisions();
   readonly #known: Knowledge;
   #followed: Followed[] = [];
-  #told: Told[] = [];
+  #outgoing: Outgoing[] = [];
   #view: AdoptedView | null = null;
   #knowsItself = false;
   /** The incarnation of the leader of each view that this agent was in, by epoch. */
@@ -81,56 +81,56 @@ export class News {
 
   start(): void {
     this.#options.agent.subscribe((event) => this.#note(event));
-    this.#look();
+    this.#poll();
   }
 
-  /** Sends a test message through every channel, and resolves with how that went. */
+  /** Sends a test message through every channel, and resolves with the results. */
   test(): Promise<readonly ChannelReport[]> {
     const name = this.#name;
     const title = `This is a test message from ${name}`;
-    const more = 'You get such messages when a node or a resource fails, and when it works again.';
+    const more = 'You get messages like this when a node or a resource fails, and when it recovers.';
     const id = `${name}-${this.#options.clock.wallMs()}`;
     return this.#options.notifier.test(this.#notification({ id, event: 'test', node: name }, 'info', { title, more }));
   }
 
-  /** Tells what has become due, once a second. */
-  #look(): void {
-    this.#options.clock.after(pollIntervalMs, () => this.#look());
+  /** Sends what has become due. Runs once a second. */
+  #poll(): void {
+    this.#options.clock.after(pollIntervalMs, () => this.#poll());
     try {
       this.#followView();
       this.#decisions.look(this.#known.node);
       this.#endEarlierFaults();
       this.#checkThisNode();
-      // Nobody is called because of work that has been announced with `disarm`.
+      // Work that was announced with `disarm` must not page anyone.
       if (this.#known.node.log.committed.disarm === null) {
         this.#followed = this.#followed.filter((followed) => this.#keepsRunning(followed));
       }
       this.#send();
     } catch (error) {
-      // A defect here must not end the agent, nor fill its log every second.
+      // A bug here must not crash the agent, or flood its log every second.
       this.#followed = [];
-      this.#options.log.error({ err: error }, `people are not told about an alert: ${(error as Error).message}`);
+      this.#options.log.error({ err: error }, `an alert could not be sent: ${(error as Error).message}`);
     }
   }
 
   #note({ detail }: AgentEvent): void {
     this.#followView();
-    // Entries from views without this node were told by those who were there. Other events have no epoch.
-    const teller = this.#leaders.get(Number(detail.epoch));
-    if (teller === undefined && detail.duplicate === undefined) return;
-    const isKnown = ({ isTold, alert }: Followed): boolean =>
-      (isTold ? alert.repeats?.(detail) : alert.covers?.(detail)) === true;
+    // Entries from views without this node were reported by the members of those views. Other events have no epoch.
+    const sender = this.#leaders.get(Number(detail.epoch));
+    if (sender === undefined && detail.duplicate === undefined) return;
+    const isKnown = ({ isNotified, alert }: Followed): boolean =>
+      (isNotified ? alert.repeats?.(detail) : alert.covers?.(detail)) === true;
     if (this.#followed.some(isKnown)) return;
-    if (teller === undefined) {
+    if (sender === undefined) {
       const own = duplicateAlert(this.#name, detail);
       if (own !== null) this.#follow(`${this.#name}-${this.#options.clock.wallMs()}-${detail.sid}`, own, this.#self);
       return;
     }
     const alert = alertFor(this.#known, detail);
-    if (alert !== null) this.#follow(`${this.#cluster}-${detail.index}`, alert, teller);
+    if (alert !== null) this.#follow(`${this.#cluster}-${detail.index}`, alert, sender);
   }
 
-  /** Corosync has to tell the name of this node first. */
+  /** Corosync must first supply the name of this node. */
   #endEarlierFaults(): void {
     if (this.#knowsItself || this.#known.node.cluster === null) return;
     this.#knowsItself = true;
@@ -146,11 +146,11 @@ export class News {
     }
   }
 
-  #follow(id: string, alert: Alert, teller: string): void {
-    this.#followed.push({ id, alert, sinceMs: this.#options.clock.bootMs(), teller, isTold: false });
+  #follow(id: string, alert: Alert, sender: string): void {
+    this.#followed.push({ id, alert, sinceMs: this.#options.clock.bootMs(), sender, isNotified: false });
   }
 
-  /** If the agent that tells about something has left the cluster, the leader of the new view takes its place. */
+  /** If the agent that sends an alert has left the cluster, the leader of the new view takes over. */
   #followView(): void {
     const view = this.#known.node.cluster?.replica.view ?? null;
     if (view === null || view === this.#view) return;
@@ -159,34 +159,34 @@ export class News {
     if (leader === undefined) return;
     this.#leaders.set(view.epoch, leader);
     for (const epoch of [...this.#leaders.keys()].slice(0, -viewsKept)) this.#leaders.delete(epoch);
-    for (const item of [...this.#followed, ...this.#told]) {
-      if (!view.members.some(({ incarnation }) => incarnation === item.teller)) item.teller = leader;
+    for (const item of [...this.#followed, ...this.#outgoing]) {
+      if (!view.members.some(({ incarnation }) => incarnation === item.sender)) item.sender = leader;
     }
   }
 
-  /** Tells how an alert has begun or ended. Returns false when nothing more is to be told about it. */
+  /** Sends the start or the end of an alert. Returns false when nothing more remains to be sent. */
   #keepsRunning(followed: Followed): boolean {
     const { alert, sinceMs } = followed;
-    // Without a view, this node does not know how it goes on.
+    // Without a view, this node cannot follow the alert's progress.
     if (!alert.isLocal && this.#known.node.cluster?.replica.view == null) return true;
     if (alert.isOver()) {
-      if (followed.isTold) this.#tell(followed, 'solved', alert.end());
+      if (followed.isNotified) this.#enqueue(followed, 'solved', alert.end());
       return false;
     }
-    const account = followed.isTold ? null : alert.begin(this.#options.clock.bootMs() - sinceMs);
+    const account = followed.isNotified ? null : alert.begin(this.#options.clock.bootMs() - sinceMs);
     if (account === null) return true;
-    followed.isTold = true;
+    followed.isNotified = true;
     const { isProblem = true } = account;
-    this.#tell(followed, isProblem ? 'problem' : 'info', account);
+    this.#enqueue(followed, isProblem ? 'problem' : 'info', account);
     return isProblem;
   }
 
-  #tell({ id, alert, sinceMs, teller }: Followed, status: Notification['status'], account: Account): void {
+  #enqueue({ id, alert, sinceMs, sender }: Followed, status: Notification['status'], account: Account): void {
     const { event, node } = alert;
     const { clock } = this.#options;
     const beganMs = clock.wallMs() - Math.max(clock.bootMs() - sinceMs, account.ageMs ?? 0);
     const notification = this.#notification({ id, event, node }, status, account);
-    this.#told.push({ notification, beganMs, atMs: clock.bootMs(), teller, isSent: false });
+    this.#outgoing.push({ notification, beganMs, atMs: clock.bootMs(), sender, isSent: false });
   }
 
   #notification(
@@ -208,13 +208,13 @@ export class News {
 
   #send(): void {
     const { notifier, incidents, clock } = this.#options;
-    for (const told of this.#told) {
-      if (told.isSent || told.teller !== this.#self) continue;
-      told.isSent = true;
-      notifier.send(told.notification);
-      if (unlogged.includes(told.notification.event)) incidents?.noteFault(told.notification, told.beganMs);
+    for (const outgoing of this.#outgoing) {
+      if (outgoing.isSent || outgoing.sender !== this.#self) continue;
+      outgoing.isSent = true;
+      notifier.send(outgoing.notification);
+      if (unlogged.includes(outgoing.notification.event)) incidents?.noteFault(outgoing.notification, outgoing.beganMs);
     }
-    this.#told = this.#told.filter(({ atMs }) => clock.bootMs() - atMs < repeatedMs);
+    this.#outgoing = this.#outgoing.filter(({ atMs }) => clock.bootMs() - atMs < repeatedMs);
   }
 
   get #self(): string {
@@ -225,7 +225,7 @@ export class News {
     return this.#known.node.cluster?.configuration.clusterName ?? null;
   }
 
-  /** Corosync knows the name of this node, but it may not run. */
+  /** Corosync knows the name of this node, but may not be running. */
   get #name(): string {
     const { cluster } = this.#known.node;
     return cluster === null ? hostname() : nodeName(cluster.electorate, cluster.selfId);

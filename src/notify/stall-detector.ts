@@ -6,13 +6,13 @@ import { linkReports } from '../core/node/pulses.js';
 import { isQuorum } from '../core/state/electorate.js';
 import { isolationOf } from '../status/isolation.js';
 
-/** Watches whether the cluster can decide anything, as far as this node can tell. */
+/** Tracks whether the cluster can commit, as seen from this node. */
 export class Decisions {
-  /** Nothing can be decided now, whatever the reason. */
+  /** The cluster cannot commit now, whatever the reason. */
   areMissing = false;
-  /** All nodes see the same trouble, and one of them tells people about it. */
+  /** All nodes see the same fault, and one of them sends the notification. */
   isNotifier = true;
-  /** No node hears another over the network. */
+  /** No node reaches another over the network. */
   #lacksNetwork = false;
 
   /** Call this once a second. */
@@ -23,7 +23,7 @@ export class Decisions {
     // The last pulse was sent less than two seconds ago.
     const nowMs = links.sentMs;
     const isAlone = replica.view === null && isolation.others === null;
-    // A failure of the disk as well does not bring the network back.
+    // If the disk fails too, the network is still down.
     this.#lacksNetwork = isAlone && (this.#lacksNetwork || isolationOf(node, cluster, nowMs)?.kind === 'no-network');
     if (this.#lacksNetwork) {
       const isHeard = (atMs: number | null): boolean => atMs !== null && nowMs - atMs < slotLifeMs;
@@ -32,7 +32,7 @@ export class Decisions {
       return;
     }
     const reports = linkReports(cluster, nowMs);
-    // Agents of earlier versions do not tell about this, and do not report large packets either.
+    // Older agents do not send this notification, and do not report on large packets either.
     this.isNotifier = reports.every(({ nodeId, large }) => nodeId >= selfId || large === undefined);
     if (!connected) {
       const others = reports.filter(({ nodeId, inRing }) => inRing && nodeId !== selfId);
@@ -42,7 +42,7 @@ export class Decisions {
       );
       return;
     }
-    // A node without quorum has a message of its own, and does not know what the others decide.
+    // A node without quorum has its own notification, and does not know whether the others can commit.
     this.areMissing = !isInquorate(node.membership) && stallOf(node, cluster) !== null;
   }
 }

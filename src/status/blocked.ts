@@ -1,4 +1,4 @@
-/** Services that cannot leave a node which is to become empty, as the status tells them. */
+/** Describes the blocked resources: those that cannot leave a node that is being evacuated. */
 
 import { type BlockedResource, blockedResources, nodesToEmpty, sentenceOn } from '../core/explain/blocked.js';
 import { type ManagerInput, newRound, type Round } from '../core/manager/round.js';
@@ -12,10 +12,10 @@ import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 
-/** The services by node id. */
+/** The resources by node id. */
 export type Staying = ReadonlyMap<number, readonly BlockedResource[]>;
 
-/** Looks at the services only if a node is to become empty. @param round if there is one already */
+/** Checks the resources only if a node is being evacuated. @param round if there is one already */
 export function blockedIn(
   { node, nowMs }: { readonly node: LocalNode; readonly nowMs: number },
   round?: Round,
@@ -26,14 +26,17 @@ export function blockedIn(
   return nodesToEmpty(input).length === 0 ? new Map() : blockedResources(round ?? newRound(input));
 }
 
-/** Returns a warning for each service that could not leave the node after the command. The manager need not have decided yet. */
+/**
+ * Returns a warning for each resource that could not leave the node after the command. The manager need not have
+ * decided yet.
+ */
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
   const staying = blockedResources(newRound({ ...input, state: after })).get(command.nodeId) ?? [];
   return textsOf(blockedProblems(after.nodes[command.nodeId]?.name ?? '', staying));
 }
 
-/** Returns the services that would stop with a node if its machine went down now, because no other node can take them. */
+/** Returns the resources that would stop if the node went down now, because no other node can take them. */
 export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot' | 'poweroff'): BlockedResource[] {
   const { state, members } = input;
   const heartbeat = members.get(nodeId);
@@ -49,7 +52,7 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
 /** More warnings than this would hide the others. */
 const maxNamed = 5;
 
-/** Returns a sentence for each service, up to a limit. */
+/** Returns a warning for each resource, up to a limit. */
 export function blockedWarnings({ cluster }: LocalNode, staying: Staying): Problem[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
@@ -60,5 +63,5 @@ export function blockedWarnings({ cluster }: LocalNode, staying: Staying): Probl
 function blockedProblems(node: string, services: readonly BlockedResource[]): Problem[] {
   const rest = services.length - maxNamed;
   const named = services.slice(0, maxNamed).map((service) => sentenceOn(service, node));
-  return rest > 0 ? [...named, problem(`${rest} more services cannot leave ${node}`, "see 'holdfast status'")] : named;
+  return rest > 0 ? [...named, problem(`${rest} more resources cannot leave ${node}`, "see 'holdfast status'")] : named;
 }

@@ -32,6 +32,6 @@ export function duplicateWarnings({ services }: ClusterState, { peers, electorat
   const rest = all.length - maxLines;
   return [
     ...all.slice(0, maxLines),
-    ...(rest > 0 ? [problem(`${rest} more resources run where they are not assigned`)] : []),
+    ...(rest > 0 ? [problem(`${rest} more resources are running on nodes to which they are not assigned`)] : []),
   ];
 }

@@ -5,12 +5,12 @@ import { type ServiceState, serviceStates } from '../core/state/service-states.j
 import type { OperationResult } from '../ports/resource-driver.js';
 
 /**
- * Counts what has happened since this agent started. One agent counts each event, so the sum over all nodes is right:
- * operations are counted where they run, and decisions by the agent that has put them into the log.
+ * Counts what has happened since this agent started. Each event is counted by one agent, so the sum over all nodes is
+ * correct: operations are counted where they run, and decisions by the agent that appended them to the log.
  */
 export class EventCounts {
   readonly operations = zeros<Operation>(['start', 'stop', 'monitor', 'migrate']);
-  /** The part of `operations` that has failed. */
+  /** The failed part of `operations`. */
   readonly failures = zeros<Operation>(['start', 'stop', 'monitor', 'migrate']);
   readonly fences = zeros<FencingProof>(fencingProofs);
   /** The number of times that resources have entered each state. */
@@ -25,7 +25,7 @@ export class EventCounts {
     this.#orderedEpoch = epoch;
   }
 
-  /** Takes note of a command that was committed and carried out. */
+  /** Counts a command that was committed and applied. */
   onApplied({ epoch, command }: Entry): void {
     if (epoch !== this.#orderedEpoch) return;
     if (command.type === 'node-fenced') this.fences[command.proof]++;
@@ -33,8 +33,8 @@ export class EventCounts {
   }
 
   /**
-   * Takes note of an operation that has ended. A monitor operation fails if it does not find the resource running that
-   * ought to run here. If none ought to, it cannot fail.
+   * Counts a finished operation. A monitor fails if a resource that should run here is not running. If it should not
+   * run here, the monitor cannot fail.
    */
   onOperated(operation: Operation, outcome: OperationResult['outcome'], isHere: boolean): void {
     this.operations[operation]++;

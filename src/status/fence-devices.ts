@@ -1,4 +1,4 @@
-/** Describes the fence devices to people, in each status and in the warnings. */
+/** Describes the fence devices for the status and its warnings. */
 
 import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
@@ -12,7 +12,7 @@ import { list } from '../core/text.js';
 import { deviceWaitMs, newRingMs } from './quorum-device.js';
 import type { FenceDeviceStatus, TimingLine } from './report.js';
 
-/** The values of such parameters are shown to nobody. */
+/** The values of such parameters are never shown. */
 const secretName = /pass|pwd|secret|communi|token|key/i;
 
 export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | null): FenceDeviceStatus[] {
@@ -37,7 +37,7 @@ export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | nul
 function verdictOn({ machine, problem }: FenceDevice, bootId: string): Pick<FenceDeviceStatus, 'state' | 'problem'> {
   if (machine === null) return problem === '' ? { state: 'new', problem: null } : { state: 'doubted', problem };
   if (machine === machineOf(bootId)) return { state: 'validated', problem: null };
-  return { state: 'doubted', problem: 'it was validated for another machine, which had this node id before' };
+  return { state: 'doubted', problem: 'it was validated for the previous host with this node id' };
 }
 
 function shownParameters({ parameters }: FenceDevice): Record<string, string | null> {
@@ -63,14 +63,19 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
   return [
     ...(untried.length === 0
       ? []
-      : [problem(`${whose} are not used, because they were not validated`, `run 'holdfast fence validate ${name}'`)]),
+      : [
+          problem(
+            `${whose} are not used, because they have not been validated`,
+            `run 'holdfast fence validate ${name}'`,
+          ),
+        ]),
     ...devices.flatMap(({ id, node, problem: cause }) =>
       cause === null
         ? []
         : [
             problem(
               `the fence device ${id} is not used, because ${cause}`,
-              `correct that, and run 'holdfast fence validate ${node}'`,
+              `fix that, then run 'holdfast fence validate ${node}'`,
             ),
           ],
     ),
@@ -86,15 +91,15 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
   ];
 }
 
-/** The devices read twice that a machine is off, and the log has to say so. */
+/** The power state is read twice, and the result must be committed. */
 const proofMs = 2_000;
 
-/** Returns how soon a node that has a fence device is proved dead; none if this cluster has no validated device. */
+/** Returns the timing lines for power fencing; none if this cluster has no validated device. */
 export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
   const silenceMs = requiredSilenceMs(node, cluster);
   const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
-  // With a quorum device, silence counts only from its vote on.
+  // With a quorum device, the silence counts only from its vote.
   const isFromVote = hasDevice(cluster.electorate);
   const powerOffMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
   const source = isFromVote
@@ -110,12 +115,12 @@ export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] 
     {
       name: 'fence device: switched off',
       valueMs: powerOffMs,
-      source: `${source}, after the last sign of a lost node${only}`,
+      source: `${source}, after a lost node's last sign of life${only}`,
     },
     {
       name: 'fence device: takeover',
       valueMs: powerOffMs + proofMs,
-      source: `+ ${proofMs}, and the time that the device needs; the takeover wait counts if it fails${only}`,
+      source: `+ ${proofMs}, plus the time that the device takes; if it fails, the takeover wait applies${only}`,
     },
   ];
 }

@@ -1,4 +1,6 @@
-/** Says which storage and networks of guests a node has lost, and who suffers from it. The core compares the nodes. */
+/**
+ * Reports which VM storage and networks a node has lost, and which resources are affected. The core compares the nodes.
+ */
 
 import { loadsOf } from '../core/log/membership.js';
 import {
@@ -19,29 +21,29 @@ import type { HealthFaultStatus } from './report.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
-/** Returns what nodes have lost for more than half a minute, by name. */
+/** Returns the faults that have lasted more than half a minute, by name. */
 export function lostSupplies(
   { services }: ClusterState,
   { electorate, peers }: Known,
   nowMs: number,
 ): HealthFaultStatus[] {
-  return faultsToReport(loadsOf(peers, nowMs)).map((trouble) => {
-    const { kind, name, nodeId, better, sids } = trouble;
+  return faultsToReport(loadsOf(peers, nowMs)).map((fault) => {
+    const { kind, name, nodeId, better, sids } = fault;
     return {
       kind: kind === 'storage' ? 'storage' : 'bridge',
       name,
       node: nodeName(electorate, nodeId),
       isElsewhere: better.length > 0,
       sids: sids.filter((sid) => services[sid]?.nodeId === nodeId && services[sid]?.bootId !== null),
-      ...problemOf(trouble, (id) => nodeName(electorate, id)),
+      ...problemOf(fault, (id) => nodeName(electorate, id)),
     };
   });
 }
 
-function problemOf(trouble: HealthFault, nameOf: (nodeId: number) => string): Problem {
-  const { kind, name, lastsS, error, isShared } = trouble;
-  const node = nameOf(trouble.nodeId);
-  const better = list(trouble.better.map(nameOf));
+function problemOf(fault: HealthFault, nameOf: (nodeId: number) => string): Problem {
+  const { kind, name, lastsS, error, isShared } = fault;
+  const node = nameOf(fault.nodeId);
+  const better = list(fault.better.map(nameOf));
   const time = lastsS === null ? '' : ` (for ${durationText(lastsS * 1_000)}${error === null ? '' : `, ${error}`})`;
   const { device, vlan } = parseNetworkName(name);
   const network = vlan === null ? `the bridge ${name}` : `VLAN ${vlan} of the bridge ${device}`;
@@ -50,39 +52,39 @@ function problemOf(trouble: HealthFault, nameOf: (nodeId: number) => string): Pr
       if (error === readOnlyError)
         return problem(
           `${node} cannot write to ${name}${time}, which is read-only there`,
-          "see the kernel's log, and mount it again",
+          'check the kernel log, then remount it',
         );
       if (better !== '')
-        return problem(`${node} cannot read ${name}${time}, while ${better} can`, `check the way from ${node} to it`);
+        return problem(
+          `${node} cannot read ${name}${time}, while ${better} can`,
+          `check the path from ${node} to the storage`,
+        );
       return problem(
         `${node} cannot read ${name}${time}${isShared ? ', and no other node can either' : ''}`,
         'repair the storage',
       );
     case 'uplink':
-      return problem(`${network} of ${node} has no uplink${time}`, 'check its cable and its port on the switch');
+      return problem(`${network} on ${node} has no uplink${time}`, 'check its cable and switch port');
     case 'silence':
-      if (better === '') return problem(`${node} hears no other node on ${network}${time}`, 'check the switch');
-      return problem(
-        `${node} hears no other node on ${network}${time}, while ${better} hear each other`,
-        'check its port on the switch',
-      );
+      if (better === '') return problem(`${node} receives no beacons on ${network}${time}`, 'check the switch');
+      return problem(`${node} receives no beacons on ${network}${time}, while ${better} do`, 'check its switch port');
   }
 }
 
-/** Returns them as warnings, with the resources that suffer from them. */
+/** Returns the faults as warnings, with the affected resources. */
 export function healthWarnings(lost: readonly HealthFaultStatus[]): Problem[] {
   return lost.map((each) => {
     const { sids, remedy } = each;
     if (sids.length === 0) return problem(withoutRemedy(each), remedy);
     const [first = ''] = sids;
-    const who = sids.length === 1 ? `${first} suffers` : `${sids.length} resources there suffer`;
-    return problem(`${withoutRemedy(each)}; ${who} from it`, remedy);
+    const who = sids.length === 1 ? `${first} is` : `${sids.length} resources there are`;
+    return problem(`${withoutRemedy(each)}; ${who} affected`, remedy);
   });
 }
 
 /**
- * A full disk pauses VMs although it can be read, so no other warning tells of that. After a failed flush, QEMU may neither
- * migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
+ * A full disk pauses VMs although it can be read, so no other warning covers that. After a failed flush, QEMU may
+ * neither migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
  */
 export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Problem[] {
   return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
@@ -91,36 +93,36 @@ export function haltWarnings({ services }: ClusterState, { electorate, peers }: 
     const sid = stranded ?? halted[0];
     if (sid === undefined) return [];
     const who = halted.length === 1 ? sid : `${sid} and ${halted.length - 1} more`;
-    const what = `an error of the storage has paused ${who} on ${nodeName(electorate, nodeId)}`;
+    const what = `an I/O error has paused ${who} on ${nodeName(electorate, nodeId)}`;
     if (stranded === undefined) {
-      const restart = `if ${sid} stays paused after that, it needs 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
-      return problem(what, `repair the storage, or make room on it; ${restart}`);
+      const restart = `if ${sid} then stays paused, run 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
+      return problem(what, `repair the storage or free up space; ${restart}`);
     }
     return problem(
       `${what}, and its live migration has failed`,
-      `repair the storage, or restart it elsewhere with 'holdfast relocate ${sid} NODE'`,
+      `repair the storage, or restart the VM elsewhere with 'holdfast relocate ${sid} NODE'`,
     );
   });
 }
 
-/** Says that the resource is paused, by the report of its node; null if it is not. */
+/** Describes the resource's pause, according to the report of its node; null if it is not paused. */
 export function pauseOf(supplies: HealthReport | undefined, sid: string): string | null {
-  if (supplies?.halted?.includes(sid)) return 'paused by an error of its storage';
+  if (supplies?.halted?.includes(sid)) return 'paused on an I/O error';
   return supplies?.paused?.includes(sid) ? 'paused' : null;
 }
 
 /**
- * Returns the storage and the networks that a node lacks for the resource. A driver's check only sees that they exist. A machine
- * can run without its network, so the operator may still send it there.
+ * Returns the storage and the networks that a node lacks for the resource. A driver's check only sees that they exist.
+ * A VM can run without its network, so the operator may still move it there.
  */
 export function healthObstacles(
   loads: ReadonlyMap<number, Pick<NodeReport, 'supplies'>>,
   nodeId: number,
   sid: string,
 ): Obstacle[] {
-  return healthFaults(loads, 0).flatMap((trouble) => {
-    const isCertain = trouble.kind !== 'silence' || trouble.better.length > 0;
-    if (!isCertain || trouble.nodeId !== nodeId || !trouble.sids.includes(sid)) return [];
-    return { sid, text: `its ${wordsForLack(trouble)}`, prevents: trouble.kind === 'storage' };
+  return healthFaults(loads, 0).flatMap((fault) => {
+    const isCertain = fault.kind !== 'silence' || fault.better.length > 0;
+    if (!isCertain || fault.nodeId !== nodeId || !fault.sids.includes(sid)) return [];
+    return { sid, text: `its ${wordsForLack(fault)}`, prevents: fault.kind === 'storage' };
   });
 }

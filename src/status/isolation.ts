@@ -1,4 +1,4 @@
-/** Tells people how this node lives on while it hears no other over the network, but still has the pulse disk (§2.6). */
+/** Describes the state of a node that has lost the network but still has the heartbeat disk (§2.6). */
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
@@ -13,7 +13,9 @@ import { mayRun } from '../core/state/service-states.js';
 import { durationText } from '../core/text.js';
 import type { IsolationStatus } from './report.js';
 
-/** Returns null if the node is in a view, has no pulse disk, or has not yet found out there what the others do. */
+/**
+ * Returns null if the node is in a view, has no heartbeat disk, or has not yet learned the other nodes' state from it.
+ */
 export function isolationOf(node: LocalNode, cluster: ClusterPart, nowMs: number): IsolationStatus | null {
   const { isolation, aside, watchdog, lease, times } = cluster;
   if (hasCurrentView(cluster)) return null;
@@ -27,7 +29,7 @@ export function isolationOf(node: LocalNode, cluster: ClusterPart, nowMs: number
       return { kind: 'kept', ms: null };
     return { kind: 'waiting', ms: Math.max(0, lease.deadlineMs - lease.leaseMs * (1 - patience) - nowMs) };
   }
-  // If too few nodes reach the disk, the lease runs out all the same.
+  // If too few nodes reach the disk, the lease expires anyway.
   const withoutMs = isHeld(lease, nowMs) && !cluster.leaseWatch.isRunningOut ? withoutNetworkMs(cluster, nowMs) : null;
   // The others may still be forming a view without this node.
   return withoutMs === null || withoutMs < times.budget.rideThroughMs ? null : { kind: 'no-network', ms: withoutMs };
@@ -37,31 +39,33 @@ export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
   const duration = durationText(ms ?? 0);
   if (kind === 'no-network') {
     return problem(
-      `NO NETWORK between the nodes for ${duration}. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over`,
+      `NO NETWORK between the nodes for ${duration}. The heartbeat disk keeps the resources running, but nothing starts, moves or fails over`,
       'check the switches',
     );
   }
   const fates = {
-    empty: 'It runs nothing',
-    kept: 'Its services run on, and nobody can move or stop them',
-    waiting: `It stops its services in ${duration}, so that they can start elsewhere`,
-    stopping: 'It stops its services now, so that they can start elsewhere',
-    withdrawn: 'It has stopped its services, so that they can start elsewhere',
+    empty: 'It runs no resources',
+    kept: 'Its resources keep running, and cannot be moved or stopped',
+    waiting: `It will stop its resources in ${duration}, so that they can start elsewhere`,
+    stopping: 'It is stopping its resources, so that they can start elsewhere',
+    withdrawn: 'It has stopped its resources, so that they can start elsewhere',
   };
-  return problem(`this node is cut off from the others, which go on without it. ${fates[kind]}`, 'check its network');
+  return problem(`this node is isolated, and the cluster continues without it. ${fates[kind]}`, 'check its network');
 }
 
-/** A node that dies falls silent on both ways at once. One that is cut off goes on over the disk for longer than this. */
+/**
+ * A node that dies falls silent on both paths at once. An isolated one keeps writing to the disk for longer than this.
+ */
 const onlyDiskMs = 5_000;
 
-/** Does this node hear that one over the pulse disk, and no more over the network? */
+/** True if this node hears that one over the heartbeat disk, but no longer over the network. */
 export function isHeardOnDiskOnly({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
   const atMs = disk.slots.get(nodeId)?.atMs ?? null;
   const networkMs = Math.max(links.startedMs, heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
   return atMs !== null && nowMs - atMs < slotLifeMs && atMs - networkMs >= onlyDiskMs;
 }
 
-/** Tells those that go on without a node that it lives, and what becomes of its services. */
+/** Returns warnings for the rest of the cluster that an isolated node is alive, and what happens to its resources. */
 export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
   const { nodes, services } = node.log.committed;
   if (cluster.replica.view === null) return [];
@@ -71,11 +75,11 @@ export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: num
     const isEmpty = !Object.values(services).some((service) => service.nodeId === nodeId && mayRun(service.state));
     const stays = isKeptByOption(node, cluster, nodeId) || unprotected;
     const fate = isEmpty
-      ? 'It runs nothing'
+      ? 'It runs no resources'
       : stays
-        ? 'Its services run on there, and nobody can move or stop them'
-        : 'It stops its services, and they start elsewhere soon';
+        ? 'Its resources keep running there, and cannot be moved or stopped'
+        : 'It is releasing its resources, which will start elsewhere soon';
     const name = nodeName(cluster.electorate, nodeId);
-    return [problem(`${name} is cut off, and is heard over the pulse disk only. ${fate}`, 'check its network')];
+    return [problem(`${name} is isolated, and reachable only over the heartbeat disk. ${fate}`, 'check its network')];
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Foresees again and again whether the cluster could bear the loss of each node: which services would find no node, or too little
- * memory. Somebody has to know that before a node fails.
+ * Periodically simulates the loss of each node, to find the resources that would have no failover target, or none with
+ * enough memory. The operator needs to know that before a node fails.
  */
 
 import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
@@ -13,17 +13,19 @@ import { memberIds } from '../core/node/members.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
-import { plural } from '../core/text.js';
 import type { LossReport, NodeLoss } from './report.js';
 
-/** By node id. A node that is out of reach, or that was not looked at yet, is missing. */
+/** By node id. A node that is unreachable, or has not been simulated yet, is missing. */
 export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
 
 /** The pause between two passes over all nodes. */
 const gapMs = 10_000;
-/** A cluster with at most this many services looks at all of its nodes at once. A larger one takes one step with each tick. */
+/** A cluster with at most this many resources simulates all its nodes at once. A larger one takes one step per tick. */
 const servicesAtOnce = 100;
-/** A look at a node goes through all services. So the pause before the next node grows with their number: 10 s for 10 000. */
+/**
+ * Simulating one node iterates over all resources, so the pause before the next node grows with their number: 10 s for
+ * 10 000.
+ */
 const pausePerServiceMs = 1;
 
 export class LossForecast {
@@ -48,7 +50,7 @@ export class LossForecast {
     const { cluster } = node;
     const members = cluster === null ? [] : memberIds(cluster);
     for (const nodeId of this.#losses.keys()) if (!members.includes(nodeId)) this.#losses.delete(nodeId);
-    // A single node has nobody who could take its services, and everybody knows that.
+    // A single node obviously has no failover target.
     if (cluster === null || members.length < 2) {
       this.#losses.clear();
       return;
@@ -83,20 +85,19 @@ function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node
 /** More names than this would hide the rest of the sentence. */
 const maxNamed = 3;
 
-/** Returns what would be missing after the loss of each node, as sentences. */
+/** Returns a warning for each node whose resources could not all fail over. */
 export function lossWarnings({ cluster }: LocalNode, losses: Losses): Problem[] {
   if (cluster === null) return [];
   return [...losses].flatMap(([nodeId, { nowhere, lackingMemory }]) => {
     const name = nodeName(cluster.electorate, nodeId);
     const details = `see 'holdfast explain --without ${name}'`;
-    const find = plural(lackingMemory.length, 'finds', 'find');
     return [
       ...(nowhere.length === 0
         ? []
-        : [problem(`if ${name} fails, ${resources(nowhere)} can run nowhere else`, details)]),
+        : [problem(`if ${name} fails, there is no failover target for ${resources(nowhere)}`, details)]),
       ...(lackingMemory.length === 0
         ? []
-        : [problem(`if ${name} fails, ${resources(lackingMemory)} ${find} too little memory elsewhere`, details)]),
+        : [problem(`if ${name} fails, no other node has enough memory for ${resources(lackingMemory)}`, details)]),
     ];
   });
 }
@@ -114,7 +115,10 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
   return all.sort((a, b) => compareText(a.node, b.node));
 }
 
-/** Looks at one node now. Unlike the forecast, this minds the quorum: the status has a warning of its own for that. */
+/**
+ * Simulates the loss of one node now. Unlike the forecast, this considers the quorum, for which the status has its own
+ * warning.
+ */
 export function lossReport(input: ManagerInput, nodeId: number): LossReport {
   const name = (id: number): string => nodeName(input.electorate, id);
   const isQuorate = isQuorateWithout(input, nodeId);

@@ -26,7 +26,7 @@ export function deviceWaitMs({ electorate, configured, times: { budget } }: Clus
   return noticeMs(electorate, { configured, rideThroughMs: budget.rideThroughMs });
 }
 
-/** Returns the lines of the budget as they are with a quorum device. */
+/** Returns the lines of the budget, adjusted for a quorum device. */
 export function withDeviceTimes(lines: readonly TimingLine[], cluster: ClusterPart): readonly TimingLine[] {
   if (!hasDevice(cluster.electorate)) return lines;
   const ringMs = newRingMs(cluster);

@@ -1,4 +1,7 @@
-/** The reports that `holdfast status`, `holdfast timing` and `holdfast watch` get from an agent. Programs of users read them, too. */
+/**
+ * The reports that `holdfast status`, `holdfast timing` and `holdfast watch` get from an agent. Users' scripts read
+ * them too.
+ */
 
 import type { BlockedResource } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/node/risks.js';
@@ -17,44 +20,47 @@ export interface NodeStatus {
   readonly nodeId: number;
   readonly name: string;
   /**
-   * The node as the manager sees it. `unknown`: out of reach. `fence`: lost, and about to be fenced. `fenced`: proved
-   * to run nothing, and not back yet. `released`: shut down cleanly, or cut off after it has stopped its services. `gone`: no
-   * longer in corosync's list of nodes.
+   * The node as the manager sees it. `unknown`: unreachable. `fence`: lost, and about to be fenced. `fenced`: proved to
+   * run nothing, and not back yet. `released`: shut down cleanly, or isolated after stopping its resources. `gone`: no
+   * longer in corosync's node list.
    */
   readonly state: 'online' | 'maintenance' | 'unknown' | 'released' | 'fence' | 'fenced' | 'gone';
   /** It votes and stores the log, but runs no resources. Absent if not. */
   readonly isWitness?: true;
   /** The operator has put it into maintenance, whether it is online or not. */
   readonly maintenance: boolean;
-  /** The mode of its LRM, which says what it does with its services; null if the node was not heard. */
+  /** The mode of its LRM, which says what it does with its resources; null if the node was not heard. */
   readonly mode: LrmMode | null;
-  /** It may run services without an armed watchdog, so it cannot be fenced by waiting. */
+  /** It may run resources without an armed watchdog, so it cannot be fenced by waiting. */
   readonly unprotected: boolean;
   /** Milliseconds since this agent heard the last heartbeat of the node; null if it has heard none. */
   readonly lastHeardAgoMs: number | null;
-  /** This agent hears the node over the pulse disk, and no more over the network. So the node lives, and is cut off. */
+  /**
+   * This agent hears the node over the heartbeat disk, but no longer over the network, so the node is alive but
+   * isolated.
+   */
   readonly heardOnDiskOnly: boolean;
   readonly protection: Protection | null;
   /** `active` if the node holds a lease and its watchdog is armed. */
   readonly lrm: 'active' | 'idle' | 'unknown';
   readonly storeOk: boolean | null;
-  /** The version of its agent; null if the agent is not heard, or does not tell. */
+  /** The version of its agent; null if the agent is not heard, or does not report it. */
   readonly version: string | null;
   /** The protocol version of its agent; null if the agent is not heard. Absent in the answers of 0.1.0. */
   readonly protocol?: number | null;
   /** Milliseconds until the node can be declared fenced at the earliest; null if it need not be fenced. */
   readonly takeoverInMs: number | null;
-  /** Its machine is being switched off or on by its fence devices; null if not. */
+  /** Its fence devices are powering it off or on; null if not. */
   readonly power: 'off' | 'on' | null;
-  /** Number of services that run there or may run there. */
+  /** Number of resources that run there or may run there. */
   readonly services: number;
-  /** Services that cannot leave the node now, although it is to become empty, each with the reason as a clause. */
+  /** Resources that cannot leave the node although it is being evacuated, each with the reason as a clause. */
   readonly staying: readonly BlockedResource[];
-  /** The node itself says that none of the cluster's services runs there; null if it was not heard. */
+  /** The node itself reports that it runs none of the cluster's resources; null if it was not heard. */
   readonly empty: boolean | null;
-  /** Virtual machines and containers that run there without Holdfast; null if they are not counted. */
+  /** Unmanaged VMs and containers that run there; null if they are not counted. */
   readonly otherGuests: number | null;
-  /** The rest of the quorum while this node is off; null if this agent cannot tell. */
+  /** The quorum that remains while this node is off; null if this agent cannot determine it. */
   readonly quorumLeft: QuorumLeft | null;
   /** Null if it is not measured. */
   readonly load: NodeLoad | null;
@@ -70,7 +76,7 @@ export interface ServiceStatus {
   readonly node: string | null;
   /** It was seen running on that node. */
   readonly running: boolean;
-  /** That node cannot tell whether it runs, or it may run on a node that cannot be asked. Absent if not. */
+  /** That node cannot determine whether it runs, or it may run on an unreachable node. Absent if not. */
   readonly isUnknown?: true;
   /** It is being removed from the cluster. Absent if not. */
   readonly isRemoving?: true;
@@ -82,9 +88,9 @@ export interface ServiceStatus {
   readonly order: { readonly kind: Order['kind']; readonly node: string } | null;
   /** Nodes on which it has failed to start. */
   readonly failedNodes: readonly string[];
-  /** The node to which it returns after a maintenance. */
+  /** The node to which it returns after maintenance. */
   readonly origin: string | null;
-  /** Times that it stopped by itself and was started again. Only the node that runs it knows; null on the others. */
+  /** How often it has crashed and been restarted. Only the node that runs it knows; null on the others. */
   readonly restarts: number | null;
   /** Adds to the state, for instance that it is starting, what it waits for, or why it failed. */
   readonly detail: string | null;
@@ -110,14 +116,14 @@ export interface WatchdogStatus {
   readonly wakeups: number;
   readonly realtime: boolean;
   readonly memoryLocked: boolean;
-  /** The reason why the watchdog was refused or has failed. */
+  /** Why the watchdog was refused or has failed. */
   readonly detail: string | null;
 }
 
-/** Storage or a network of guests that a node has lost for more than half a minute. */
+/** VM storage or a VM network that a node has lost for more than half a minute. */
 export interface HealthFaultStatus extends Problem {
   readonly kind: 'storage' | 'bridge';
-  /** A device, the point where a file system is mounted, or a bridge. */
+  /** A device, a mount point or a bridge. */
   readonly name: string;
   readonly node: string;
   /** Some other node can use it. */
@@ -126,7 +132,7 @@ export interface HealthFaultStatus extends Problem {
   readonly sids: readonly string[];
 }
 
-/** The resources that could not run as they should if the node failed now. */
+/** The resources that could not fail over properly if the node failed now. */
 export interface NodeLoss {
   readonly node: string;
   /** No other node could take them. */
@@ -135,14 +141,14 @@ export interface NodeLoss {
   readonly lackingMemory: readonly string[];
 }
 
-/** The places where the resources of a node would start if it failed now. */
+/** Where the resources of a node would start if it failed now. */
 export interface LossReport {
   readonly node: string;
-  /** The node is out of reach already. Absent if not. */
+  /** The node is already unreachable. Absent if not. */
   readonly isOutOfReach?: true;
   /** The other nodes would have no quorum, so their resources would stop, too. Absent if not. */
   readonly endsQuorum?: true;
-  /** In the order in which they would choose their nodes. */
+  /** In the order in which they would be placed. */
   readonly resources: readonly {
     readonly sid: string;
     /** Null if no other node could take it. */
@@ -172,17 +178,22 @@ export interface Warning extends Problem {
     | 'times'
     | 'versions'
     | 'watchdog';
-  /** `problem`: services do not run, or are not protected. `warning`: that may happen. `note`: nothing has to be mended. */
+  /**
+   * `problem`: resources are not running, or are not protected. `warning`: that may happen. `note`: nothing needs
+   * fixing.
+   */
   readonly level: 'problem' | 'warning' | 'note';
 }
 
-/** How far a rolling upgrade is. */
+/** The progress of a rolling upgrade. */
 export interface VersionStatus {
   /** The newest protocol version that this agent speaks. */
   readonly protocol: number;
   /** The version that an agent needs to take part. */
   readonly cluster: number;
-  /** The oldest release to which a node can still be downgraded; null if that is none with an earlier protocol. */
+  /**
+   * The oldest release to which a node can still be downgraded; null if no release with an earlier protocol qualifies.
+   */
   readonly downgradeTo: string | null;
   /** Milliseconds until the cluster version is raised, if all nodes are reachable then; null unless all are upgraded. */
   readonly finishesInMs: number | null;
@@ -212,22 +223,22 @@ export interface StatusReport {
   readonly protection: Protection;
   readonly watchdog: WatchdogStatus;
   readonly lease: LeaseStatus;
-  /** Null unless this node hears no other over the network, and lives on with the pulse disk. */
+  /** Null unless this node has lost the network, and survives on the heartbeat disk. */
   readonly cutOff: IsolationStatus | null;
   readonly store: { readonly ok: boolean; readonly detail: string | null };
   /** Null if no node has one. */
   readonly pulseDisk: HeartbeatDiskStatus | null;
   /** Empty if there are none. */
   readonly fenceDevices: readonly FenceDeviceStatus[];
-  /** The nodes that were looked at, by name. It takes up to ten seconds for each to be up to date again. */
+  /** The nodes whose loss has been simulated, by name. Each takes up to ten seconds to be refreshed. */
   readonly losses: readonly NodeLoss[];
   readonly lostSupplies: readonly HealthFaultStatus[];
-  /** Failures that nobody has acknowledged yet, oldest first. */
+  /** Unacknowledged failures, oldest first. */
   readonly incidents: readonly Pick<Incident, 'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome'>[];
   /** Must be shown with every status. */
   readonly warnings: readonly Warning[];
   readonly nodes: readonly NodeStatus[];
-  /** The links on which messages are lost. `lost` is the share of them, 0 to 1, in the worse direction. */
+  /** The lossy links. `lost` is the fraction of lost messages, 0 to 1, in the worse direction. */
   readonly badLinks: readonly { readonly nodes: readonly [string, string]; readonly lost: number }[];
   readonly services: readonly ServiceStatus[];
   /** Null if the cluster is armed. */
@@ -245,17 +256,17 @@ export interface StatusReport {
   readonly counts: EventCounts;
 }
 
-/** The part of the status that is quickly made, however many resources there are. */
+/** The part of the status that is cheap to build, however many resources there are. */
 export type StatusSummary = Omit<StatusReport, 'nodes' | 'badLinks' | 'services' | 'rulesDropped'>;
 
 export interface IsolationStatus {
   /**
-   * `no-network`: no node hears another, and all services go on. Otherwise, the others go on without this node. `empty`: it runs
-   * nothing. `kept`: its services go on, because the option `isolated` says so. `waiting`: it stops them soon. `stopping`: it
-   * stops them now. `withdrawn`: it has stopped them, and the others know.
+   * `no-network`: no node reaches another, and all resources keep running. Otherwise the cluster continues without this
+   * node. `empty`: it runs nothing. `kept`: its resources keep running, because of the option `isolated`. `waiting`: it
+   * will stop them soon. `stopping`: it is stopping them. `withdrawn`: it has stopped them, and the others know.
    */
   readonly kind: 'no-network' | 'empty' | 'kept' | 'waiting' | 'stopping' | 'withdrawn';
-  /** `no-network`: for how long. `waiting`: until the services are stopped. Otherwise null. */
+  /** `no-network`: for how long. `waiting`: until the resources are stopped. Otherwise null. */
   readonly ms: number | null;
 }
 
@@ -267,7 +278,9 @@ export interface FenceDeviceStatus {
   readonly agent: string;
   /** Null: the value is a secret. */
   readonly parameters: Readonly<Record<string, string | null>>;
-  /** `validated`: it is used. `new`: it was never validated. `doubted`: it proves nothing, for the reason in `problem`. */
+  /**
+   * `validated`: it is used. `new`: it was never validated. `doubted`: it is untrusted, for the reason in `problem`.
+   */
   readonly state: 'validated' | 'new' | 'doubted';
   readonly problem: string | null;
   /** The nodes that cannot use it now. The problem is a clause about the device. */
@@ -275,7 +288,7 @@ export interface FenceDeviceStatus {
 }
 
 export interface HeartbeatDiskStatus {
-  /** The nodes in the state `ok` have a quorum. Without that, the disk saves no node. */
+  /** The nodes in the state `ok` have a quorum. Without that, the disk protects no node. */
   readonly isReachedByMajority: boolean;
   readonly nodes: readonly NodeHeartbeatDisk[];
 }
@@ -283,15 +296,15 @@ export interface HeartbeatDiskStatus {
 export interface NodeHeartbeatDisk {
   readonly node: string;
   /**
-   * `ok`: the node and the others hear each other through the disk. `failed`: see `problem`. `other`: it sees another disk
-   * than most nodes. `none`: its configuration names none. `outdated`: its agent knows no pulse disks. `unknown`: the node is
-   * unreachable, has only just started, or no other node can confirm that it is heard.
+   * `ok`: the node and the others hear each other through the disk. `failed`: see `problem`. `other`: it sees a
+   * different disk from most nodes. `none`: none is configured. `outdated`: its agent has no heartbeat disk support.
+   * `unknown`: the node is unreachable, has only just started, or no other node can confirm that it is heard.
    */
   readonly state: 'ok' | 'failed' | 'other' | 'none' | 'outdated' | 'unknown';
   readonly path: string | null;
   /** Random, in the header of the disk. */
   readonly id: string | null;
-  /** The last write and the reading after it, together. */
+  /** The duration of the last write plus the read that followed. */
   readonly tookMs: number | null;
   /** The fault with its remedy, as a clause about the disk. */
   readonly problem: string | null;
@@ -309,9 +322,9 @@ export interface DiskCandidate {
   readonly id: string;
   /** As `heartbeatDisk` would name it. */
   readonly path: string;
-  /** The nodes that do not have it. Those that are out of reach are not named. */
+  /** The nodes that do not have it. Unreachable nodes are not listed. */
   readonly missingOn: readonly string[];
-  /** The reasons that forbid it, as clauses about "it". */
+  /** The reasons that rule it out, as clauses about "it". */
   readonly against: readonly string[];
 }
 
@@ -333,7 +346,7 @@ export interface TimingReport {
 
 /** An event as `/v1/events` sends it. */
 export interface AgentEvent {
-  /** Grows by one with each event of this agent. */
+  /** Increases by one with each event of this agent. */
   readonly number: number;
   readonly type: 'service' | 'node' | 'lease' | 'watchdog' | 'view' | 'cluster' | 'store';
   /** Boot clock of this node when its agent learned of the event. */

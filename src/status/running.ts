@@ -1,13 +1,13 @@
-/** Counts services in one way for everybody who is told about them: those that should run, and how many of them do. */
+/** Counts the resources that should run, and how many of them do, in the same way for every display. */
 
 import type { NodeStatus, ServiceStatus, StatusReport } from './report.js';
 
 type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'>;
 
 export interface Running {
-  /** The number of services that should run. */
+  /** The number of resources that should run. */
   readonly wanted: number;
-  /** Those of them that do not run, or of which nobody can tell. */
+  /** Those of them that are not running, or whose state is unknown. */
   readonly missing: readonly ServiceStatus[];
 }
 
@@ -16,12 +16,12 @@ export function runningOf(report: Known): Running {
   return { wanted: wanted.length, missing: wanted.filter((service) => !runs(service, report)) };
 }
 
-/** False for a service that is being removed. */
+/** False for a resource that is being removed. */
 function shouldRun({ requested, isRemoving }: ServiceStatus): boolean {
   return requested === 'started' && !isRemoving;
 }
 
-/** A service that moves live runs meanwhile. */
+/** A resource keeps running during a live migration. */
 function runs(service: ServiceStatus, report: Known): boolean {
   const { state, running } = service;
   const at = report.nodes.find(({ name }) => name === service.node);
@@ -29,20 +29,23 @@ function runs(service: ServiceStatus, report: Known): boolean {
   return ((state === 'started' && running) || state === 'migrate') && isKnown && service.isUnknown !== true;
 }
 
-/** True if a node is cut off, but known to live, and goes on with its services until its network is back. */
+/** True if a node is isolated but known to be alive, and keeps running its resources until its network is back. */
 export function isKept({ heardOnDiskOnly, unprotected }: NodeStatus, { options }: Pick<Known, 'options'>): boolean {
   return heardOnDiskOnly && (options.isolated === 'keep' || unprotected);
 }
 
-/** True if a service that does not run is being started or moved, which lasts only a moment unless something is wrong. */
+/**
+ * True if a resource that is not running is being started or moved, which lasts only a moment unless something is
+ * wrong.
+ */
 export function isUnderWay(service: ServiceStatus, report: Known): boolean {
-  // A node that is cut off and lives stops its services, so that they start elsewhere.
+  // An isolated node that is alive stops its resources, so that they can start elsewhere.
   const isHandedOver = report.nodes.some(({ name, heardOnDiskOnly }) => name === service.node && heardOnDiskOnly);
   const isKnown = isHandedOver || !isOutdated(service, report);
   return ['started', 'request_stop', 'relocate'].includes(service.state) && isKnown && service.isUnknown !== true;
 }
 
-/** True if the state is only the last known one, because the service's node or this node is cut off. */
+/** True if the state is only the last known one, because the resource's node or this node is isolated. */
 export function isOutdated({ node, state }: ServiceStatus, { nodes }: Known): boolean {
   const at = nodes.find(({ name }) => name === node);
   if (at === undefined || !['started', 'request_stop', 'migrate', 'relocate'].includes(state)) return false;

@@ -105,7 +105,7 @@ export function statusSummary(input: ReportInput, staying = blockedIn(input)): S
   };
 }
 
-/** The newest ones. The others are older than anybody remembers. */
+/** Only the newest are listed. The rest are too old to matter. */
 const mostUnseen = 20;
 
 function unseenIncidents({ incidents }: ReportInput): StatusReport['incidents'] {
@@ -242,12 +242,15 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   };
 }
 
-/** Returns what the LRM of this node knows of the service, if the service is here. */
+/** Returns what the LRM of this node knows about the resource, if the resource is here. */
 function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): LocalService | undefined {
   return cluster !== null && isMine(cluster.lrm, service) ? cluster.lrm.services.get(service.sid) : undefined;
 }
 
-/** Returns why the service's node cannot tell whether it runs, or why it has ended there; undefined if that is not so. */
+/**
+ * Returns why the resource's node cannot determine whether it runs, or why it has ended there; undefined if neither
+ * applies.
+ */
 function reported(
   cluster: ClusterPart | null,
   { sid, nodeId }: ServiceRecord,
@@ -278,7 +281,7 @@ function serviceDetail(
   const hidden = reported(cluster, service, 'unseen');
   if (hidden !== undefined) {
     const why = service.state === 'started' ? whyWaits(service) : null;
-    return `it is not clear whether it runs: ${why ?? hidden}`;
+    return `it is unknown whether it is running: ${why ?? hidden}`;
   }
   const held = mayRun(service.state) ? lrm?.held?.find(({ sid }) => sid === service.sid) : undefined;
   if (held !== undefined) return { waitsFor: whyHeld(held) };
@@ -310,10 +313,10 @@ function serviceDetail(
   }
 }
 
-/** The answers of the manager to questions about single services. */
+/** The manager's answers to queries about individual resources. */
 interface Details {
   readonly whyWaits: WhyWaits;
-  /** For each service that cannot leave its node, the reason in words. */
+  /** For each resource that cannot leave its node, the reason in words. */
   readonly staying: ReadonlyMap<string, string>;
 }
 
@@ -322,10 +325,10 @@ function reasonsToStay(staying: Staying): Details['staying'] {
   return new Map(all.map(({ sid, reason }) => [sid, `cannot leave, because ${reason}`]));
 }
 
-/** Returns what a service waits for; null if it waits for nothing, or if too many others were asked about before. */
+/** Returns what a resource is waiting for; null if nothing, or if too many others have been explained already. */
 type WhyWaits = (service: ServiceRecord) => string | null;
 
-/** Explaining why a service waits means checking every node, so one status explains only this many. */
+/** Explaining why a resource waits means checking every node, so one status explains only this many. */
 const explainedWaits = 100;
 
 function waitsOf(round: Round | undefined): WhyWaits {

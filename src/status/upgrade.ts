@@ -36,7 +36,7 @@ export function versionWarnings(cluster: ClusterPart): Problem[] {
   const required = requiredVersion(cluster.replica, cluster.peers);
   return leftOut(cluster).map(({ name, protocol }) =>
     problem(
-      `${name} is left out of the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`,
+      `${name} is excluded from the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`,
       `upgrade ${name} to ${releaseOf(required)} or later`,
     ),
   );

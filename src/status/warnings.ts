@@ -1,4 +1,4 @@
-/** The warnings about this node, and about the cluster as this node knows it. Each status shows them. */
+/** The warnings about this node, and about the cluster as this node knows it. Every status shows them. */
 
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
@@ -41,19 +41,19 @@ export interface ReportInput {
   readonly failed: Error | null;
   readonly protection: Protection;
   readonly watchdog: WatchdogInfo | null;
-  /** The reason why there is no usable watchdog, or why it is not trusted. */
+  /** Why there is no usable watchdog, or why it is not trusted. */
   readonly watchdogProblem: Problem | null;
   readonly keeper: KeeperStats | null;
   readonly storeProblem: string | null;
-  /** The hypervisor, if this machine is a virtual one; else null. */
+  /** The hypervisor, if this node is a VM; otherwise null. */
   readonly hypervisor: string | null;
   readonly resourceTypes: readonly string[];
   readonly counts: EventCounts;
-  /** Absent if nobody foresees them. */
+  /** Absent if they are not simulated. */
   readonly losses?: Losses;
-  /** The storage of VMs that is not monitored; null or absent if all of it is. */
+  /** The VM storage that is not monitored; null or absent if all of it is. */
   readonly unwatched?: Problem | null;
-  /** Absent if nobody keeps incidents. */
+  /** Absent if incidents are not recorded. */
   readonly incidents?: Pick<IncidentBook, 'unseen'>;
 }
 
@@ -71,7 +71,7 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
       'agent',
       'problem',
       input.failed !== null &&
-        problem(`this agent has failed and has stopped working (${input.failed.message})`, 'restart it'),
+        problem(`this agent has failed and stopped working (${input.failed.message})`, 'restart it'),
     ],
     ['watchdog', protectionLevel(protection), protectionWarning(protection, watchdog?.device ?? null, watchdogProblem)],
     [
@@ -91,7 +91,7 @@ export function warnings(input: ReportInput, staying: Staying): Warning[] {
     [
       'quorum',
       'problem',
-      keeper?.state === 'expired' && problem('the lease has run out, and this node is about to be reset'),
+      keeper?.state === 'expired' && problem('the lease has expired, and this node is about to self-fence'),
     ],
   ];
   return lines.flatMap(([about, level, found]) => (found ? [{ about, level, ...found }] : []));
@@ -111,7 +111,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
       'problem',
       refusal !== null &&
         refusal !== input.watchdogProblem?.text &&
-        problem(`nothing is started on this node: ${refusal}`),
+        problem(`nothing can start on this node: ${refusal}`),
     ],
     ...each('versions', 'problem', versionWarnings(cluster)),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
@@ -155,7 +155,7 @@ function overdueWarnings(cluster: ClusterPart): Problem[] {
     if (overdue === undefined) return [];
     const what = counted(overdue, 'monitor is', 'monitors are');
     return problem(
-      `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so a crash is noticed late`,
+      `${what} more than ${overdueMs / 1_000} s overdue on ${nodeName(cluster.electorate, nodeId)}, so crashes are detected late`,
       "raise the option max_workers, or the resources' --monitor-interval",
     );
   });
@@ -166,7 +166,10 @@ function crashWarnings({ log }: LocalNode): Problem[] {
     const why = record.state === 'online' ? instabilityOf(record) : null;
     return why === null
       ? []
-      : problem(`${why}, so nothing fails back to it`, "run 'holdfast why' there, and repair it in a maintenance");
+      : problem(
+          `${why}, so nothing fails back to it`,
+          "run 'holdfast why' there, then put it into maintenance and repair it",
+        );
   });
 }
 
@@ -174,7 +177,7 @@ function deviceVoteWarnings(cluster: ClusterPart): Problem[] {
   const nodeIds = memberIds(cluster).filter((nodeId) => reportsNoDeviceVote(cluster, nodeId));
   return nodeIds.map((nodeId) =>
     problem(
-      `${nodeName(cluster.electorate, nodeId)} does not reach the quorum device, so it can run no resources and may hold up a failover`,
+      `${nodeName(cluster.electorate, nodeId)} cannot reach the quorum device, so it cannot run resources and may delay a failover`,
       'check corosync-qdevice there',
     ),
   );
@@ -194,29 +197,26 @@ function outOfRing(cluster: ClusterPart, nowMs: number): Problem[] {
   return linkReports(cluster, nowMs)
     .filter(({ nodeId, inRing }) => !inRing && nodeId !== cluster.selfId)
     .map(({ nodeId }) => nodeName(cluster.electorate, nodeId))
-    .map((name) => problem(`corosync does not run on ${name}, but its agent does`, "run 'holdfast doctor' there"));
+    .map((name) => problem(`corosync is not running on ${name}, but its agent is`, "run 'holdfast doctor' there"));
 }
 
 function notConnected(cluster: ClusterPart | null): Problem {
   return (cluster?.aside.state ?? 'in') === 'in'
-    ? problem('corosync does not answer, so this status may be out of date', 'start it, or look in its journal')
+    ? problem('corosync does not answer, so this status may be out of date', 'start corosync, or check its journal')
     : problem(
-        'corosync is stopped here because of bad links, and is started again when they are good',
+        'corosync was stopped on this node because of bad links, and will be restarted when they recover',
         'check the network',
       );
 }
 
-/** Returns the permissions that the watchdog thread lacks, as sentences that say what may happen. */
+/** Returns a warning for each permission that the watchdog thread lacks, with the possible consequence. */
 export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): Problem[] {
   const lacks = [
     !realtime &&
-      problem(
-        'the watchdog thread has no real-time priority, so a busy machine may pet too late',
-        'raise LimitRTPRIO=',
-      ),
+      problem('the watchdog thread has no real-time priority, so it may pet too late under load', 'raise LimitRTPRIO='),
     !memoryLocked &&
       problem(
-        'the memory of the watchdog thread is not locked, so a machine that is short of memory may pet too late',
+        'the memory of the watchdog thread is not locked, so it may pet too late under memory pressure',
         'raise LimitMEMLOCK=',
       ),
   ];
@@ -225,15 +225,17 @@ export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): Probl
 
 export function pauseWarning(hypervisor: string): Problem {
   return problem(
-    `this node is a virtual machine (${hypervisor})`,
-    'never pause it, because neither its watchdog nor its clocks notice a pause, and its services would run twice after it',
+    `this node is a VM (${hypervisor})`,
+    'never pause it, because neither its watchdog nor its clocks notice a pause, and its resources would then run twice',
   );
 }
 
 /** More warnings than this would hide the others. */
 const maxFindings = 5;
 
-/** Returns the findings of all nodes that prevent no start, such as a resource that runs twice or starts at boot. */
+/**
+ * Returns the findings of all nodes that do not prevent a start, such as a resource that runs twice or starts at boot.
+ */
 function findingsOfChecks({ peers, electorate }: ClusterPart): Problem[] {
   const found = [...peers.values()].flatMap(({ nodeId, load }) =>
     (load?.obstacles ?? []).flatMap(({ sid, text, prevents, remedyAt }) =>
@@ -254,8 +256,8 @@ function findingsOfChecks({ peers, electorate }: ClusterPart): Problem[] {
 
 function heldByOther(name: string): Problem {
   return problem(
-    `${name} is a new machine, and gets no services until the one that had its node id before is fenced`,
-    `if the old machine is off, run 'holdfast confirm-off ${name}'`,
+    `${name} is a new host, and gets no resources until the previous host with its node id is fenced`,
+    `if the old host is powered off, run 'holdfast confirm-off ${name}'`,
   );
 }
 
@@ -263,7 +265,7 @@ function runsOut({ lease, watchdog }: ClusterPart, nowMs: number): Problem | fal
   const leftS = Math.max(0, Math.round((lease.deadlineMs - nowMs) / 1_000));
   return (
     isEnforced(watchdog) &&
-    problem(`this node is reset in ${leftS} s unless enough other nodes hear it again`, 'check its network')
+    problem(`this node will self-fence in ${leftS} s unless it reaches enough other nodes again`, 'check its network')
   );
 }
 
@@ -271,7 +273,7 @@ export function protectionLevel(protection: Protection): Warning['level'] {
   return protection === 'protected (not by hardware)' ? 'warning' : 'problem';
 }
 
-/** Returns what the watchdog of this node does not protect from, as a sentence; null if it protects from everything. */
+/** Returns a warning about what this node's watchdog does not protect against; null if the protection is complete. */
 export function protectionWarning(
   protection: Protection,
   device: string | null,
@@ -283,39 +285,39 @@ export function protectionWarning(
       return null;
     case 'protected (not by hardware)':
       return problem(
-        `protected, but ${device} is not hardware, and cannot reset a kernel that hangs`,
-        "load the driver of this board's watchdog",
+        `protected, but ${device} is not hardware, and cannot reset a hung kernel`,
+        "load this board's watchdog driver",
       );
     case 'UNPROTECTED (emulated)':
       return problem(
-        'UNPROTECTED, because an emulated watchdog cannot reset a real machine',
-        'take watchdog.emulator out of holdfast.conf',
+        'UNPROTECTED, because an emulated watchdog cannot reset a real host',
+        'remove watchdog.emulator from holdfast.conf',
       );
     case 'UNPROTECTED (unvalidated)':
     case 'UNPROTECTED (no watchdog)':
-      if (cause !== null) return prefixed('UNPROTECTED, so this node gets no new services: ', cause);
+      if (cause !== null) return prefixed('UNPROTECTED, so this node gets no new resources: ', cause);
       return problem(
-        `UNPROTECTED, because ${device} was never seen to reset this machine`,
+        `UNPROTECTED, because ${device} has never been seen to reset this node`,
         "run 'holdfast watchdog validate'",
       );
   }
 }
 
-/** Corosync delivers every message to its sender too, so silence means that it hangs. */
+/** Corosync delivers every message to its sender too, so silence means that it is hung. */
 function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): Problem | false {
   const silentMs = nowMs - (cluster.heartbeats.heardMs.get(cluster.selfId) ?? nowMs);
   if (silentMs < 3 * heartbeatMs) return false;
   const silence = `corosync has delivered nothing for ${Math.round(silentMs / 1_000)} s`;
   const { otherIds, links } = cluster;
   const isHeard = (nodeId: number): boolean => nowMs - (links.heard.get(nodeId)?.atMs ?? 0) < 3 * heartbeatMs;
-  // Its ring needs some seconds to form anew if the network has failed.
+  // After a network failure, its ring takes a few seconds to form again.
   if (otherIds.length > 0 && !otherIds.some(isHeard)) {
     return problem(
-      `${silence}, and no other node is heard over the network`,
-      'check the network, and then the journal of corosync',
+      `${silence}, and no other node is reachable over the network`,
+      "check the network, then corosync's journal",
     );
   }
-  return problem(`${silence}, so this status may be out of date`, 'look in its journal');
+  return problem(`${silence}, so this status may be out of date`, "check corosync's journal");
 }
 
 /** A cluster that is merely forming has a view by then. */
@@ -324,18 +326,18 @@ const unexplainedMs = 30_000;
 function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): Problem | null {
   if (stall?.cause === 'no-quorum')
     return problem(
-      'there is no quorum, so nothing is decided and this status may be out of date',
+      'there is no quorum, so nothing can be committed and this status may be out of date',
       `bring back the missing nodes, or ${forceQuorum} if they are off for good`,
     );
   if (stall === null || stall.cause === 'no-device-vote') return null;
-  // Only the candidate knows why no view begins, and a view that cannot commit names no cause.
+  // Only the candidate knows why no view starts, and a view that cannot commit gives no cause.
   const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
   const hint = isUnexplained
     ? `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
     : undefined;
   if (stall.cause === 'no-view' && replica.waitingFor !== null)
-    return problem('the cluster cannot decide anything yet', replica.waitingFor);
-  return problem(`the cluster cannot decide anything${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`, hint);
+    return problem('the cluster cannot commit yet', replica.waitingFor);
+  return problem(`the cluster cannot commit${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`, hint);
 }
 
 export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {

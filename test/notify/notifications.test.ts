@@ -1,4 +1,4 @@
-/** The news that people get in a simulated cluster. A machine that was reset stays off until it is switched on. */
+/** The notifications in a simulated cluster. A node that was reset stays off until it is powered on. */
 
 import t from 'tap';
 import { transition } from '../../src/core/manager/round.js';
@@ -15,7 +15,7 @@ interface Sent extends Notification {
   readonly atMs: number;
 }
 
-/** Gives each agent its news, as the daemon does. Returns the messages that all of them send. */
+/** Gives each agent its notifications, as the daemon does. Returns the messages that all of them send. */
 function messagesOf(world: World): Sent[] {
   const sent: Sent[] = [];
   const known = new Set<HostedAgent>();
@@ -23,7 +23,7 @@ function messagesOf(world: World): Sent[] {
     for (const node of world.nodes) {
       if (node.agent === null || known.has(node.agent)) continue;
       known.add(node.agent);
-      newsOf(world, node, node.agent, sent).start();
+      notificationsOf(world, node, node.agent, sent).start();
     }
     world.after(100, attach);
   };
@@ -31,10 +31,10 @@ function messagesOf(world: World): Sent[] {
   return sent;
 }
 
-/** The time at which each trouble began that the incidents got, by id. */
+/** When each fault that was passed to the incidents began, by id. */
 const beginnings = new Map<string, number>();
 
-function newsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): News {
+function notificationsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): News {
   return new News({
     agent,
     status: () => statusOf(host),
@@ -76,10 +76,10 @@ async function cluster(resources: number, nodes = 3, hasPulseDisk = false) {
 
 const inShort = ({ status, event, title }: Notification): string => `${status} ${event}: ${title}`;
 
-t.test('the death of a node with many resources gives three messages, whether it led or not', async (t) => {
+t.test('the death of a node with many resources gives three messages, whether or not it was the leader', async (t) => {
   for (const name of ['node1', 'node3']) {
     const { world, sent } = await cluster(30);
-    t.strictSame(sent, [], 'nothing is told while all is well');
+    t.strictSame(sent, [], 'nothing is reported while all is well');
     const node = world.node(name);
     const lost = [...node.running].sort();
     t.ok(lost.length >= 5, `${lost.length} resources run on ${name}`);
@@ -90,7 +90,7 @@ t.test('the death of a node with many resources gives three messages, whether it
     t.match(first, { status: 'problem', event: 'node-lost', node: name, title: `${name} is lost` });
     t.match(
       first?.text,
-      /^node\d is lost\.\nThe other nodes do not hear it any more\. Other nodes start its resources in about 4\d s, when it must have been reset: vm:/,
+      /^node\d is lost\.\nIt is unreachable from the other nodes\. Its resources fail over in about 4\d s, when it must have been reset: vm:/,
     );
     t.strictSame([...(first?.resources ?? [])].sort(), lost);
     t.ok((first?.atMs ?? 0) - diedMs < 20_000);
@@ -99,14 +99,14 @@ t.test('the death of a node with many resources gives three messages, whether it
     await world.runFor(60_000);
     t.strictSame(sent.map(inShort), [
       `problem node-lost: ${name} is lost`,
-      `info node-fenced: ${name} must have been reset by now, and its resources run again`,
+      `info node-fenced: ${name} must have been reset by now, and its resources are running again`,
       `solved node-lost: ${name} is back`,
     ]);
     t.equal(sent[2]?.id, first?.id, 'the good news have the id of the bad news');
   }
 });
 
-t.test('resources that do not run again are named with the reason, and so is their return', async (t) => {
+t.test('resources that stay down are named with the reason, and their recovery is notified too', async (t) => {
   const { world, sent } = await cluster(9);
   const node = world.node('node3');
   const [broken = '', slow = ''] = [...node.running];
@@ -119,7 +119,7 @@ t.test('resources that do not run again are named with the reason, and so is the
   await world.runFor(230_000);
   t.strictSame(sent.map(inShort), [
     'problem node-lost: node3 is lost',
-    'problem node-fenced: node3 must have been reset by now, and 2 of its 3 resources do not run again',
+    'problem node-fenced: node3 must have been reset by now, and 2 of its 3 resources are still down',
   ]);
   const lines = sent[1]?.text.split('\n') ?? [];
   t.ok(
@@ -137,13 +137,18 @@ t.test('resources that do not run again are named with the reason, and so is the
   void change('started');
   await world.runFor(120_000);
   t.equal(sent.length, 3);
-  t.match(sent[2], { status: 'solved', event: 'node-fenced', id: sent[1]?.id, title: /^vm:\d and vm:\d run again$/ });
+  t.match(sent[2], {
+    status: 'solved',
+    event: 'node-fenced',
+    id: sent[1]?.id,
+    title: /^vm:\d and vm:\d are running again$/,
+  });
 });
 
-t.test('if the agent that has to tell dies, the next leader tells, with the same id', async (t) => {
+t.test('if the notifying agent dies, the next leader notifies, with the same id', async (t) => {
   const { world, sent } = await cluster(3, 5);
   world.node('node5').powerOff();
-  // The leader dies after it has told about node5. Its message may not have left the machine.
+  // The leader dies after its notification about node5. The message may not have left the node.
   await world.runUntil(() => sent.length > 0, world.nowMs + 30_000);
   t.equal(sent[0]?.sender, 'node1');
   world.node('node1').killAgent(2_000);
@@ -155,7 +160,7 @@ t.test('if the agent that has to tell dies, the next leader tells, with the same
       ['node2', sent[0]?.id],
     ],
   );
-  // The agent that comes back leads again, but it knows nothing of node5. So node2 goes on.
+  // The agent that comes back is the leader again, but it knows nothing of node5. So node2 continues.
   await world.runFor(20_000);
   t.equal(world.leader()?.name, 'node1');
   world.node('node5').powerOn();
@@ -164,7 +169,7 @@ t.test('if the agent that has to tell dies, the next leader tells, with the same
   t.match(sent.at(-1), { status: 'solved', title: 'node5 is back', id: sent[0]?.id });
 });
 
-t.test('restarts, orderly shutdowns and announced work call nobody', async (t) => {
+t.test('restarts, clean shutdowns and announced work send no notification', async (t) => {
   const { world, sent } = await cluster(6);
   world.node('node2').endAgent(3_000);
   await world.runFor(30_000);
@@ -181,7 +186,7 @@ t.test('restarts, orderly shutdowns and announced work call nobody', async (t) =
   t.strictSame(sent, []);
 });
 
-t.test('resources that fail together are told about together', async (t) => {
+t.test('resources that fail together share one notification', async (t) => {
   const { world, sent } = await cluster(6);
   let isBroken = true;
   for (const sid of ['vm:1', 'vm:2', 'vm:3']) {
@@ -196,23 +201,23 @@ t.test('resources that fail together are told about together', async (t) => {
   t.equal(sent.length, 1, 'their next attempts are no news');
   isBroken = false;
   await world.runFor(300_000);
-  t.strictSame(sent.slice(1).map(inShort), ['solved resource-error: vm:1, vm:2 and vm:3 run again']);
+  t.strictSame(sent.slice(1).map(inShort), ['solved resource-error: vm:1, vm:2 and vm:3 are running again']);
 });
 
-t.test('a node without quorum says so itself', async (t) => {
+t.test('a node without quorum notifies by itself', async (t) => {
   const { world, sent } = await cluster(3);
   world.networkOff('node2');
   await world.runFor(25_000);
   const own = sent.filter(({ sender }) => sender === 'node2');
   t.match(own, [
-    { status: 'problem', event: 'no-quorum', title: 'node2 has no quorum', text: /it is reset in \d\d s/ },
+    { status: 'problem', event: 'no-quorum', title: 'node2 has no quorum', text: /it self-fences in \d\d s/ },
   ]);
   world.networkOn('node2');
   await world.runFor(20_000);
   t.match(sent.filter(({ sender }) => sender === 'node2').slice(1), [{ status: 'solved', id: own[0]?.id }]);
 });
 
-t.test('one node tells that large packets are lost, which sizes pass, and when that is over', async (t) => {
+t.test('one node notifies that large packets are lost, which sizes pass, and when that is over', async (t) => {
   const { world, sent } = await cluster(3);
   const narrow = (isNarrow: boolean): void => {
     world.network.setNarrow(null, isNarrow);
@@ -229,7 +234,7 @@ t.test('one node tells that large packets are lost, which sizes pass, and when t
   t.match(sent.slice(1), [{ status: 'solved', id: sent[0]?.id }]);
 });
 
-t.test('one node tells that nothing can be decided for a minute, with the reason', async (t) => {
+t.test('one node notifies that the cluster has been unable to commit for a minute, with the reason', async (t) => {
   const { world, sent } = await cluster(0);
   // Corosync has quorum, and the agents have none.
   for (const name of ['node2', 'node3']) world.node(name).killAgent();
@@ -239,10 +244,10 @@ t.test('one node tells that nothing can be decided for a minute, with the reason
   t.match(sent, [{ sender: 'node1', status: 'problem', event: 'no-decisions', text: /too few votes/ }]);
   for (const name of ['node2', 'node3']) world.node(name).startAgent();
   await world.runFor(20_000);
-  t.match(sent.slice(1), [{ status: 'solved', title: 'The cluster decides again', id: sent[0]?.id }]);
+  t.match(sent.slice(1), [{ status: 'solved', title: 'The cluster can commit again', id: sent[0]?.id }]);
 });
 
-t.test('a node whose watchdog has gone says so itself', async (t) => {
+t.test('a node whose watchdog has gone notifies by itself', async (t) => {
   const { world, sent } = await cluster(3);
   const { watchdog } = world.node('node2');
   if (watchdog === null) throw new Error('node2 has no watchdog');
@@ -256,7 +261,7 @@ t.test('a node whose watchdog has gone says so itself', async (t) => {
   ]);
 });
 
-t.test('if no watchdog resets a lost node, the operator is told how to go on', async (t) => {
+t.test('if no watchdog resets a lost node, the notification says what to do', async (t) => {
   const { world, sent } = await cluster(3);
   const node = world.node('node2');
   if (node.watchdog === null) throw new Error('node2 has no watchdog');
@@ -266,19 +271,19 @@ t.test('if no watchdog resets a lost node, the operator is told how to go on', a
   world.networkOff('node2');
   await world.runFor(30_000);
   const told = sent.find(({ event }) => event === 'node-lost');
-  t.match(told?.text, /cannot start elsewhere before it is back: vm:\d\. .* 'holdfast confirm-off node2 --yes'/);
+  t.match(told?.text, /cannot fail over until it is back: vm:\d\. .* 'holdfast confirm-off node2 --yes'/);
 });
 
-t.test('a node that is cut off is not confused with one that was shut down', async (t) => {
+t.test('an isolated node is not confused with one that was shut down', async (t) => {
   const { world, sent } = await cluster(9, 3, true);
   const there = [...world.node(3).running].sort();
   world.partition([[1, 2], [3]]);
   await world.runFor(50_000);
   t.strictSame(sent.map(inShort), [
     'problem node-lost: node3 is lost',
-    'info node-fenced: node3 is isolated, and its resources run again',
+    'info node-fenced: node3 is isolated, and its resources are running again',
   ]);
-  t.match(sent[0]?.text, /It is cut off from them, and has stopped its resources, so that they start elsewhere now\.$/);
+  t.match(sent[0]?.text, /It is isolated and has released its resources, which now start elsewhere\.$/);
   t.strictSame([...(sent[1]?.resources ?? [])].sort(), there);
   world.heal();
   await world.runFor(60_000);
@@ -287,10 +292,10 @@ t.test('a node that is cut off is not confused with one that was shut down', asy
   sent.length = 0;
   world.node(2).shutDown('reboot', 20_000);
   await world.runFor(120_000);
-  t.strictSame(sent, [], 'nobody is called because of an orderly shutdown');
+  t.strictSame(sent, [], 'a clean shutdown sends no notification');
 });
 
-t.test('a node that is cut off and keeps its services is not said to be reset', async (t) => {
+t.test('an isolated node that keeps its resources is not reported as reset', async (t) => {
   const { world, sent } = await cluster(3, 3, true);
   const change = { type: 'options-set', changes: { isolated: 'keep' } } as const;
   await Promise.all([world.request('node1', change), world.runFor(10_000)]);
@@ -298,10 +303,10 @@ t.test('a node that is cut off and keeps its services is not said to be reset', 
   await world.runFor(90_000);
   const told = sent.filter(({ event }) => event !== 'no-quorum');
   t.strictSame(told.map(inShort), ['problem node-lost: node3 is lost']);
-  t.match(told[0]?.text, /It is cut off from them, and goes on with its resources, which nobody can move: vm:\d\.$/);
+  t.match(told[0]?.text, /It is isolated and keeps running its resources, which cannot be moved: vm:\d\.$/);
 });
 
-t.test('without any network, one node tells people that the services go on', async (t) => {
+t.test('in a total network outage, one node notifies that the resources keep running', async (t) => {
   const { world, sent } = await cluster(3, 3, true);
   world.node(1).powerOff();
   await world.runFor(200_000);
@@ -309,11 +314,11 @@ t.test('without any network, one node tells people that the services go on', asy
   const failedMs = world.nowMs;
   world.partition([]);
   await world.runFor(90_000);
-  t.strictSame(sent.map(inShort), ['problem no-decisions: No node reaches another over the network']);
+  t.strictSame(sent.map(inShort), ['problem no-decisions: The network between the nodes is down']);
   t.equal(sent[0]?.sender, 'node2', 'the first one that lives');
   const beganMs = beginnings.get(sent[0]?.id ?? '') ?? 0;
   t.ok(Math.abs(beganMs - failedMs) < 3_000, `the incident begins ${beganMs - failedMs} ms after the failure`);
-  t.match(sent[0]?.text, /^NO NETWORK between the nodes for \d\d s\. The pulse disk keeps the services running/m);
+  t.match(sent[0]?.text, /^NO NETWORK between the nodes for \d\d s\. The heartbeat disk keeps the resources running/m);
   world.setHeartbeatDisk([1, 2, 3], { hangs: true });
   await world.runFor(20_000);
   t.notOk(
@@ -323,16 +328,16 @@ t.test('without any network, one node tells people that the services go on', asy
   world.setHeartbeatDisk([1, 2, 3], null);
   world.heal();
   await world.runFor(30_000);
-  t.ok(sent.some(({ status, title }) => status === 'solved' && title === 'The cluster decides again'));
+  t.ok(sent.some(({ status, title }) => status === 'solved' && title === 'The cluster can commit again'));
 });
 
-t.test('a node tells when it loses storage or a network, and when they are back', async (t) => {
+t.test('a node notifies when it loses storage or a network, and when they are back', async (t) => {
   const { world, sent } = await cluster(1);
   world.supplies.setUplink(2, 'unplugged');
   await world.runFor(20_000);
   world.supplies.setUplink(2, 'works');
   await world.runFor(60_000);
-  t.same(sent, [], 'somebody has changed a cable');
+  t.same(sent, [], 'a cable was changed');
   const fromMs = world.nowMs;
   world.supplies.setStorage(1, '/srv/a', 'hangs');
   await world.runFor(100_000);
@@ -394,7 +399,7 @@ t.test('a resource whose state stays unknown is an incident', async (t) => {
   t.match(sent[1], { status: 'solved', id: sent[0]?.id });
 });
 
-t.test('a VM that is adopted on another node is no second copy', async (t) => {
+t.test('a VM that is adopted on another node is not a second copy', async (t) => {
   const { world, sent } = await cluster(1);
   world.node(1).setRunning('vm:1', false);
   world.node(3).setRunning('vm:1', true);
@@ -403,7 +408,7 @@ t.test('a VM that is adopted on another node is no second copy', async (t) => {
   t.same(sent, []);
 });
 
-t.test('a VM that may run on a node that cannot be asked is an incident', async (t) => {
+t.test('a VM that may run on an unreachable node is an incident', async (t) => {
   const { world, sent } = await cluster(1);
   world.node(3).killAgent();
   await world.runFor(30_000);

@@ -43,7 +43,7 @@ t.test('operations and their failures are counted on the node that runs them', a
       { start: 0, monitor: 0 },
     ],
   );
-  t.ok(operations.monitor > 0, 'looking for it before the start was no failure');
+  t.ok(operations.monitor > 0, 'probing for it before the start was not a failure');
   driver.running.delete('ocf:web');
   await settle(12_000);
   t.match([operations, failures], [{ start: 2 }, { start: 0, monitor: 1 }], 'it was found stopped, and started again');

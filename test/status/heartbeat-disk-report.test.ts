@@ -28,7 +28,7 @@ const plainLoad: NodeReport = {
   obstacles: [],
 };
 
-/** One for each node. Null: the node is out of reach. Undefined: its agent is older. */
+/** One for each node. Null: the node is unreachable. Undefined: its agent is older. */
 type Reports = readonly (StorageReport | undefined | null)[];
 
 /** A cluster as node 1 sees it. */
@@ -53,7 +53,7 @@ const withDisk = (condition: DiskCondition | null, ...shared: readonly SharedSto
 const states = (...reports: Reports) => heartbeatDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
 const warnings = (...reports: Reports) => textsOf(heartbeatDiskWarnings(heartbeatDiskStatus(clusterOf(...reports))));
 
-t.test('the times of the pulse disk are true', async (t) => {
+t.test('the times of the heartbeat disk are accurate', async (t) => {
   const untilMs = 60_000;
   const options = { fenceBoundMs: 60_000, hasPulseDisk: true };
   const world = newWorld({ seed: 1, nodes: 3, options });
@@ -72,7 +72,7 @@ t.test('the times of the pulse disk are true', async (t) => {
 
   world.partition([[1, 2], [3]]);
   t.ok(await world.runUntil(() => world.node(3).running.size === 0, untilMs + stopMs + 5_000));
-  t.ok(world.nowMs >= untilMs + stopMs - 2_000, 'the services stop when it was foretold');
+  t.ok(world.nowMs >= untilMs + stopMs - 2_000, 'the resources stop at the predicted time');
 
   world.heal();
   await world.runFor(30_000);
@@ -101,32 +101,32 @@ t.test('the times of the pulse disk are true', async (t) => {
   );
 });
 
-t.test('nothing is said where no node has a pulse disk, nor where all is well', async (t) => {
+t.test('there is no warning where no node has a heartbeat disk, or where all is well', async (t) => {
   t.equal(heartbeatDiskStatus(clusterOf(withDisk(null), undefined, null)), null);
   t.strictSame(warnings(withDisk(good), withDisk(good), withDisk(good)), []);
   const outage = [withDisk(good), null, null] as const;
-  t.strictSame(states(...outage), ['unknown', 'unknown', 'unknown'], 'nobody confirms that node1 is heard');
-  t.strictSame(warnings(...outage), [], 'nodes out of reach may well reach the disk');
+  t.strictSame(states(...outage), ['unknown', 'unknown', 'unknown'], 'no node confirms that node1 is heard');
+  t.strictSame(warnings(...outage), [], 'unreachable nodes may well reach the disk');
   t.equal(heartbeatDiskStatus(clusterOf(...outage))?.isReachedByMajority, false);
 });
 
-t.test('each fault names its nodes, what follows, and the remedy', async (t) => {
+t.test('each fault names its nodes, the consequence, and the remedy', async (t) => {
   const one = withDisk(good);
   t.strictSame(warnings(one, one, withDisk(hanging)), [
-    'node3 does not reach the pulse disk, so it is reset if all links fail: /mnt/ha does not answer: check its storage',
+    'node3 cannot reach the heartbeat disk, so it would self-fence in a total network outage: /mnt/ha does not answer: check its storage',
   ]);
   t.match(warnings(one, withDisk({ ...good, id: 'b2' }), one), [
-    /^node2 sees another pulse disk than node1 and node3, so it is reset.*: check that \/mnt\/ha is .* mounted$/,
+    /^node2 does not see the same heartbeat disk as node1 and node3, so it would self-fence.*: check that \/mnt\/ha is mounted .* the same storage$/,
   ]);
   t.strictSame(warnings(one, withDisk({ ...good, id: 'b2', path: '/srv/b' }), one), [
-    'node2 names another pulse disk (/srv/b, and not /mnt/ha), so it is reset if all links fail: set heartbeatDisk = "/mnt/ha" in holdfast.conf there, and restart holdfastd',
+    'node2 is configured with a different heartbeat disk (/srv/b instead of /mnt/ha), so it would self-fence in a total network outage: set heartbeatDisk = "/mnt/ha" in holdfast.conf there, and restart holdfastd',
   ]);
-  t.match(warnings(withDisk(null), one, one), [/^node1 has no pulse disk, .*: set heartbeatDisk = "\/mnt\/ha" in/]);
-  t.match(warnings(one, one, undefined), [/^node3 has an agent that knows no pulse disks, .*: upgrade/]);
+  t.match(warnings(withDisk(null), one, one), [/^node1 has no heartbeat disk, .*: set heartbeatDisk = "\/mnt\/ha" in/]);
+  t.match(warnings(one, one, undefined), [/^node3 has an agent without heartbeat disk support, .*: upgrade/]);
   t.match(warnings(one, withDisk(hanging), withDisk(hanging)), [
-    /^node2 and node3 do not reach the pulse disk, and the disk saves no node, because no majority/,
+    /^node2 and node3 cannot reach the heartbeat disk, and the disk protects no node, because no majority/,
   ]);
-  t.match(warnings(one, withDisk({ ...good, tookMs: 1_000 }), one), [/takes 1\.0 s on node2, so nodes may be reset/]);
+  t.match(warnings(one, withDisk({ ...good, tookMs: 1_000 }), one), [/takes 1\.0 s on node2, so nodes may self-fence/]);
   t.strictSame(warnings(one, withDisk({ ...good, tookMs: 999 }), one), []);
 });
 
@@ -167,60 +167,63 @@ t.test('candidates are compared over all nodes', async (t) => {
       id: 'nas:/b',
       path: '/b',
       missingOn: [],
-      against: ['its path on node2 is /c, and has to be the same on all nodes'],
+      against: ['its path on node2 is /c, but must be the same on all nodes'],
     },
     { id: 'wwn-1', path: '/dev/disk/by-id/wwn-1', missingOn: ['node3'], against: ['it is mounted at /srv on node2'] },
   ]);
 });
 
-t.test('an agent tells how its disk is, and people hear of a disk that fails for a minute', async (t) => {
-  let condition = good;
-  const pulseDisk: HeartbeatDisk = {
-    start: () => undefined,
-    configure: () => undefined,
-    write: () => undefined,
-    remember: () => undefined,
-    close: () => undefined,
-    get condition() {
-      return condition;
-    },
-  };
-  const loads = { node: () => plainLoad.node, otherGuests: () => 0, services: () => [] };
-  const all = world(undefined, { loads, pulseDisk });
-  const sent: Notification[] = [];
-  const notifier = { send: (each: Notification) => void sent.push(each), test: async () => [] };
-  new News({
-    agent: all.agent,
-    status: () => healthyReport,
-    notifier,
-    clock: all.clock,
-    log: { error: (_detail, text) => void t.fail(text) },
-  }).start();
-  await all.settle(15_000);
-  const told = () => all.agent.node.cluster?.peers.get(1)?.load?.storage?.pulseDisk;
-  t.strictSame(told(), {
-    path: '/mnt/ha',
-    id: 'a1',
-    tookMs: 2,
-    problem: null,
-    hearing: { heardIds: [], missedIds: [] },
-  });
-  condition = hanging;
-  await all.settle(50_000);
-  t.equal(told()?.problem, hanging.problem);
-  condition = good;
-  await all.settle(15_000);
-  t.strictSame(sent, [], 'a short failure is no news');
-  condition = hanging;
-  await all.settle(75_000);
-  condition = good;
-  await all.settle(15_000);
-  t.strictSame(
-    sent.map(({ status, event, title }) => `${status} ${event}: ${title}`),
-    [
-      'problem pulse-disk-failed: node1 does not reach the pulse disk',
-      'solved pulse-disk-failed: All nodes reach the pulse disk again',
-    ],
-  );
-  t.match(sent[0]?.text, /\nnode1: \/mnt\/ha does not answer: check its storage$/);
-});
+t.test(
+  'an agent reports the state of its disk, and a disk that fails for a minute causes a notification',
+  async (t) => {
+    let condition = good;
+    const pulseDisk: HeartbeatDisk = {
+      start: () => undefined,
+      configure: () => undefined,
+      write: () => undefined,
+      remember: () => undefined,
+      close: () => undefined,
+      get condition() {
+        return condition;
+      },
+    };
+    const loads = { node: () => plainLoad.node, otherGuests: () => 0, services: () => [] };
+    const all = world(undefined, { loads, pulseDisk });
+    const sent: Notification[] = [];
+    const notifier = { send: (each: Notification) => void sent.push(each), test: async () => [] };
+    new News({
+      agent: all.agent,
+      status: () => healthyReport,
+      notifier,
+      clock: all.clock,
+      log: { error: (_detail, text) => void t.fail(text) },
+    }).start();
+    await all.settle(15_000);
+    const told = () => all.agent.node.cluster?.peers.get(1)?.load?.storage?.pulseDisk;
+    t.strictSame(told(), {
+      path: '/mnt/ha',
+      id: 'a1',
+      tookMs: 2,
+      problem: null,
+      hearing: { heardIds: [], missedIds: [] },
+    });
+    condition = hanging;
+    await all.settle(50_000);
+    t.equal(told()?.problem, hanging.problem);
+    condition = good;
+    await all.settle(15_000);
+    t.strictSame(sent, [], 'a short failure is no news');
+    condition = hanging;
+    await all.settle(75_000);
+    condition = good;
+    await all.settle(15_000);
+    t.strictSame(
+      sent.map(({ status, event, title }) => `${status} ${event}: ${title}`),
+      [
+        'problem pulse-disk-failed: node1 cannot reach the heartbeat disk',
+        'solved pulse-disk-failed: All nodes can reach the heartbeat disk again',
+      ],
+    );
+    t.match(sent[0]?.text, /\nnode1: \/mnt\/ha does not answer: check its storage$/);
+  },
+);

@@ -5,7 +5,7 @@ import { heartbeatDiskWarnings } from '../../src/status/heartbeat-disk/report.js
 import { heartbeatDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 
-// The simulated disk never reports a fault to its agent. So all that is found here is found by listening.
+// The simulated disk never reports a fault to its agent, so every fault here is detected by listening.
 
 async function cluster(nodes = 3): Promise<World> {
   const world = newWorld({ seed: 1, nodes, options: { fenceBoundMs: 60_000, hasPulseDisk: true } });
@@ -56,21 +56,21 @@ for (const olderIds of [[], [3], [2, 3]]) {
   });
 }
 
-t.test('a node whose writes reach nobody has failed, on every node', async (t) => {
+t.test('a node whose writes reach no other node has failed, on every node', async (t) => {
   const world = await cluster();
   t.strictSame(statesOnAll(world), ['ok ok ok']);
   world.setHeartbeatDisk([3], { fails: true });
   await world.runFor(25_000);
   t.strictSame(statesOnAll(world), ['ok ok failed']);
   t.match(textsOf(heartbeatDiskWarnings(statusOn(world, 3))), [
-    /^node3 does not reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
+    /^node3 cannot reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
   ]);
   world.setHeartbeatDisk([3], null);
   await world.runFor(5_000);
   t.strictSame(statesOnAll(world), ['ok ok ok']);
 });
 
-t.test('a node that hears everybody has failed if nobody hears it', async (t) => {
+t.test('a node that hears all others has failed if none hears it', async (t) => {
   const world = await cluster();
   world.setHeartbeatDisk([1], { tornRate: 1 });
   await world.runFor(25_000);
@@ -96,6 +96,6 @@ t.test('a node that is off is unknown, and neither its loss nor its boot raises 
   t.strictSame([...warnings], []);
 });
 
-t.test('the only node of a cluster needs no witness', async (t) => {
+t.test('the only node of a cluster needs no confirmation', async (t) => {
   t.equal(statesOn(await cluster(1), 1), 'ok');
 });

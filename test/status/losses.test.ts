@@ -22,12 +22,12 @@ async function forecastWith(nodes: readonly string[]) {
   return { world, host, node, cluster: node.cluster, forecast: new LossForecast() };
 }
 
-t.test('each node knows which loss would leave a service without a node', async (t) => {
+t.test('each node knows which loss would leave a resource without a failover target', async (t) => {
   const { world, host, node, cluster, forecast } = await forecastWith(['node1']);
   t.equal(host.name, 'node1');
   forecast.advance(node, world.nowMs);
   t.same(textsOf(lossWarnings(node, forecast.losses)), [
-    "if node1 fails, vm:1 can run nowhere else: see 'holdfast explain --without node1'",
+    "if node1 fails, there is no failover target for vm:1: see 'holdfast explain --without node1'",
   ]);
   t.same(lossStatus(node, forecast.losses), [
     { node: 'node1', nowhere: ['vm:1'], lackingMemory: [] },
@@ -45,7 +45,7 @@ t.test('each node knows which loss would leave a service without a node', async 
   t.notOk(forecast.losses.has(1), 'it has failed already');
 });
 
-t.test('nothing is told while all is well, and before the next look is due', async (t) => {
+t.test('there is no warning while all is well, or before the next pass is due', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1', 'node2']);
   forecast.advance(node, world.nowMs);
   t.same(textsOf(lossWarnings(node, forecast.losses)), []);
@@ -55,7 +55,7 @@ t.test('nothing is told while all is well, and before the next look is due', asy
   t.same([...forecast.losses.values()], before);
   t.ok(
     [...forecast.losses.values()].every((loss, i) => loss === before[i]),
-    'it looks every 10 s',
+    'it runs every 10 s',
   );
 });
 
@@ -63,12 +63,12 @@ t.test('many resources are counted, and a few of them named', async (t) => {
   const { node } = await forecastWith(['node1', 'node2']);
   const lackingMemory = ['vm:1', 'vm:2', 'vm:3', 'vm:4'];
   t.same(textsOf(lossWarnings(node, new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]]))), [
-    "if node2 fails, 2 resources (vm:7, vm:8) can run nowhere else: see 'holdfast explain --without node2'",
-    "if node2 fails, 4 resources (vm:1, vm:2, vm:3, …) find too little memory elsewhere: see 'holdfast explain --without node2'",
+    "if node2 fails, there is no failover target for 2 resources (vm:7, vm:8): see 'holdfast explain --without node2'",
+    "if node2 fails, no other node has enough memory for 4 resources (vm:1, vm:2, vm:3, …): see 'holdfast explain --without node2'",
   ]);
 });
 
-t.test('a large cluster is looked at in steps, while its resources come and go', async (t) => {
+t.test('a large cluster is simulated in steps, while its resources come and go', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1']);
   const sids = Array.from({ length: 120 }, (_, i) => `vm:${100 + i}`);
   await Promise.all([...sids.map((sid) => world.request('node1', { ...add(sid), nodeId: 1 })), world.runFor(90_000)]);
@@ -79,7 +79,7 @@ t.test('a large cluster is looked at in steps, while its resources come and go',
     const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - tick}`, purge: true });
     await Promise.all([removal, world.runFor(5_000)]);
   }
-  t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 services');
+  t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 resources');
   t.same(forecast.losses.get(1), { nowhere: ['vm:1'], lackingMemory: [] });
 });
 
@@ -92,7 +92,7 @@ t.test('no node is named if the loss would end the quorum', async (t) => {
   t.same(report(), [{ sid: 'vm:1', node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' }]);
 });
 
-t.test('the end of the quorum is told even for a node that runs nothing', async (t) => {
+t.test('the loss of quorum is reported even for a node that runs nothing', async (t) => {
   const { world, node, cluster } = await forecastWith(['node1']);
   world.node(3).powerOff();
   await world.runFor(30_000);
@@ -102,12 +102,12 @@ t.test('the end of the quorum is told even for a node that runs nothing', async 
   );
 });
 
-t.test('a node that is off is not said to fail', async (t) => {
+t.test('there is no warning about the failure of a node that is already off', async (t) => {
   const { world, node, cluster } = await forecastWith(['node1']);
   world.node(3).powerOff();
   await world.runFor(30_000);
   t.same(
     renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 3), (_, text) => text),
-    ['node3 is out of reach already, and nothing of it has to start elsewhere'],
+    ['node3 is already unreachable, and has nothing left to fail over'],
   );
 });

@@ -3,7 +3,7 @@ import type { ServiceStatus } from '../../src/status/report.js';
 import { runningOf } from '../../src/status/running.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 
-t.test('services count that should run, and as running only if that is known', async (t) => {
+t.test('resources are counted if they should run, and as running only if that is known', async (t) => {
   const cases: readonly (readonly [Partial<ServiceStatus>, wanted: number, running: number])[] = [
     [{}, 1, 1],
     [{ requested: 'stopped' }, 0, 0],
@@ -13,7 +13,7 @@ t.test('services count that should run, and as running only if that is known', a
     [{ state: 'error', running: false }, 1, 0],
     [{ state: 'migrate', running: false, target: 'node2' }, 1, 1],
     [{ state: 'relocate', running: false, target: 'node2' }, 1, 0],
-    // This node is out of reach.
+    // This node is unreachable.
     [{ node: 'node3' }, 1, 0],
   ];
   for (const [changes, wanted, running] of cases) {

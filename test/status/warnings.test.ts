@@ -1,4 +1,4 @@
-/** The warnings of nodes that hear no other over the network, but have the pulse disk. */
+/** The warnings of nodes that have lost the network, but have the heartbeat disk. */
 
 import t from 'tap';
 import { plain } from '../../src/cli/kit/output.js';
@@ -8,7 +8,7 @@ import { add } from '../fixtures/core/add-resource.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../fixtures/sim/simulated-status.js';
 
-/** Each node runs one service. Those that stop take 5 s for it. */
+/** Each node runs one resource. A stop takes 5 s. */
 async function cluster(): Promise<World> {
   const options = { fenceBoundMs: 60_000, hasPulseDisk: true, resources: () => ({ stopMs: [5_000, 5_000] as const }) };
   const world = newWorld({ seed: 1, nodes: 3, options });
@@ -20,30 +20,30 @@ async function cluster(): Promise<World> {
 
 const warningsOn = (world: World, nodeId: number): string[] =>
   statusOf(world.node(nodeId)).warnings.map(({ text }) => text);
-const alone = 'this node is cut off from the others, which go on without it.';
+const alone = 'this node is isolated, and the cluster continues without it.';
 
-t.test('an outage of all links is told on all nodes, and that their services go on', async (t) => {
+t.test('a total network outage is reported on all nodes, and that their resources keep running', async (t) => {
   const world = await cluster();
   t.strictSame(warningsOn(world, 1), []);
   world.partition([]);
   await world.runFor(60_000);
   const shown = renderStatus(statusOf(world.node(1)), plain, false).join('\n');
-  t.match(shown, /^UNKNOWN: .* the last known ones: no node knows more before the network is back$/m);
+  t.match(shown, /^UNKNOWN: .* the last known states: no node knows more until the network is back$/m);
   for (const { nodeId } of world.nodes) {
     t.strictSame(warningsOn(world, nodeId), [
-      'NO NETWORK between the nodes for 60 s. The pulse disk keeps the services running, but nothing new is started, and nothing is moved or taken over: check the switches',
+      'NO NETWORK between the nodes for 60 s. The heartbeat disk keeps the resources running, but nothing starts, moves or fails over: check the switches',
     ]);
   }
   world.setHeartbeatDisk([2, 3], { fails: true });
   await world.runFor(20_000);
   t.match(
     warningsOn(world, 3)[0],
-    /^this node is reset in 1\d s unless/,
+    /^this node will self-fence in 1\d s unless/,
     'the disk does not save a node that lacks it',
   );
 });
 
-t.test('corosync is not blamed while it waits for a network that has failed', async (t) => {
+t.test('corosync is not blamed while it waits for a failed network', async (t) => {
   const options = { fenceBoundMs: 60_000, tokenMs: 3_650, consensusMs: 4_380, hasPulseDisk: true };
   const world = newWorld({ seed: 1, nodes: 3, options });
   await world.run(40_000);
@@ -55,24 +55,24 @@ t.test('corosync is not blamed while it waits for a network that has failed', as
   }
   t.match(
     told.join('\n'),
-    /delivered nothing for \d s, and no other node is heard over the network: check the network/,
+    /delivered nothing for \d s, and no other node is reachable over the network: check the network/,
   );
-  t.notMatch(told.join('\n'), /look in its journal/);
+  t.notMatch(told.join('\n'), /check (corosync's|its) journal/);
 });
 
-t.test('a disk that too few nodes reach saves nobody, and nobody says that it does', async (t) => {
+t.test('a disk that too few nodes reach protects none, and no warning claims that it does', async (t) => {
   const world = newWorld({ seed: 1, nodes: 5, options: { fenceBoundMs: 60_000, hasPulseDisk: true } });
   await world.run(10_000);
   await Promise.all([world.request('node1', { ...add('vm:1'), nodeId: 1 }), world.runFor(20_000)]);
   world.setHeartbeatDisk([3, 4, 5], { fails: true });
   world.partition([]);
   await world.runFor(20_000);
-  t.match(warningsOn(world, 1)[0], /^this node is reset in 1\d s unless/);
-  t.notMatch(warningsOn(world, 1).join(), /keeps the services running/);
+  t.match(warningsOn(world, 1)[0], /^this node will self-fence in 1\d s unless/);
+  t.notMatch(warningsOn(world, 1).join(), /keeps the resources running/);
 });
 
-t.test('a node that alone is cut off never takes that for an outage of all links', async (t) => {
-  // With the default times of corosync, the others need longer to form a view.
+t.test('a single isolated node never mistakes that for a total network outage', async (t) => {
+  // With corosync's default times, the others need longer to form a view.
   const options = { fenceBoundMs: 60_000, tokenMs: 3_650, consensusMs: 4_380, hasPulseDisk: true };
   const world = newWorld({ seed: 1, nodes: 3, options });
   await world.run(20_000);
@@ -84,29 +84,29 @@ t.test('a node that alone is cut off never takes that for an outage of all links
   }
 });
 
-t.test('a node that is cut off tells when it stops its services, and when it has', async (t) => {
+t.test('an isolated node reports when it will stop its resources, and when it has', async (t) => {
   const world = await cluster();
   world.partition([[1, 2], [3]]);
   await world.runFor(6_000);
   t.match(warningsOn(world, 3), [
-    new RegExp(`^${alone} It stops its services in [678] s, so that they can start elsewhere: check its network$`),
+    new RegExp(`^${alone} It will stop its resources in [678] s, so that they can start elsewhere: check its network$`),
   ]);
   await world.runFor(10_000);
   t.strictSame(warningsOn(world, 3), [
-    `${alone} It stops its services now, so that they can start elsewhere: check its network`,
+    `${alone} It is stopping its resources, so that they can start elsewhere: check its network`,
   ]);
   await world.runFor(60_000);
   t.strictSame(warningsOn(world, 3), [
-    `${alone} It has stopped its services, so that they can start elsewhere: check its network`,
+    `${alone} It has stopped its resources, so that they can start elsewhere: check its network`,
   ]);
-  t.notMatch(warningsOn(world, 1).join(), /this node is cut off|NO NETWORK/, 'the others are not cut off');
+  t.notMatch(warningsOn(world, 1).join(), /this node is isolated|NO NETWORK/, 'the others are not isolated');
   world.heal();
   await world.runFor(30_000);
   t.strictSame(warningsOn(world, 3), []);
   t.equal(statusOf(world.node(3)).cutOff, null);
 });
 
-t.test('a node that is cut off and keeps its services says so, and so does one that runs none', async (t) => {
+t.test('an isolated node reports that it keeps its resources, or that it runs none', async (t) => {
   const world = await cluster();
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
@@ -116,26 +116,29 @@ t.test('a node that is cut off and keeps its services says so, and so does one t
   world.partition([[1, 2], [3]]);
   await world.runFor(60_000);
   t.strictSame(warningsOn(world, 3), [
-    `${alone} Its services run on, and nobody can move or stop them: check its network`,
+    `${alone} Its resources keep running, and cannot be moved or stopped: check its network`,
   ]);
   world.partition([[1, 3], [2]]);
   await world.runFor(60_000);
-  t.strictSame(warningsOn(world, 2), [`${alone} It runs nothing: check its network`]);
+  t.strictSame(warningsOn(world, 2), [`${alone} It runs no resources: check its network`]);
 });
 
-t.test('the others say that a node that is cut off lives, and what becomes of its services', async (t) => {
+t.test('the others report that an isolated node is alive, and what happens to its resources', async (t) => {
   const seen = (world: World): string => renderStatus(statusOf(world.node(1)), plain, false).join('\n');
-  const cutOff = 'node3 is cut off, and is heard over the pulse disk only.';
+  const cutOff = 'node3 is isolated, and reachable only over the heartbeat disk.';
   const world = await cluster();
   world.partition([[1, 2], [3]]);
   await world.runFor(12_000);
   t.match(statusOf(world.node(1)).nodes, [{}, { heardOnDiskOnly: false }, { heardOnDiskOnly: true }]);
-  t.match(seen(world), `WARNING: ${cutOff} It stops its services, and they start elsewhere soon: check its network`);
-  t.match(seen(world), /^lrm node3 \(unknown, heard over the pulse disk only\)$/m);
-  t.match(seen(world), /^NOT RUNNING YET: vm:\d \(node3, started, node3 is cut off\)$/m);
+  t.match(
+    seen(world),
+    `WARNING: ${cutOff} It is releasing its resources, which will start elsewhere soon: check its network`,
+  );
+  t.match(seen(world), /^lrm node3 \(unknown, reachable only over the heartbeat disk\)$/m);
+  t.match(seen(world), /^NOT RUNNING YET: vm:\d \(node3, started, node3 is isolated\)$/m);
   world.heal();
   await world.runFor(60_000);
-  t.notMatch(seen(world), /cut off|disk only/);
+  t.notMatch(seen(world), /isolated|only over the heartbeat disk/);
 
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }),
@@ -146,18 +149,18 @@ t.test('the others say that a node that is cut off lives, and what becomes of it
   await world.runFor(90_000);
   t.match(
     seen(world),
-    'node2 is cut off, and is heard over the pulse disk only. Its services run on there, and nobody',
+    'node2 is isolated, and reachable only over the heartbeat disk. Its resources keep running there, and cannot be',
   );
-  t.match(seen(world), `service ${sid} (node2, started, node2 is cut off)`);
-  t.match(seen(world), 'running 3 of 3 services');
-  t.notMatch(seen(world), /takeover|NOT RUNNING/);
+  t.match(seen(world), `service ${sid} (node2, started, node2 is isolated)`);
+  t.match(seen(world), 'running 3 of 3 resources');
+  t.notMatch(seen(world), /failover in|NOT RUNNING/);
 
   world.node(2).powerOff();
   await world.runFor(15_000);
-  t.match(seen(world), /^lrm node2 \(unknown, takeover in/m, 'a node that has died is not heard over the disk either');
+  t.match(seen(world), /^lrm node2 \(unknown, failover in/m, 'a node that has died is not heard over the disk either');
 });
 
-t.test('after an outage, a node hands over its services only if its link returns much later', async (t) => {
+t.test('after an outage, a node hands over its resources only if its link returns much later', async (t) => {
   for (const [lateMs, isHandedOver] of [
     [8_000, false],
     [30_000, true],

@@ -1,4 +1,4 @@
-/** Shows people the pulse disk, and the storage that could be one. For that, each node tells the others what it sees. */
+/** Describes the heartbeat disk, and the storage that could serve as one. For that, each node reports what it sees. */
 
 import type { DiskHearing } from '../../core/links/heartbeat-disk.js';
 import { compareText, sortedUnique } from '../../core/names.js';
@@ -15,9 +15,9 @@ import { storageLimits } from '../../wire/codec.js';
 import type { DiskCandidate, DiskReport, HeartbeatDiskStatus, NodeHeartbeatDisk, TimingLine } from '../report.js';
 import { diskUsers, heartbeatDiskStatus, loadOf, type Reporters } from './verdict.js';
 
-// ---- what this node tells ----
+// ---- this node's report ----
 
-/** Keeps to the limits of the receivers: they would not hear this node any more. */
+/** Stays within the receivers' limits, or they would drop this node's heartbeats. */
 export function storageReport(
   condition: DiskCondition | null,
   hearing: DiskHearing,
@@ -35,7 +35,7 @@ export function storageReport(
     },
     shared: fitting
       .map((each) => ({ ...each, against: each.against?.slice(0, textCharacters) ?? null }))
-      // All nodes leave out the same ones if there are too many.
+      // If there are too many, all nodes omit the same ones.
       .sort((a, b) => rank(a) - rank(b) || compareText(a.id, b.id))
       .slice(0, storageLimits.shared),
   };
@@ -45,21 +45,21 @@ function rank({ against, mayBeLocal }: SharedStorage): number {
   return (against === null ? 0 : 1) + (mayBeLocal ? 2 : 0);
 }
 
-// ---- the pulse disk ----
+// ---- the heartbeat disk ----
 
-/** A crash of an agent during a failure of all links is survived only if a write takes less than 1.5 s. */
+/** A node survives an agent crash during a total network outage only if a write takes less than 1.5 s. */
 const slowMs = 1_000;
-/** Up to so many writes pass one after the other until a node has read the echo of its pulse. */
+/** Up to this many consecutive writes pass before a node has read the echo of its pulse. */
 const writesInRenewal = 5;
 
-/** Returns the times that depend on the pulse disk; none if this node has no disk. */
+/** Returns the times that depend on the heartbeat disk; none if this node has no disk. */
 export function heartbeatDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (options.pulseDisk === null) return [];
   const { leaseMs } = cluster.times.budget;
   const slowestWrite = {
     name: 'longest write to the disk',
     valueMs: Math.round((leaseMs - heartbeatMs) / writesInRenewal),
-    source: `(lease − ${heartbeatMs}) / ${writesInRenewal}: up to this, all services go on if all links fail; warnings begin at ${slowMs} ms`,
+    source: `(lease − ${heartbeatMs}) / ${writesInRenewal}: up to this, all resources survive a total network outage; warnings begin at ${slowMs} ms`,
   };
   if (log.committed.options.isolated === 'keep') return [slowestWrite];
   // The core counts from the last renewal of the lease, which is time 0 here.
@@ -72,12 +72,12 @@ export function heartbeatDiskTimes({ options, log }: LocalNode, cluster: Cluster
     {
       name: 'cut off: services stop',
       valueMs: Math.round(leaseMs * patience),
-      source: `lease / ${Math.round(1 / patience)}, on a node that reaches only the pulse disk; they start elsewhere once they have stopped`,
+      source: `lease / ${Math.round(1 / patience)}, on a node that reaches only the heartbeat disk; they start elsewhere once they have stopped`,
     },
     {
       name: 'cut off: stop by force',
       valueMs: forcedMs ?? leaseMs,
-      source: `lease − ${leaseMs - (forcedMs ?? leaseMs)}, for services that have not stopped by then`,
+      source: `lease − ${leaseMs - (forcedMs ?? leaseMs)}, for resources that have not stopped by then`,
     },
     slowestWrite,
   ];
@@ -93,46 +93,51 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
   const usualNames = usual.length === 0 ? 'the other nodes' : named(usual);
   const path = (usual[0] ?? nodes.find((each) => each.path !== null))?.path;
   const misnamed = those('other').filter((each) => each.path !== path);
-  const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))}, and not ${path}`;
+  const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))} instead of ${path}`;
   const setPath = `set heartbeatDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
   const faults = [
     [
       those('failed'),
-      'does not reach the pulse disk',
-      'do not reach the pulse disk',
+      'cannot reach the heartbeat disk',
+      'cannot reach the heartbeat disk',
       `${failed?.path} ${failed?.problem}`,
     ],
-    [misnamed, `names another pulse disk (${namedDisks})`, `name other pulse disks (${namedDisks})`, setPath],
+    [
+      misnamed,
+      `is configured with a different heartbeat disk (${namedDisks})`,
+      `are configured with different heartbeat disks (${namedDisks})`,
+      setPath,
+    ],
     [
       those('other').filter((each) => each.path === path),
-      `sees another pulse disk than ${usualNames}`,
-      `see other pulse disks than ${usualNames}`,
-      `check that ${path} is the same storage there, for instance that it is mounted`,
+      `does not see the same heartbeat disk as ${usualNames}`,
+      `do not see the same heartbeat disk as ${usualNames}`,
+      `check that ${path} is mounted there and is the same storage`,
     ],
-    [those('none'), 'has no pulse disk', 'have no pulse disk', setPath],
+    [those('none'), 'has no heartbeat disk', 'have no heartbeat disk', setPath],
     [
       those('outdated'),
-      'has an agent that knows no pulse disks',
-      'have agents that know no pulse disks',
+      'has an agent without heartbeat disk support',
+      'have agents without heartbeat disk support',
       'upgrade Holdfast there',
     ],
   ] as const;
   const warnings = faults.flatMap(([some, ofOne, ofMany, remedy]) => {
     if (some.length === 0) return [];
-    const [fault, they] = some.length === 1 ? [ofOne, 'it is'] : [ofMany, 'they are'];
+    const [fault, they] = some.length === 1 ? [ofOne, 'it'] : [ofMany, 'they'];
     const fate = isReachedByMajority
-      ? `so ${they} reset if all links fail`
-      : 'and the disk saves no node, because no majority is known to reach it';
+      ? `so ${they} would self-fence in a total network outage`
+      : 'and the disk protects no node, because no majority is known to reach it';
     return [problem(`${named(some)} ${fault}, ${fate}`, remedy)];
   });
   const slow = those('ok').filter(({ tookMs }) => (tookMs ?? 0) >= slowMs);
   if (slow.length === 0) return warnings;
   const tookS = Math.max(...slow.map(({ tookMs }) => tookMs ?? 0)) / 1_000;
-  const text = `a write to the pulse disk takes ${tookS.toFixed(1)} s on ${named(slow)}, so nodes may be reset if all links fail`;
+  const text = `a write to the heartbeat disk takes ${tookS.toFixed(1)} s on ${named(slow)}, so nodes may self-fence in a total network outage`;
   return [...warnings, problem(text, 'find out what slows it down, or choose faster storage')];
 }
 
-// ---- what could be one ----
+// ---- candidates ----
 
 export function diskReport(cluster: Reporters | null): DiskReport {
   if (cluster === null) return { pulseDisk: null, candidates: [] };
@@ -169,9 +174,9 @@ function candidate(id: string, nodes: readonly NodeStorage[]): DiskCandidate[] {
   });
   const elsewhere = seen
     .filter(({ path }) => path !== first.path)
-    .map(({ name, path }) => `its path on ${name} is ${path}, and has to be the same on all nodes`);
+    .map(({ name, path }) => `its path on ${name} is ${path}, but must be the same on all nodes`);
   const missingOn = nodes
-    // A full list may lack it.
+    // It may have been dropped from a full list.
     .filter(({ name, shared }) => shared.length < storageLimits.shared && !seen.some((each) => each.name === name))
     .map(({ name }) => name);
   return [{ id, path: first.path, missingOn, against: [...against, ...elsewhere] }];

@@ -1,6 +1,7 @@
 /**
- * Decides for which nodes the heartbeat disk works. That a node's writes succeed proves little: it may write to a copy of the
- * disk, or to a slot that another cluster overwrites. A node is `ok` only if it and the others hear each other through the disk.
+ * Decides for which nodes the heartbeat disk works. Successful writes prove little: a node may write to a copy of the
+ * disk, or to a slot that another cluster overwrites. A node is `ok` only if it and the others hear each other through
+ * the disk.
  */
 
 import type { DiskHearing, DiskLinks } from '../../core/links/heartbeat-disk.js';
@@ -21,7 +22,7 @@ export interface Reporters extends Pick<ClusterPart, 'electorate' | 'peers' | 's
   readonly links: Pick<ClusterPart['links'], 'sentMs'>;
 }
 
-/** A node as its own report has it. `ok` here only means that nothing is wrong at its end. */
+/** A node's state according to its own report. `ok` here only means that nothing is wrong at its end. */
 interface Claim extends NodeHeartbeatDisk {
   readonly nodeId: number;
   readonly hearing: DiskHearing | undefined;
@@ -48,13 +49,13 @@ export function diskUsers(cluster: Reporters): number[] {
 
 /** Returns null if the agent is not heard over the network now. */
 export function loadOf({ peers, selfId, heartbeats, links }: Reporters, nodeId: number): NodeReport | null {
-  // The last report of this node may not have come back to it.
+  // This node's last report may not have been delivered back to it yet.
   if (nodeId === selfId) return heartbeats.report;
   const peer = peers.get(nodeId);
   return peer !== undefined && isLive(peer, selfId, links.sentMs) ? peer.load : null;
 }
 
-/** Returns the first of the texts that occur most often. */
+/** Returns the most frequent text; the first one in case of a tie. */
 function mostFrequent(texts: readonly string[]): string | undefined {
   const countOf = (text: string): number => texts.filter((each) => each === text).length;
   return [...texts].sort((a, b) => countOf(b) - countOf(a))[0];
@@ -82,7 +83,10 @@ function claimedState(load: NodeReport | null, usualId: string | undefined): Nod
   return pulseDisk.id === usualId ? 'ok' : 'other';
 }
 
-/** Returns whom a node hears: as it says on the disk, which is fresher and needs no network, or else in its report. */
+/**
+ * Returns the nodes that a node hears, from its slot on the disk, which is fresher and needs no network, or else from
+ * its report.
+ */
 function hearingOf(cluster: Reporters, nodeId: number): DiskHearing | undefined {
   const { selfId, disk } = cluster;
   if (nodeId === selfId) return disk.hearing;
@@ -90,13 +94,17 @@ function hearingOf(cluster: Reporters, nodeId: number): DiskHearing | undefined 
   const pulse = heardIds.includes(nodeId) ? disk.slots.get(nodeId)?.pulse : undefined;
   if (pulse === undefined) return loadOf(cluster, nodeId)?.storage?.pulseDisk?.hearing;
   if (pulse.hearing !== undefined) return pulse.hearing;
-  // An agent of protocol 2 does not say. It reads all slots before each write, and its writes arrive here with the right key.
-  // So it hears the nodes that it echoes, as far as their pulses are on this disk: without a network, the echoes prove that.
+  // An agent of protocol 2 does not report this. It reads all slots before each write, and its writes arrive here with
+  // the right key. So it hears the nodes that it echoes, as far as their pulses are on this disk: without a network,
+  // the echoes prove that.
   const echoedIds = pulse.echoes.map((echo) => echo.nodeId);
   return { heardIds: echoedIds.filter((id) => id === selfId || heardIds.includes(id)), missedIds: [] };
 }
 
-/** One deaf node must not put the blame on all others, so a node is at fault only if most of its paths are broken. */
+/**
+ * One node that hears nothing must not put the blame on all the others, so a node is faulty only if most of its paths
+ * are broken.
+ */
 function verified(claim: Claim, claims: readonly Claim[]): NodeHeartbeatDisk {
   const { nodeId: _id, hearing: _hearing, ...seen } = claim;
   if (seen.state !== 'ok' || claims.length === 1) return seen;
