@@ -1,4 +1,4 @@
-/** Lets many clients use one agent: limits for all of them, changes that end in time, and one stream of events. */
+/** Shares one agent among many clients: common limits, changes with a deadline, and a single event stream. */
 
 import type { ServerResponse } from 'node:http';
 import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
@@ -11,13 +11,13 @@ import type { AgentEvent } from '../status/report.js';
 export const serverLimits = {
   /** Connections whose requests are served. */
   served: 120,
-  /** The part of them that users other than root may have, so that they cannot lock root out. */
+  /** How many of them users other than root may hold, so that they cannot lock root out. */
   servedOfOthers: 104,
-  /** The part that one such user may have, so that he cannot lock the others out. */
+  /** How many one such user may hold, so that no user can lock out the others. */
   servedOfOne: 64,
-  /** Further connections that are told to try again later. Those beyond are closed without an answer. */
+  /** Further connections, which get a "try again later". Any beyond these are closed without an answer. */
   refusals: 16,
-  /** Changes and previews under way. */
+  /** Changes and previews in progress. */
   mutations: 32,
   /** After this time the outcome of a change is reported as unknown. */
   mutationMs: 120_000,
@@ -29,22 +29,22 @@ export const serverLimits = {
   headersMs: 5_000,
   requestMs: 10_000,
   keepAliveMs: 5_000,
-  /** A client has to read an answer within this time. Until then, the answer takes up memory. */
+  /** A client must read an answer within this time, because an unread answer takes up memory. */
   answerMs: 30_000,
-  /** A user other than root who has not read so much of his answers gets no more of them. */
+  /** A user other than root with this many unread bytes gets no further answers. */
   unreadBytes: 16_777_216,
-  /** The longest wait for answers under way when the server closes. */
+  /** The longest wait for pending answers when the server closes. */
   closeMs: 1_000,
 } as const;
 
-/** Changes of the cluster and previews of them, limited in number and time. */
+/** Cluster changes and their previews, limited in number and time. */
 export interface Changes {
   /** Resolves when the change is committed. */
   commit(mutation: Mutation, user: string): Promise<Committed>;
   preview(mutation: Mutation): Promise<Preview>;
   previewAll(mutations: readonly Mutation[]): Promise<ListPreview>;
   rehearse(mutations: readonly Mutation[]): Promise<Rehearsal>;
-  /** Runs the program of a resource agent, as a change with this agent would. */
+  /** Executes a resource agent, as a change that uses this agent would. */
   describeAgent(agent: string): Promise<AgentDescription>;
 }
 
@@ -53,7 +53,7 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
   let pending = 0;
   async function limited<Answer>(task: () => Promise<Answer>): Promise<Answer> {
     if (pending >= serverLimits.mutations) {
-      const message = `nothing was done, because ${pending} changes are already under way: try again later`;
+      const message = `nothing was done, because ${pending} changes are already in progress: try again later`;
       throw new HoldfastError('HF_BUSY', message);
     }
     pending += 1;
@@ -84,7 +84,7 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
   };
 }
 
-/** Returns a promise that rejects after serverLimits.mutationMs, unless `stop` is called before. */
+/** Returns a promise that rejects after serverLimits.mutationMs, unless `stop` is called first. */
 function deadline(mutation: Mutation): { readonly passed: Promise<never>; stop(): void } {
   let timer: NodeJS.Timeout | undefined;
   const passed = new Promise<never>((_resolve, reject) => {
@@ -96,7 +96,7 @@ function deadline(mutation: Mutation): { readonly passed: Promise<never>; stop()
 }
 
 function outcomeUnknown(mutation: Mutation, why: string, cause?: unknown): HoldfastError {
-  const message = `the change of ${subjectOf(mutation)} may or may not have been made, because ${why}: check before you repeat it`;
+  const message = `the change to ${subjectOf(mutation)} may or may not have been made, because ${why}: check before you retry`;
   return new HoldfastError('HF_OUTCOME_UNKNOWN', message, { cause });
 }
 
@@ -119,7 +119,7 @@ export interface EventStream {
 
 /**
  * Sends the events of one subscription to all clients as server-sent events (WHATWG HTML, 9.2). A client that does not
- * read is disconnected when its backlog is full. It can connect again and ask for the status.
+ * read is disconnected when its backlog is full. It can reconnect and fetch the status.
  * @param later runs a job in a later turn, because the agent must not wait until all clients have their events
  */
 export function createEventStream(
@@ -133,7 +133,7 @@ export function createEventStream(
 
   function send(frame: string): void {
     if (unsent === '') later(sendAll);
-    // More would only fill the backlogs, which are full then.
+    // More would only add to backlogs that are already full.
     if (unsent.length <= limits.backlogBytes) unsent += frame;
   }
 
@@ -165,8 +165,8 @@ export function createEventStream(
       if (stop === null) start();
       clients.add(response);
       response.once('close', () => detach(response));
-      // A client that has gone looks the same as one that has only closed its side for writing. Both are detached, and at
-      // once: the end of the answer may wait for a long time until it is read, and nothing may be written after it.
+      // A disconnected client is indistinguishable from one that has only half-closed its socket. Both are detached,
+      // and immediately: the end of the answer may stay unread for a long time, and nothing may be written after it.
       response.socket?.once('end', () => {
         detach(response);
         response.end();

@@ -1,6 +1,6 @@
 /**
- * The answers of the status socket, by the paths of the route table. The server makes them and the clients read them, so that
- * both agree on their types.
+ * The answers of the status socket, keyed by the paths of the route table. The server and the clients share these
+ * types.
  */
 
 import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
@@ -74,5 +74,5 @@ export interface Acts {
   '/v1/rehearsal': Rehearsal;
 }
 
-/** The answer to a change, once it is committed. The full name of what was changed is in the field for its kind. */
+/** The answer to a committed change. The full name of what was changed is in the field for its kind. */
 export type ChangeAnswer = Omit<Committed, 'subject'> & { readonly [Kind in NameKind]?: string };

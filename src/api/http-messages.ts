@@ -1,4 +1,4 @@
-/** Reads the bodies of requests and writes answers. */
+/** Reads request bodies and writes answers. */
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
@@ -56,7 +56,7 @@ export async function readJson(request: IncomingMessage, limitBytes: number = ma
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (error) {
     const cause = error instanceof Error ? error.message : String(error);
-    throw new HoldfastError('HF_ARGUMENT', `the body of the request is not valid JSON: ${cause}`);
+    throw new HoldfastError('HF_ARGUMENT', `the request body is not valid JSON: ${cause}`);
   }
 }
 
@@ -72,14 +72,14 @@ async function readBytes(request: IncomingMessage, limitBytes: number): Promise<
       else chunks.push(chunk);
     });
     request.once('end', resolve);
-    request.once('close', () => reject(new HoldfastError('HF_ARGUMENT', 'the body of the request ended early')));
+    request.once('close', () => reject(new HoldfastError('HF_ARGUMENT', 'the request body ended early')));
   });
   return Buffer.concat(chunks);
 }
 
 /** Closes the connection, so that the rest of the body need not be read. */
 function tooLong(limitBytes: number): HttpRefusal {
-  const message = `the body of the request is longer than ${limitBytes} bytes`;
+  const message = `the request body is longer than ${limitBytes} bytes`;
   return new HttpRefusal(413, message, { connection: 'close' });
 }
 
@@ -87,7 +87,10 @@ export function jsonBytes(body: unknown): Buffer {
   return Buffer.from(`${JSON.stringify(body)}\n`);
 }
 
-/** Sends an answer, JSON unless `headers` have another type, and disconnects the client if it does not read it in time. */
+/**
+ * Sends an answer, as JSON unless `headers` name another type, and disconnects the client if it does not read it in
+ * time.
+ */
 export function send(
   response: ServerResponse,
   status: number,
@@ -106,7 +109,7 @@ export function send(
   response.end(body);
 }
 
-/** Answers with an error. The text of an error that is a bug stays in the log of the agent. */
+/** Answers with an error. The details of a bug go only to the agent's log. */
 export function sendError(response: ServerResponse, error: unknown): void {
   if (error instanceof HttpRefusal) {
     send(response, error.status, jsonBytes(errorBody(error.code, error.message)), error.headers);

@@ -1,6 +1,6 @@
 /**
- * The metrics for Prometheus, in its text format (https://prometheus.io/docs/instrumenting/exposition_formats/). None has
- * a label for single resources, so ten thousand of them make no more time series than one.
+ * The Prometheus metrics, in its text format (https://prometheus.io/docs/instrumenting/exposition_formats/). None has a
+ * per-resource label, so the number of time series does not grow with the number of resources.
  */
 
 import type { NodeHeartbeatDisk, StatusSummary } from '../status/report.js';
@@ -22,17 +22,17 @@ const metrics: readonly Metric[] = [
   ['holdfast_warnings', "Number of warnings in 'holdfast status' on this node.", ({ warnings }) => warnings.length],
   [
     'holdfast_unacknowledged_incidents',
-    'Failures in the cluster that nobody has acknowledged, at most 20.',
+    'Unacknowledged failures in the cluster, at most 20.',
     ({ incidents }) => incidents.length,
   ],
 
   // The cluster.
-  ['holdfast_quorate', 'Whether this node belongs to a part of the cluster with quorum.', (s) => s.cluster.quorate],
-  ['holdfast_votes', 'Votes in the part of the cluster that this node belongs to.', (s) => s.cluster.votes],
-  ['holdfast_quorum_votes', 'Votes that are needed for quorum.', (s) => s.cluster.quorumVotes],
+  ['holdfast_quorate', 'Whether this node is in a quorate partition.', (s) => s.cluster.quorate],
+  ['holdfast_votes', "Votes in this node's partition.", (s) => s.cluster.votes],
+  ['holdfast_quorum_votes', 'Votes needed for quorum.', (s) => s.cluster.quorumVotes],
   [
     'holdfast_leader',
-    'Whether this node leads the cluster. The leader is the first to know the states of nodes and resources.',
+    'Whether this node is the leader, which is the first to know the states of nodes and resources.',
     ({ leader, local }) => leader !== null && leader === local.name,
   ],
   ['holdfast_disarmed', 'Whether fencing and recovery are suspended.', ({ disarm }) => disarm !== null],
@@ -42,34 +42,34 @@ const metrics: readonly Metric[] = [
   // The protection of this node.
   [
     'holdfast_protected',
-    'Whether this node has a validated watchdog that works. Absent on a witness.',
+    'Whether this node has a validated, working watchdog. Absent on a witness.',
     ({ protection }) => (protection === 'not needed (witness)' ? {} : protection.startsWith('protected')),
   ],
   ['holdfast_watchdog_armed', 'Whether the watchdog is armed.', ({ watchdog }) => watchdog.state === 'armed'],
   [
     'holdfast_watchdog_last_pet_timestamp_seconds',
-    'Time of the last pet of the watchdog.',
+    'Time at which the watchdog was last petted.',
     ({ watchdog: { lastPetAgoMs } }, nowMs) => (lastPetAgoMs === null ? {} : (nowMs - lastPetAgoMs) / 1_000),
   ],
   [
     'holdfast_watchdog_worst_lateness_seconds',
-    'Longest delay of a pet since the agent started.',
+    'Longest delay in petting the watchdog since the agent started.',
     ({ watchdog }) => watchdog.worstLatenessMs / 1_000,
   ],
   ['holdfast_lease_seconds', 'Length of a new lease.', ({ lease }) => lease.leaseMs / 1_000],
   [
     'holdfast_lease_remaining_seconds',
-    'Time until the lease ends if it is not renewed. A node with an armed watchdog is then reset.',
+    'Time until the lease expires unless it is renewed. A node with an armed watchdog then self-fences.',
     ({ lease }) => lease.remainingMs / 1_000,
   ],
   [
     'holdfast_pulse_disk_reached',
-    'Whether this node reaches the pulse disk that most nodes see. Absent if no node has one.',
+    'Whether this node reaches the heartbeat disk that most nodes see. Absent if no node has one.',
     (status) => (status.pulseDisk === null ? {} : ownDisk(status)?.state === 'ok'),
   ],
   [
     'holdfast_pulse_disk_round_seconds',
-    'Time that the last write to the pulse disk and the reading after it have taken.',
+    'Duration of the last write to the heartbeat disk, plus the read that followed.',
     (status) => {
       const tookMs = ownDisk(status)?.tookMs ?? null;
       return tookMs === null ? {} : tookMs / 1_000;
@@ -78,7 +78,7 @@ const metrics: readonly Metric[] = [
 
   [
     'holdfast_fence_devices_usable',
-    'Whether this node could use each fence device now: it is validated, and answers.',
+    'Whether this node could use each fence device now: it is validated and responding.',
     ({ fenceDevices, local }) =>
       Object.fromEntries(
         fenceDevices.map(({ id, state, failures }) => [
@@ -91,44 +91,44 @@ const metrics: readonly Metric[] = [
 
   [
     'holdfast_lost_supplies',
-    'Storages and networks of virtual machines that this node has been unable to use for half a minute.',
+    'VM storages and networks that this node has been unable to use for half a minute.',
     ({ lostSupplies, local }) => lostSupplies.filter(({ node }) => node === local.name).length,
   ],
   [
     'holdfast_loss_homeless_resources',
-    'Resources that no other node could take if this node failed now.',
+    'Resources that would have no failover target if this node failed now.',
     ({ losses }) => Object.fromEntries(losses.map(({ node, nowhere }) => [node, nowhere.length])),
     'node',
   ],
   [
     'holdfast_loss_cramped_resources',
-    'Resources that would find too little memory elsewhere if this node failed now.',
+    'Resources that would have no failover target with enough memory if this node failed now.',
     ({ losses }) => Object.fromEntries(losses.map(({ node, lackingMemory }) => [node, lackingMemory.length])),
     'node',
   ],
 
-  // Events since the agent started. The sum over all nodes is right, because each event is counted on one of them.
+  // Events since the agent started. Each is counted on one node only, so the sum over all nodes is correct.
   [
     'holdfast_operations_total',
-    'Operations on resources that ended on this node.',
+    'Resource operations that finished on this node.',
     ({ counts }) => counts.operations,
     'operation',
   ],
   [
     'holdfast_operation_failures_total',
-    'Operations on resources that failed on this node.',
+    'Resource operations that failed on this node.',
     ({ counts }) => counts.failures,
     'operation',
   ],
   [
     'holdfast_resource_transitions_total',
-    'Decisions of this node, as the leader, to put a resource into this state.',
+    'Transitions of a resource into this state that this node decided as the leader.',
     ({ counts }) => counts.transitions,
     'state',
   ],
   [
     'holdfast_fences_total',
-    'Nodes that this node, as the leader, declared fenced, by the proof: takeover time, reboot, word of the operator, or fence device.',
+    'Nodes that this node declared fenced as the leader, by proof: takeover time, reboot, operator confirmation, or fence device.',
     ({ counts }) => counts.fences,
     'proof',
   ],

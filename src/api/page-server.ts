@@ -1,6 +1,6 @@
 /**
- * Serves the page to one browser of this computer. Everybody here can connect to a loopback address, and so can every web
- * site that a user opens. So the page has to prove that it was opened with the link that this command has printed.
+ * Serves the page to one local browser. Every local user can connect to a loopback address, and so can every web site
+ * that a user opens. So the page has to prove that it was opened with the link that this command printed.
  */
 
 import { createHash, randomBytes } from 'node:crypto';
@@ -17,9 +17,9 @@ export interface PageServerOptions {
   /** 0: any free port. */
   readonly port: number;
   readonly maxBodyBytes: number;
-  /** Answers a request of the page. Rejects with a HoldfastError to refuse it. */
+  /** Answers a request from the page. Rejects with a HoldfastError to refuse it. */
   readonly answer: (request: PageRequest) => Promise<unknown>;
-  /** Receives the link for the first browser, and another one each time that a link was used. */
+  /** Receives the link for the first browser, and a new one each time a link is used. */
   readonly onLink: (link: string) => void;
 }
 
@@ -35,15 +35,15 @@ export interface PageRequest {
 export async function readPage(): Promise<string> {
   const file = new URL('../../holdfast-simulator.html', import.meta.url);
   return readFile(file, 'utf8').catch(() => {
-    throw new HoldfastError('HF_NOT_FOUND', "the page is missing in this installation: build it with 'npm run page'");
+    throw new HoldfastError('HF_NOT_FOUND', "the page is missing from this installation: build it with 'npm run page'");
   });
 }
 
 const address = '127.0.0.1';
 const limits = {
-  /** Browsers with a valid key. The one that was opened first has to make room for another. */
+  /** Browsers with a valid key. The oldest is evicted to make room for another. */
   browsers: 8,
-  /** Connections without a valid key. The oldest one has to make room for another. */
+  /** Connections without a valid key. The oldest is evicted to make room for another. */
   strangers: 64,
   headerBytes: 8_192,
   headersMs: 5_000,
@@ -54,7 +54,7 @@ export class PageServer {
   readonly #options: PageServerOptions;
   readonly #http: Server;
   readonly #policy: string;
-  /** The hashes of the keys that browsers have. A comparison of hashes tells nothing about a key by its duration. */
+  /** The hashes of the browsers' keys. Comparing hashes leaks nothing about a key through timing. */
   readonly #keys = new Set<string>();
   readonly #strangers = new Set<Socket>();
   #token = '';
@@ -85,7 +85,7 @@ export class PageServer {
     this.#http = createServer({ maxHeaderSize, headersTimeout, requestTimeout, connectionsCheckingInterval: 1_000 });
     this.#http.on('connection', (socket) => this.#meet(socket));
     this.#http.on('request', (request: IncomingMessage, response: ServerResponse) => {
-      // A client that goes away early ends only its own request.
+      // A client that disconnects early ends only its own request.
       response.on('error', () => undefined);
       this.#serve(request, response).catch((error: Error) => {
         const bug = new HoldfastError('HF_INTERNAL', `the request failed because of a bug: ${error.message}`);
@@ -131,11 +131,11 @@ export class PageServer {
       return;
     }
     if (!pathname.startsWith('/api/') || (method !== 'GET' && method !== 'POST')) {
-      throw new HoldfastError('HF_NOT_FOUND', 'there is nothing here: open the link that holdfast has printed');
+      throw new HoldfastError('HF_NOT_FOUND', 'there is nothing here: open the link that holdfast printed');
     }
     const [, key = ''] = /^Bearer ([\w-]{1,64})$/.exec(request.headers.authorization ?? '') ?? [];
     if (!this.#keys.has(hashOf(key))) {
-      throw new HoldfastError('HF_FORBIDDEN', 'this page is no longer valid: open the link that holdfast has printed');
+      throw new HoldfastError('HF_FORBIDDEN', 'this page is no longer valid: open the link that holdfast printed');
     }
     this.#strangers.delete(request.socket);
     const body = method === 'POST' ? await readJson(request, this.#options.maxBodyBytes) : undefined;
@@ -144,8 +144,8 @@ export class PageServer {
   }
 
   /**
-   * A web site can let its own name point to this address, and then read what the browser gets (DNS rebinding). It cannot
-   * choose the Host header, though, nor hide that a request comes from another origin.
+   * A web site can point its own name at this address, and then read what the browser gets (DNS rebinding). It cannot
+   * choose the Host header, though, or hide that a request comes from another origin.
    */
   #refuseForeign({ headers: { host, origin } }: IncomingMessage): void {
     const own = this.#own;
@@ -156,13 +156,13 @@ export class PageServer {
     );
   }
 
-  /** Each token works once, so that a link in a history or a log is worth nothing. */
+  /** Each token works only once, so that a link in a browser history or a log is worthless. */
   #exchange(body: unknown): string {
     const token = typeof body === 'object' && body !== null && 'token' in body ? body.token : undefined;
     if (typeof token !== 'string' || hashOf(token) !== hashOf(this.#token)) {
       throw new HoldfastError(
         'HF_FORBIDDEN',
-        'this link was used before: open the newest one that holdfast has printed',
+        'this link has already been used: open the newest one that holdfast printed',
       );
     }
     const key = newSecret();

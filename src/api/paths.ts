@@ -1,4 +1,4 @@
-/** Matches the paths of requests with the patterns of the route table, and reads the names in them. */
+/** Matches request paths against the patterns of the route table, and extracts the names in them. */
 
 import { type NameKind, pathNames } from '../control/fields.js';
 import { quoted } from '../control/parse-body.js';

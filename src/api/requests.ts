@@ -23,7 +23,7 @@ export function parseCheck(body: unknown): CheckRequest {
 
 const balanceSchema = z.strictObject({ interrupt: z.exactOptional(boolean) });
 
-/** Returns true if services may be stopped for a move. */
+/** Returns true if resources may be stopped for a move. */
 export function parseBalance(body: unknown): boolean {
   return parseBody(balanceSchema, body).interrupt === true;
 }
@@ -68,8 +68,8 @@ export function parseChangeList(body: unknown): readonly { readonly path: string
 }
 
 /**
- * Finds out whether the agent would accept a list of changes one after the other. An import asks this first.
- * A malformed change in the list is reported as its refusal.
+ * Checks whether the agent would accept a list of changes in sequence. An import asks this first. A malformed change in
+ * the list is reported as refused.
  */
 export async function rehearse(body: unknown, changes: Changes): Promise<Rehearsal> {
   const mutations: Mutation[] = [];

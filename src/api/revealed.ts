@@ -1,6 +1,7 @@
 /**
- * Puts the values of parameters back into messages for those who may see them. Everybody reads the log and the status, so
- * drivers write `(password)` there for the value of the parameter `password` (host/drivers/ocf/resource-agent.ts).
+ * Restores parameter values in messages, for clients that may see them. The log and the status are readable by all
+ * users, so drivers write `(password)` there for the value of the parameter `password`
+ * (host/drivers/ocf/resource-agent.ts).
  */
 
 import type { AgentControl, ResourceConfig } from '../control/control.js';
@@ -12,10 +13,10 @@ import type { StatusReport } from '../status/report.js';
 
 type Secrets = Pick<ResourceConfig, 'parameters' | 'probe'>;
 
-/** Longer values would hide the message. `holdfast config` shows them. */
+/** Longer values would drown out the message. `holdfast config` shows them. */
 const maxLength = 200;
 
-/** Returns the message as its program has written it, as far as that is known. */
+/** Returns the message as its program wrote it, as far as that is known. */
 export function revealed(text: string, { parameters, probe }: Secrets): string {
   const shown = publicProbe(probe);
   const [, ...words] = probe.startsWith('command:') ? probe.split(/\s+/) : [];
@@ -47,7 +48,7 @@ export function revealedExplanation(explanation: Explanation, control: AgentCont
 
 export function revealedIncident(incident: Incident, control: AgentControl): Incident {
   const { title, steps, resources } = incident;
-  // The longest name comes first, because `ocf:db` is a part of `ocf:db2`.
+  // The longest name comes first, because `ocf:db` is a prefix of `ocf:db2`.
   const names = [...resources].sort((x, y) => y.length - x.length);
   const reveal = (text: string): string => {
     const sid = hidesAny(text) ? names.find((each) => text.includes(each)) : undefined;
@@ -56,7 +57,7 @@ export function revealedIncident(incident: Incident, control: AgentControl): Inc
   return { ...incident, title: reveal(title), steps: steps.map((step) => ({ ...step, text: reveal(step.text) })) };
 }
 
-/** Returns the message of an error for a client that may change the resource. It is logged nowhere. */
+/** Returns an error message for a client that may change the resource. It is never logged. */
 export function revealedMessage(message: string, sid: string, control: AgentControl): string {
   if (!hidesAny(message)) return message;
   try {

@@ -1,6 +1,5 @@
 /**
- * Everything that clients of the status server can ask for: one row per request. The rows for changes come from
- * control/changes/table.ts.
+ * Every request that the status server accepts, one row each. The rows for changes come from control/changes/table.ts.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -47,27 +46,27 @@ export interface ReadRoute extends Described {
   readonly read: Read<unknown>;
   /** The names of the query parameters that it accepts. */
   readonly query: readonly string[];
-  /** The answer comes from the replicated state, so it may be out of date on a node without quorum. */
+  /** The answer comes from the replicated state, so it may be stale on a node without quorum. */
   readonly replicated: boolean;
-  /** Only those who may change something see all of the answer. `seesAll` is false for the others. */
+  /** Only privileged clients see the whole answer. `seesAll` is false for the others. */
   readonly confidential: boolean;
-  /** The type of an answer that is a text. Others are JSON. */
+  /** The media type of a text answer. All others are JSON. */
   readonly mediaType?: string;
 }
 
-/** Looks at the machine, which takes a while. Not every client may ask for that. */
+/** Inspects the node, which takes a while. Privileged clients only. */
 export interface AskRoute extends Described {
   readonly method: 'GET';
   readonly ask: (control: AgentControl, changes: Changes, name: string) => Promise<unknown>;
 }
 
-/** Changes the cluster, or returns a preview of the change if the query has `dry-run=1`. Not every client may do it. */
+/** Changes the cluster, or returns a preview of the change if the query has `dry-run=1`. Privileged clients only. */
 export interface ChangeRoute extends Described {
   readonly method: 'POST';
   readonly change: ChangePath;
 }
 
-/** Does something else that not every client may do. */
+/** Any other action that is limited to privileged clients. */
 export interface ActRoute extends Described {
   readonly method: 'POST';
   readonly act: (body: unknown, control: AgentControl, changes: Changes, user: string) => Promise<unknown>;
@@ -111,7 +110,10 @@ function ask<Path extends keyof Reads>(
   return { method: 'GET', path, description, ask: answer };
 }
 
-/** Returns the routes for a run of rows in the table of changes, so that `GET /v1` lists them next to the related reads. */
+/**
+ * Returns the routes for a range of rows in the table of changes, so that `GET /v1` lists them next to the related
+ * reads.
+ */
 function changeRoutes(from: ChangePath | null, before: ChangePath | null): ChangeRoute[] {
   return changePaths
     .slice(from === null ? 0 : changePaths.indexOf(from), before === null ? undefined : changePaths.indexOf(before))
@@ -131,20 +133,22 @@ export const routes: readonly Route[] = [
   local('/v1', 'lists all requests', () => ({ routes: listed() })),
   local('/v1/status', 'the status of the cluster and of this node', status, true),
   {
-    ...local('/metrics', 'the metrics for Prometheus', (control) => metricsText(control.reports.summary())),
+    ...local('/metrics', 'the Prometheus metrics', (control) => metricsText(control.reports.summary())),
     mediaType: metricsMediaType,
   },
   local('/v1/timing', 'the time limits behind fencing', (control) => control.reports.timing()),
-  local('/v1/disks', 'the pulse disk on each node, and the storage that could be one', (control) => control.disks()),
+  local('/v1/disks', 'the heartbeat disk on each node, and the storage that could serve as one', (control) =>
+    control.disks(),
+  ),
   { method: 'GET', path: '/v1/events', description: 'a stream of server-sent events', events: true },
   read('/v1/decisions', 'the latest decisions, newest first; ?limit=N&service=&node=&user=&since=&until=', decisions, {
     query: ['limit', 'service', 'node', 'user', 'since', 'until'],
   }),
-  read('/v1/history', 'the latest events, oldest first; ?after=N leaves out those up to number N', history, {
+  read('/v1/history', 'the latest events, oldest first; ?after=N omits those up to number N', history, {
     query: ['after'],
   }),
   local('/v1/resets', 'the resets of this node with their causes, newest first', resets, true),
-  read('/v1/incidents', 'failures, and what users have changed, oldest first; ?since=MILLISECONDS', incidents, {
+  read('/v1/incidents', 'failures and user changes, oldest first; ?since=MILLISECONDS', incidents, {
     query: ['since'],
     confidential: true,
   }),
@@ -156,7 +160,7 @@ export const routes: readonly Route[] = [
   act('/v1/resets/acknowledge', 'acknowledges all resets', acknowledgeResets),
   act(
     '/v1/notifications/test',
-    'sends a test message through each channel for notifications of this node',
+    "sends a test message through each of this node's notification channels",
     testNotifications,
   ),
   read('/v1/resources', 'the configuration of all resources', resources, { confidential: true }),
@@ -164,12 +168,12 @@ export const routes: readonly Route[] = [
   read('/v1/resources/{sid}/definition', 'the definition of a VM that a failover would start', definition, {
     confidential: true,
   }),
-  read('/v1/resources/{sid}/explanation', 'the reasons why it runs where it does', explanation, {
+  read('/v1/resources/{sid}/explanation', 'why it runs where it does', explanation, {
     confidential: true,
   }),
   act(
     '/v1/check',
-    'finds out which nodes can run a resource, and can mend it on this one: {sid, agent, parameters, fix}',
+    'checks which nodes can run a resource, and can fix findings on this one: {sid, agent, parameters, fix}',
     (body, control, _changes, user) => control.check(parseCheck(body), user),
   ),
   ...changeRoutes(null, '/v1/groups'),
@@ -179,7 +183,7 @@ export const routes: readonly Route[] = [
   ask('/v1/agents/{agent}', 'the parameters of a resource agent', (_control, changes, name) =>
     changes.describeAgent(name),
   ),
-  read('/v1/groups', 'all groups of nodes', (control) => ({ groups: control.groups() })),
+  read('/v1/groups', 'all node groups', (control) => ({ groups: control.groups() })),
   read('/v1/groups/{group}', 'one group', (control, name) => control.group(name)),
   ...changeRoutes('/v1/groups', '/v1/rules'),
   read('/v1/rules', 'all rules, and whether they are in force', (control) => ({ rules: control.rules() })),
@@ -196,7 +200,7 @@ export const routes: readonly Route[] = [
     devices: control.reports.summary().fenceDevices,
   })),
   ...changeRoutes('/v1/fence-devices', '/v1/force-quorum'),
-  local('/v1/force-quorum', 'the nodes that have to be off before quorum is forced, and the risks', (control) =>
+  local('/v1/force-quorum', 'the nodes that must be powered off before quorum is forced, and the risks', (control) =>
     control.forcedQuorumPlan(),
   ),
   ...changeRoutes('/v1/force-quorum', null),
@@ -205,20 +209,20 @@ export const routes: readonly Route[] = [
     'prepares the shutdown of this node: {kind: reboot or poweroff}; repeat it until it is prepared',
     (body, control) => prepareShutdown(control, body),
   ),
-  act('/v1/balance', 'plans the moves that would even out the nodes: {interrupt}', async (body, control) =>
+  act('/v1/balance', 'plans the moves that would rebalance the nodes: {interrupt}', async (body, control) =>
     control.spread(parseBalance(body)),
   ),
-  act('/v1/preview', 'shows what {changes: [{path, body}]} would lead to together, without making them', previewList, {
+  act('/v1/preview', 'previews the combined effect of {changes: [{path, body}]}, without making them', previewList, {
     maxBodyBytes: maxRehearsalBytes,
   }),
   act(
     '/v1/node/shutdown/preview',
-    'lists the services that would stop with this node, because no other node can take them: {kind}',
+    'lists the resources that would stop with this node, because no other node can take them: {kind}',
     async (body, control) => ({ staying: control.previewShutdown(parseShutdown(body)) }),
   ),
   act(
     '/v1/rehearsal',
-    'tells whether {changes: [{path, body}]} would be accepted in this order, without making them',
+    'checks whether {changes: [{path, body}]} would be accepted in this order, without making them',
     (body, _control, changes) => rehearse(body, changes),
     { maxBodyBytes: maxRehearsalBytes },
   ),
@@ -238,7 +242,7 @@ function explanation(control: AgentControl, sid: string, _query: URLSearchParams
   return seesAll ? revealedExplanation(all, control) : all;
 }
 
-/** Answers with the changes that would be refused, and with what would follow from the others. */
+/** Answers with the changes that would be refused, and the effect of the others. */
 async function previewList(body: unknown, control: AgentControl, changes: Changes): Promise<Acts['/v1/preview']> {
   const mutations = parseChangeList(body).map((each) => mutationOf(each.path, each.body));
   const preview = await changes.previewAll(mutations);
@@ -301,7 +305,7 @@ function incidents(
   return { incidents: seesAll ? known.map((incident) => revealedIncident(incident, control)) : known };
 }
 
-/** The others do not see the lines of the machine's log. */
+/** Other clients do not see the lines of the system log. */
 function resets(control: AgentControl, _name: string, _query: URLSearchParams, seesAll: boolean): ResetsReport {
   const report = control.reports.resets();
   if (seesAll) return report;
@@ -339,7 +343,7 @@ async function testNotifications(body: unknown, control: AgentControl): Promise<
   return { channels: await control.testNotifications() };
 }
 
-/** Answers within `limitMs`, whether the shutdown is prepared or not. A client that asks again continues to wait. */
+/** Answers within `limitMs`, whether or not the shutdown is prepared. A client that asks again continues to wait. */
 export async function prepareShutdown(
   control: AgentControl,
   body: unknown,

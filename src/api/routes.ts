@@ -21,7 +21,7 @@ export interface RouteContext {
   readonly answers: KnownAnswers;
 }
 
-/** The answers to reads since the agent handled its last event. Until the next one, the same question has the same answer. */
+/** Caches the answers to reads since the agent handled its last event. They cannot change before the next one. */
 export class KnownAnswers {
   readonly #control: AgentControl;
   readonly #known = new Map<string, Buffer>();
@@ -31,7 +31,7 @@ export class KnownAnswers {
     this.#control = control;
   }
 
-  /** Returns the known answer to a question; otherwise makes it. A text stays as it is, and anything else becomes JSON. */
+  /** Returns the cached answer to a request, or builds it. A text stays as it is, and anything else becomes JSON. */
   get(question: string, make: () => unknown): Buffer {
     const { revision } = this.#control;
     if (revision !== this.#revision) this.clear();
@@ -131,9 +131,9 @@ interface ChangeRequest {
   readonly body: unknown;
 }
 
-const stale = 'this node is not part of a quorate cluster now: the answer may be out of date';
+const stale = 'this node is not part of a quorate cluster: the answer may be out of date';
 
-/** The client of a request. Both questions may read from /proc, so they are asked only if a route needs the answer. */
+/** The client of a request. Both methods may read from /proc, so they are called only if a route needs the result. */
 export interface Asker {
   mayChange(): boolean;
   /** Returns the name of the user. */
@@ -157,7 +157,7 @@ export async function serve(
   if ((route.method === 'POST' || 'ask' in route) && !asker.mayChange()) {
     throw new HoldfastError(
       'HF_FORBIDDEN',
-      `only root and members of the admin group may ${'ask' in route ? 'ask for this' : 'change anything'}: run this as root`,
+      `only root and members of the admin group may ${'ask' in route ? 'request this' : 'make changes'}: run this as root`,
     );
   }
   if ('ask' in route) {
@@ -186,7 +186,7 @@ export async function serve(
         : await change(context, route, { name, query, body, user: asker.user() });
     send(response, 200, jsonBytes(answer));
   } finally {
-    // Whoever has changed something sees the change in the next answer.
+    // A client that has made a change must see it in the next answer.
     context.answers.clear();
   }
 }

@@ -1,4 +1,6 @@
-/** The Unix socket of the status server: its file, the rights of its clients, and how fast their bytes are read. */
+/**
+ * The Unix socket of the status server: its file, the permissions of its clients, and the rate at which they are read.
+ */
 
 import { chmodSync, lstatSync, mkdirSync, readFileSync, unlinkSync } from 'node:fs';
 import { createConnection, type Server, type Socket } from 'node:net';
@@ -7,11 +9,11 @@ import { Duplex } from 'node:stream';
 import { HoldfastError } from '../core/errors.js';
 import { Turns } from './turns.js';
 
-/** A socket address has 108 bytes for the path and a final NUL (unix(7)). libuv silently cuts off a longer path. */
+/** A socket address has 108 bytes for the path and a final NUL (unix(7)). libuv silently truncates a longer path. */
 const maxPathBytes = 107;
 
 /**
- * Makes `server` listen on `path`, and lets every user connect. Replaces the socket that a dead agent has left.
+ * Makes `server` listen on `path`, and lets every user connect. Replaces the stale socket of a dead agent.
  * @throws HF_EXISTS if another agent listens there; HF_CONFIG if the path cannot be used
  */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
@@ -54,7 +56,7 @@ async function removeStale(path: string): Promise<void> {
     throw new HoldfastError('HF_CONFIG', `${path} exists and is not a socket: remove it, or configure another path`);
   }
   if (await hasListener(path)) {
-    const message = `another holdfastd listens on ${path}: stop it, or configure another socket`;
+    const message = `another holdfastd is listening on ${path}: stop it, or configure another socket`;
     throw new HoldfastError('HF_EXISTS', message);
   }
   try {
@@ -64,7 +66,7 @@ async function removeStale(path: string): Promise<void> {
   }
 }
 
-/** Returns true also for a process that is stopped, or whose backlog is full (EAGAIN). */
+/** Also returns true for a process that is stopped, or whose backlog is full (EAGAIN). */
 function hasListener(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createConnection(path);
@@ -97,9 +99,9 @@ export function readProcessStatus(pid: number): string | null {
 }
 
 /**
- * Returns true if the client may change something: as root, or as a member of the admin group. SO_PEERCRED does not
- * tell the supplementary groups, so they are read from the process. Its effective uid (the second of four) must still
- * be that of the client, because another process may have got the pid since.
+ * Returns true if the client may make changes: as root, or as a member of the admin group. SO_PEERCRED does not include
+ * the supplementary groups, so they are read from the process. Its effective uid (the second of four) must still be
+ * that of the client, because the pid may have been reused.
  */
 export function mayChange(
   client: ClientCredentials,
@@ -128,8 +130,8 @@ export function readLoginUid(pid: number): string | null {
 const noLogin = 4_294_967_295;
 
 /**
- * Returns the id of the user who has logged in, who may have become root with sudo since. Null if the client belongs to no
- * login, like the service of a machine.
+ * Returns the id of the user who logged in, and who may since have become root with sudo. Null if the client belongs to
+ * no login, such as a system service.
  */
 export function loginOf({ pid }: ClientCredentials, read: (pid: number) => string | null): number | null {
   const text = pid > 0 ? read(pid)?.trim() : undefined;
@@ -152,7 +154,7 @@ const sliceBytes = 512;
 /** The time and the bytes that a client may still send after its last answer. */
 const linger = { ms: 1_000, bytes: 1_048_576 } as const;
 
-/** A connection that delivers one slice of bytes whenever it has its turn. */
+/** A connection that delivers one slice of bytes per turn. */
 export class SlicedConnection extends Duplex {
   readonly #socket: Socket;
   readonly #turns: Turns;
@@ -212,7 +214,7 @@ export class SlicedConnection extends Duplex {
     done(error);
   }
 
-  /** The method of net.Socket that node:http uses to end idle connections. */
+  /** The net.Socket method that node:http uses to end idle connections. */
   setTimeout(timeoutMs: number, listener?: () => void): this {
     if (listener !== undefined) this.once('timeout', listener);
     this.#socket.setTimeout(timeoutMs);
@@ -220,8 +222,8 @@ export class SlicedConnection extends Duplex {
   }
 
   /**
-   * The method of net.Socket that node:http uses to end a connection after the last answer. If a Unix socket is closed
-   * with unread bytes, a client that is still sending gets ECONNRESET instead of the answer. So those are read first.
+   * The net.Socket method that node:http uses to end a connection after the last answer. If a Unix socket is closed
+   * with unread bytes, a client that is still sending gets ECONNRESET instead of the answer. So they are drained first.
    */
   destroySoon(): void {
     if (this.destroyed || this.#discard !== null) return;

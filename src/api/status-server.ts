@@ -1,6 +1,6 @@
 /**
- * The status server: HTTP over a Unix socket. Every user of the machine may read, only root and the admin group may
- * change something, and no client can delay the agent, whatever it sends: all work for clients goes through `Turns`.
+ * The status server: HTTP over a Unix socket. Every local user may read, and only root and the admin group may make
+ * changes. No client can delay the agent, whatever it sends, because all work for clients goes through `Turns`.
  */
 
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -36,7 +36,10 @@ export interface StatusServerOptions {
   readonly clientCredentials: (fd: number) => ClientCredentials;
   /** Returns the name of the user with this id. Default: `uid NUMBER`. */
   readonly userName?: (uid: number) => string;
-  /** Members of this group may change what root may. Without it only root may. Read for each request: it may be found late. */
+  /**
+   * Members of this group have the same rights as root. Without it, only root may make changes. Read for each request,
+   * because the group may be resolved late.
+   */
   readonly adminGid?: number | undefined;
   readonly log: StatusLog;
 }
@@ -44,7 +47,7 @@ export interface StatusServerOptions {
 export interface StatusServer {
   /** @throws HF_EXISTS if another agent listens on the socket; HF_CONFIG if the path cannot be used */
   listen(): Promise<void>;
-  /** Waits for the answers under way, at most serverLimits.closeMs. */
+  /** Waits for the pending answers, at most serverLimits.closeMs. */
   close(): Promise<void>;
 }
 
@@ -54,11 +57,11 @@ export function createStatusServer(options: StatusServerOptions): StatusServer {
 
 /** One connection. */
 interface Client {
-  /** Null if the kernel did not tell them. Such a client may only read. */
+  /** Null if the kernel did not report them. Such a client may only read. */
   readonly credentials: ClientCredentials | null;
-  /** The answer under way. */
+  /** The answer in progress. */
   response: ServerResponse | null;
-  /** The connection ends after the answer under way. */
+  /** The connection ends after the answer in progress. */
   ending: boolean;
 }
 
@@ -66,7 +69,7 @@ class HttpStatusServer implements StatusServer {
   readonly #options: StatusServerOptions;
   readonly #clients = new Map<Duplex, Client>();
   readonly #turns = new Turns();
-  /** Connections that are only told to try again later. */
+  /** Connections that only get a "try again later". */
   #refusals = 0;
   readonly #context: RouteContext;
   readonly #http = createHttp(
@@ -112,7 +115,7 @@ class HttpStatusServer implements StatusServer {
     try {
       return this.#options.clientCredentials(fdOf(socket));
     } catch (error) {
-      this.#options.log.warn({ err: error }, 'cannot identify a client of the status socket: it may only read');
+      this.#options.log.warn({ err: error }, 'cannot identify a client of the status socket, so it may only read');
       return null;
     }
   }
@@ -139,7 +142,7 @@ class HttpStatusServer implements StatusServer {
     this.#http.emit('connection', connection);
   }
 
-  /** Returns why a user may not have another connection now, or null. */
+  /** Returns why a user may not open another connection now, or null. */
   #whyBusy(uid: number): string | null {
     const limit = uid === 0 ? serverLimits.served : serverLimits.servedOfOthers;
     if (this.#clients.size >= limit) return `${limit} connections are already open`;
@@ -149,13 +152,13 @@ class HttpStatusServer implements StatusServer {
   }
 
   #handle(request: IncomingMessage, response: ServerResponse): void {
-    // An error without a listener would end the agent. A client that goes away causes none here, only a bug does.
+    // An error without a listener would crash the agent. A client that disconnects causes none here; only a bug does.
     response.on('error', (error) => this.#reportBug(error));
     response.setHeader(versionHeader, packageVersion);
     const client = this.#clients.get(request.socket);
     if (client === undefined) return;
     if (client.response !== null) {
-      // Normal clients wait for an answer before the next request. This one is cut off after its answer.
+      // Normal clients wait for an answer before the next request. This one is disconnected after its answer.
       client.ending = true;
       return;
     }
@@ -177,7 +180,7 @@ class HttpStatusServer implements StatusServer {
     });
   }
 
-  /** Answers that a user has asked for and does not read take up memory. Root may have any number of them. */
+  /** Unread answers take up memory. Root may have any number of them. */
   #unreadBy({ credentials }: Client): number {
     if (credentials?.uid === 0) return 0;
     const own = [...this.#clients].filter(([, client]) => client.credentials?.uid === credentials?.uid);
@@ -196,7 +199,7 @@ class HttpStatusServer implements StatusServer {
     return loginUid === null || loginUid === credentials.uid ? name : `${userName(loginUid)} as ${name}`;
   }
 
-  /** Logs an unexpected error. A failed assertion is thrown again outside of the request, and so ends the process. */
+  /** Logs an unexpected error. A failed assertion is rethrown outside the request, and so ends the process. */
   #reportBug(error: unknown): void {
     this.#options.log.error({ err: error }, 'a request on the status socket failed because of a bug');
     if (!(error instanceof AssertionError)) return;
@@ -206,7 +209,7 @@ class HttpStatusServer implements StatusServer {
   }
 }
 
-/** Returns the file descriptor of a socket, which Node has only in its internal handle. */
+/** Returns the file descriptor of a socket, which Node exposes only in its internal handle. */
 function fdOf(socket: Socket): number {
   const handle: unknown = Reflect.get(socket, '_handle');
   const fd: unknown = typeof handle === 'object' && handle !== null ? Reflect.get(handle, 'fd') : undefined;
@@ -230,9 +233,9 @@ function createHttp(
   });
   http.keepAliveTimeout = serverLimits.keepAliveMs;
   http.maxHeadersCount = 64;
-  // Longer than any change may take. Streams of events have keep-alives.
+  // Longer than any change may take. Event streams have keep-alives.
   http.timeout = serverLimits.mutationMs + serverLimits.requestMs;
-  // Sends the answer also to a client that has closed its side for writing. Node has no documented option for this.
+  // Also answers a client that has half-closed its socket. Node has no documented option for this.
   Object.assign(http, { httpAllowHalfOpen: true });
   http.on('request', handle);
   http.on('checkExpectation', (_request: IncomingMessage, response: ServerResponse) =>
@@ -256,7 +259,7 @@ function answerTo(error: NodeJS.ErrnoException): string {
     return rawAnswer(408, 'HF_ARGUMENT', 'the request did not arrive in time');
   }
   if (error.code === 'HPE_HEADER_OVERFLOW') {
-    const message = `the header of the request is longer than ${serverLimits.headerBytes} bytes`;
+    const message = `the request header is longer than ${serverLimits.headerBytes} bytes`;
     return rawAnswer(431, 'HF_ARGUMENT', message);
   }
   return rawAnswer(400, 'HF_ARGUMENT', `this is not an HTTP/1.1 request (${error.code ?? 'unknown error'})`);
@@ -264,7 +267,7 @@ function answerTo(error: NodeJS.ErrnoException): string {
 
 /** Ends a connection with one last answer. */
 function endWith(connection: Duplex, answer: string): void {
-  // The client may be gone before it has read the answer. An error without a listener would end the agent.
+  // The client may disconnect before it has read the answer. An error without a listener would crash the agent.
   connection.on('error', () => connection.destroy());
   if (connection.writable) connection.write(answer);
   if (connection instanceof SlicedConnection) connection.destroySoon();

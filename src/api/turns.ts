@@ -1,26 +1,26 @@
 /**
  * Shares the event loop between the agent and the clients of its socket. The agent sends its heartbeats from the same
- * loop, so what clients ask for must never delay them, however much it is.
+ * loop, so no amount of client requests may delay them.
  */
 
-/** Root and the agent itself come before all others. */
+/** Root and the agent itself have priority. */
 const rootUid = 0;
-/** Timers cannot wait for less. */
+/** The shortest delay that a timer supports. */
 const shortestRestMs = 1;
 
 /**
- * Runs one job in each turn of the event loop. The events of the agent are handled between two jobs, so they wait for
- * one job at most. After its jobs the loop rests for as long as they took, so clients get at most half of its time.
- * Users take turns: one with a thousand jobs does not delay another one with a single job by more than one job.
+ * Runs one job per turn of the event loop. The agent's events are handled between jobs, so they wait for at most one
+ * job. After its jobs the loop idles for as long as they took, so clients get at most half of its time. Users are
+ * served round-robin: one with a thousand jobs delays another with a single job by at most one job.
  */
 export class Turns {
-  /** The jobs that wait, by user. The first user is the next. */
+  /** The waiting jobs, by user. The first user is served next. */
   readonly #waiting = new Map<number, Set<() => void>>();
   #isRunning = false;
-  /** Time that jobs have taken and after which the loop has not rested yet. */
+  /** Time spent on jobs for which the loop has not idled yet. */
   #unrestedMs = 0;
 
-  /** Runs `job` in a later turn. A job that waits already is not added again. */
+  /** Runs `job` in a later turn. A job that is already waiting is not added again. */
   add(uid: number, job: () => void): void {
     const jobs = this.#waiting.get(uid);
     if (jobs === undefined) this.#waiting.set(uid, new Set([job]));
@@ -40,7 +40,7 @@ export class Turns {
       startMs = performance.now();
       this.#take()?.();
     });
-    // Runs in the same turn, after all that the job has left to promises. So their time counts, too.
+    // Runs in the same turn, after the job's microtasks, so that their time counts too.
     setImmediate(() => this.#rest(performance.now() - startMs));
   }
 
@@ -51,7 +51,7 @@ export class Turns {
     if (uid === undefined || jobs === undefined || job === undefined) return undefined;
     this.#waiting.delete(uid);
     jobs.delete(job);
-    // Now this user is the last.
+    // This user goes to the back of the queue.
     if (jobs.size > 0) this.#waiting.set(uid, jobs);
     return job;
   }

@@ -1,4 +1,4 @@
-/** The interface between the status socket (src/api) and the agent: the changes and questions that clients may send. */
+/** The interface between the status socket (src/api) and the agent: the changes and queries that clients may send. */
 
 import type { BlockedResource } from '../core/explain/blocked.js';
 import type { Explanation } from '../core/explain/explanation.js';
@@ -24,27 +24,27 @@ import type { CheckReport, CheckRequest } from './resource-check.js';
 
 export type { AgentDescription };
 
-/** The configuration of a resource, without its definition: other programs show and change that. */
+/** The configuration of a resource, without its definition, which other programs show and edit. */
 export interface ResourceConfig extends Omit<ResourceSettings, 'requested' | 'definition'> {
   readonly sid: string;
   readonly state: RequestedState;
 }
 
-/** A resource as clients see it. The values of its parameters are null for those who may not change anything. */
+/** A resource as clients see it. Parameter values are null for unprivileged clients. */
 export interface ShownResource extends Omit<ResourceConfig, 'parameters'> {
   readonly parameters: Readonly<Record<string, string | null>>;
 }
 
 export interface RuleReport {
   readonly rule: Rule;
-  /** The reason why the rule is not in force; null if it is, or if it is disabled. */
+  /** Why the rule is not in force; null if it is, or if it is disabled. */
   readonly dropped: string | null;
   readonly warnings: readonly string[];
 }
 
-/** The latest thousand events. They are kept until the agent ends. */
+/** The latest thousand events. They are kept until the agent exits. */
 export interface History {
-  /** The process of the agent. Another one numbers its events anew. */
+  /** Identifies the agent's process. A new process restarts the event numbers. */
   readonly agent: string;
   /** Oldest first. */
   readonly events: readonly AgentEvent[];
@@ -65,13 +65,13 @@ export interface NodeReports {
   timing(): TimingReport;
   /** Returns when and why this node was reset. */
   resets(): ResetsReport;
-  /** Marks all resets as seen. Resolves with the number of unexpected ones that were new. Rejects with HF_STORE. */
+  /** Acknowledges all resets. Resolves with the number of unexpected ones that were new. Rejects with HF_STORE. */
   acknowledgeResets(): Promise<number>;
 }
 
 /** All errors, thrown or rejected, are HoldfastErrors. */
 export interface AgentControl {
-  /** As long as it stays the same, so do all answers, except for times that pass. */
+  /** While it stays the same, so do all answers, except for elapsed times. */
   readonly revision: number;
   /** False if this node may have missed changes, because it is in no view or has no quorum. */
   readonly isCurrent: boolean;
@@ -97,35 +97,35 @@ export interface AgentControl {
   options(): ClusterOptions;
   /** @throws HF_NOT_FOUND; HF_NO_QUORUM while this node knows nothing of the cluster */
   explain(sid: string): Explanation;
-  /** Plans the moves that would give the nodes about equally much to do. @throws HF_NO_QUORUM; HF_CONFLICT while disarmed */
+  /** Plans the moves that would rebalance the nodes. @throws HF_NO_QUORUM; HF_CONFLICT while disarmed */
   spread(interrupts: boolean): Spread;
   /**
-   * Finds out which nodes can run a resource. Rejects with HF_NOT_FOUND or HF_ARGUMENT.
-   * @param user the one who asks, for the log: to mend a resource may change it
+   * Checks which nodes can run a resource. Rejects with HF_NOT_FOUND or HF_ARGUMENT.
+   * @param user who requests it, for the log, because a fix may change the resource
    */
   check(request: CheckRequest, user?: string): Promise<CheckReport>;
   /** Returns the names of the resource agents on this node, sorted. */
   agents(): Promise<readonly string[]>;
-  /** Returns the parameters of a resource agent. Its program has to run for that. Rejects with HF_ARGUMENT or HF_AGENT. */
+  /** Returns the parameters of a resource agent, which requires executing it. Rejects with HF_ARGUMENT or HF_AGENT. */
   describeAgent(agent: string): Promise<AgentDescription>;
   decisions(filter: DecisionFilter): DecisionAnswer;
   history(afterNumber: number): History;
-  /** Oldest first. @param sinceMs leaves out those that had ended before, unless nobody has acknowledged them */
+  /** Oldest first. @param sinceMs omits those that ended earlier, unless they are unacknowledged */
   incidents(sinceMs: number): readonly Incident[];
   /**
-   * Marks these incidents as seen, or all. Returns the number of those that were new.
-   * @throws HF_NOT_FOUND, and marks none, if there is no incident with one of these ids
+   * Acknowledges these incidents, or all. Returns the number of those that were new.
+   * @throws HF_NOT_FOUND, and acknowledges none, if one of the ids is unknown
    */
   acknowledgeIncidents(ids: readonly string[] | null, user: string): number;
-  /** Sends a test message through every channel of this node. A second call gets the answer to the first. */
+  /** Sends a test message through every channel of this node. A concurrent call shares the result of the first. */
   testNotifications(): Promise<readonly ChannelReport[]>;
-  /** Returns the services that would stop with this machine, because no other node can take them. */
+  /** Returns the resources that would stop with this node, because no other node can take them. */
   previewShutdown(kind: 'reboot' | 'poweroff'): readonly BlockedResource[];
   /**
-   * Prepares the shutdown of the machine as the shutdown policy wants it. Resolves when no service runs here any more.
-   * A second call waits for the same preparation.
+   * Applies the shutdown policy to this node. Resolves when no resource runs here any more. A second call waits for the
+   * same preparation.
    */
   prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void>;
-  /** Calls the listener, which must not block, for each event. Returns the function that ends this. */
+  /** Calls the listener, which must not block, for each event. Returns the function that unsubscribes. */
   subscribe(listener: (event: AgentEvent) => void): () => void;
 }

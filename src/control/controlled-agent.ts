@@ -29,7 +29,9 @@ export interface ControlledAgent {
   prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void>;
 }
 
-/** @throws HF_NO_QUORUM if the cluster takes no changes now. A preview would then show what cannot happen. */
+/**
+ * @throws HF_NO_QUORUM if the cluster accepts no changes now. A preview would then show something that cannot happen.
+ */
 export function refuseIfClosed(agent: ControlledAgent): void {
   const stall = stallOf(agent.node, clusterOf(agent));
   if (stall !== null) throw new HoldfastError('HF_NO_QUORUM', `nothing was changed: ${stall.text}`);
@@ -56,7 +58,7 @@ export function nodeNamesOf({ node }: ControlledAgent): readonly string[] {
   return (node.cluster?.electorate.nodes ?? []).map(({ name }) => name);
 }
 
-/** Returns all that a node has reported against running the resource. */
+/** Returns all obstacles that a node has reported for the resource. */
 export function obstaclesOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
   const checked = agent.node.cluster?.peers.get(nodeId)?.load?.obstacles ?? [];
   return [...checked.filter((each) => each.sid === sid), ...lacksOf(agent, nodeId, sid)];
@@ -68,6 +70,6 @@ export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Ob
 }
 
 export function clusterUnknown(): HoldfastError {
-  const text = "corosync does not answer, so nothing is known of the cluster: check 'corosync-quorumtool -s'";
+  const text = "corosync does not answer, so the cluster state is unknown: check 'corosync-quorumtool -s'";
   return new HoldfastError('HF_NO_QUORUM', text);
 }

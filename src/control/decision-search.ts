@@ -3,7 +3,7 @@
 import type { Decision } from '../agent/history.js';
 import type { Incident } from '../incidents/story.js';
 
-/** An absent field means any. */
+/** An absent field matches anything. */
 export interface DecisionFilter {
   readonly limit: number;
   readonly service?: string;

@@ -13,15 +13,15 @@ import {
 import { limits } from '../core/state/cluster-state.js';
 import { allowedValues, parseValue, requestedStates, type Setting, type ValuesOf } from '../core/state/settings.js';
 
-/** The part in front may be left out if it is clear. */
+/** The prefix may be omitted if the rest is unambiguous. */
 const agentPattern = /^(?:ocf:[A-Za-z0-9][A-Za-z0-9_.-]{0,63}:)?[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 const loneSurrogate = /\p{Surrogate}/u;
 
 export const parameterRule = 'must consist of up to 64 letters, digits, "_" and "-", and begin with a letter or "_"';
-const nodeRule = 'must consist of printable characters, without blanks, "/" and braces';
+const nodeRule = 'must consist of printable characters, without spaces, "/" or braces';
 const agentRule = 'must be written ocf:PROVIDER:TYPE, such as ocf:heartbeat:IPaddr2';
 
-/** Text that can be stored, and passed to a process: no NUL, and no half characters. */
+/** Text that can be stored, and passed to a process: no NUL, and no unpaired surrogates. */
 export const text = z
   .string({ error: 'must be a string' })
   .refine((value) => Buffer.byteLength(value) <= limits.text, { error: `must be at most ${limits.text} bytes long` })
@@ -49,7 +49,7 @@ export function list<Item extends z.ZodType>(item: Item, most: number): z.ZodTyp
   return z.array(item, { error: 'must be a list' }).max(most, { error: `must have at most ${most} items` });
 }
 
-/** A resource. The agent finds out what a name without a type means, such as web or 100. */
+/** A resource. The agent resolves a name without a type, such as web or 100. */
 export const sid = z
   .string({ error: sidRule })
   .refine((value) => sidPattern.test(value) || bareNamePattern.test(value), { error: sidRule });
@@ -78,7 +78,7 @@ export const nodes = list(
   if (twice !== undefined) context.addIssue({ code: 'custom', message: `must not contain ${twice} twice` });
 });
 
-/** Proxmox VE also says `enabled` for `started`. */
+/** Proxmox VE also accepts `enabled` for `started`. */
 export const state = word([...requestedStates, 'enabled']).transform((value) =>
   value === 'enabled' ? 'started' : value,
 );

@@ -1,32 +1,32 @@
-/** Mends on this node what would harm a resource, if a client wants that, and says so. */
+/** Fixes what would harm a resource on this node, if a client asks for that, and reports it. */
 
 import { HoldfastError } from '../core/errors.js';
 import { withoutRemedy } from '../core/problem.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 
 export interface Wish {
-  /** The client wants things to be mended. */
+  /** The client asks for fixes. */
   readonly fix: boolean;
-  /** False for a preview, which only says what would be mended. */
+  /** False for a preview, which only reports what would be fixed. */
   readonly isReal: boolean;
 }
 
-/** Mends what a check has found, as far as that is possible. Returns a sentence for each thing. */
+/** Fixes what a check has found, as far as possible. Returns a sentence for each fix. */
 export async function fixFindings(findings: readonly Finding[], { fix, isReal }: Wish): Promise<string[]> {
-  const mended: string[] = [];
+  const fixed: string[] = [];
   for (const finding of findings) {
     const { mend } = finding;
     if (mend === undefined || !fix) continue;
     if (isReal) await mend().catch(unanswered);
-    mended.push(`${isReal ? 'mended' : 'to be mended'}: ${withoutRemedy(finding)}`);
+    fixed.push(`${isReal ? 'fixed' : 'would be fixed'}: ${withoutRemedy(finding)}`);
   }
-  return mended;
+  return fixed;
 }
 
 /**
- * Looks for a flaw in the definition of a resource, and mends it. Returns the definition that the cluster should have, and
- * what there is to say about it.
- * @param node where it runs, if that is another node: only there can it be mended
+ * Checks the definition of a resource for a flaw, and fixes it. Returns the definition that the cluster should have,
+ * and the warnings about it.
+ * @param node where it runs, if that is another node: it can be fixed only there
  */
 export async function fixFlaw(
   driver: ResourceDriver,
@@ -41,12 +41,12 @@ export async function fixFlaw(
     const where = node === null ? '' : ` on ${node}`;
     return { definition, warnings: [`${flaw.text}: run 'holdfast check --fix ${sid}'${where}`] };
   }
-  if (!isReal) return { definition, warnings: [`to be mended: ${flaw.text}`] };
-  const mended = await flaw.mend().catch(unanswered);
-  return { definition: mended, warnings: [`mended from its next start on; until then, ${flaw.text}`] };
+  if (!isReal) return { definition, warnings: [`would be fixed: ${flaw.text}`] };
+  const fixed = await flaw.mend().catch(unanswered);
+  return { definition: fixed, warnings: [`fixed, effective at the next start; until then, ${flaw.text}`] };
 }
 
 function unanswered(error: unknown): never {
   if (error instanceof HoldfastError) throw error;
-  throw new HoldfastError('HF_BUSY', `this node cannot mend it now: ${(error as Error).message}`);
+  throw new HoldfastError('HF_BUSY', `this node cannot fix it now: ${(error as Error).message}`);
 }

@@ -25,7 +25,7 @@ export function sidNamed(known: readonly string[], name: string): string {
     const [only] = sameName;
     if (only !== undefined && sameName.length === 1) return only;
     if (sameName.length > 1) {
-      throw new HoldfastError('HF_ARGUMENT', `${name} may mean ${sameName.join(' or ')}: use the full name`);
+      throw new HoldfastError('HF_ARGUMENT', `${name} could mean ${sameName.join(' or ')}: use the full name`);
     }
     if (/^\d+$/.test(name)) {
       throw new HoldfastError(
@@ -41,14 +41,14 @@ export function sidNamed(known: readonly string[], name: string): string {
 }
 
 /**
- * Returns the full name of a resource that is to be added. A number is a virtual machine, and only OCF resources have an
- * agent. @throws HF_ARGUMENT if the type is not clear
+ * Returns the full name of a resource that is being added. A number is a VM, and only OCF resources have an agent.
+ * @throws HF_ARGUMENT if the type is ambiguous
  */
 export function newSid(name: string, agent: string): string {
   if (name.includes(':')) return name;
   if (/^\d+$/.test(name)) return `vm:${name}`;
   if (agent !== '') return `ocf:${name}`;
-  const text = `${name} may mean vm:${name}, ct:${name} or unit:${name}: use the full name, or name its --agent`;
+  const text = `${name} could mean vm:${name}, ct:${name} or unit:${name}: use the full name, or name its --agent`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }
 
@@ -87,7 +87,7 @@ function notFound(
   return new HoldfastError('HF_NOT_FOUND', `there is no ${kind} ${name}: ${hint}`);
 }
 
-// ---- settings by the names that people type, such as `max-restart` for `maxRestart` ----
+// ---- settings by the names that users type, such as `max-restart` for `maxRestart` ----
 
 const rows: Readonly<Record<string, ResourceSetting>> = resourceSettings;
 

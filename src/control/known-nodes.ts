@@ -5,8 +5,7 @@ import { nodeNamed } from './known-names.js';
 
 /**
  * Finds a node by the name that `holdfast status` shows. A name means the node that has it in corosync's node list. A
- * machine that was installed anew may have another node id there, while the state still knows the former one, which is
- * called `node id 3`.
+ * reinstalled host may have a new node id there, while the state still knows the old one, which is called `node id 3`.
  */
 export function knownNode(state: ClusterState, name: string): NodeRecord {
   const { nodes, electorate = noVotes } = state;

@@ -38,10 +38,10 @@ import { groupNamed, ruleNamed, serviceNamed } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { type CheckReport, type CheckRequest, checkResource } from './resource-check.js';
 
-/** What the daemon supplies besides the agent. */
+/** What the daemon provides besides the agent. */
 export interface Reports extends NodeReports {
   readonly testNotifications: () => Promise<readonly ChannelReport[]>;
-  /** Absent: nobody keeps them. */
+  /** Absent if they are not recorded. */
   readonly incidents?: Pick<IncidentBook, 'tell' | 'changes' | 'acknowledge'>;
 }
 
@@ -128,7 +128,7 @@ export class LocalControl implements AgentControl {
     const { node } = this.#agent;
     const cutOff = node.cluster && isolationOf(node, node.cluster, input.nowMs);
     if (cutOff === null) return explanation;
-    // The log only tells what was decided before.
+    // The log only shows what was decided before the isolation.
     const sentence = isolationWarning(cutOff).text;
     const first = `${capitalized(sentence)}.`;
     return { ...explanation, sentences: [first, ...explanation.sentences] };
@@ -202,7 +202,7 @@ export class LocalControl implements AgentControl {
     return this.#agent.prepareShutdown(kind);
   }
 
-  /** The manager has them, and compiles them only when something has changed. Without corosync there is no manager. */
+  /** The manager caches them, and recompiles them only after a change. Without corosync there is no manager. */
   #compiledRules(): CompiledRules {
     return this.#agent.managerInput()?.rules ?? compileRules(ruleInput(this.#state, nodeNamesOf(this.#agent)));
   }

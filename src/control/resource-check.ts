@@ -1,4 +1,4 @@
-/** `holdfast check`: finds out which nodes can run a resource, and fixes its findings on this node on request. */
+/** `holdfast check`: checks which nodes can run a resource, and fixes its findings on this node on request. */
 
 import { sharingRemarks } from '../agent/health/shared-disks.js';
 import { HoldfastError } from '../core/errors.js';
@@ -16,22 +16,22 @@ export interface CheckRequest {
   readonly sid: string;
   readonly agent?: string;
   readonly parameters?: Readonly<Record<string, string>>;
-  /** Mend on this node what can be mended there. */
+  /** Fix what can be fixed on this node. */
   readonly fix?: boolean;
 }
 
 export interface CheckReport {
   readonly sid: string;
-  /** Sentences about what was mended, and about what else may harm the resource although it can run. */
+  /** Sentences about what was fixed, and about what else may harm the resource although it can run. */
   readonly warnings: readonly string[];
   /** All nodes, by name; only this one if the resource is not managed yet. */
   readonly nodes: readonly {
     readonly node: string;
-    /** Null if nobody can tell now. */
+    /** Null if that cannot be determined now. */
     readonly canRun: boolean | null;
-    /** The things that are wrong, each with its remedy, as clauses. */
+    /** The findings, each with its remedy, as clauses. */
     readonly findings: readonly string[];
-    /** The check was made now. Otherwise, the node has made it during the last minutes. */
+    /** The check has just run. Otherwise the node ran it within the last few minutes. */
     readonly isFresh: boolean;
   }[];
 }
@@ -54,7 +54,7 @@ export async function checkResource(
   const found = known === undefined ? await driver.find?.(sid) : known;
   const resource = known ?? { sid, agent: agentName, parameters, definition: found?.definition ?? '' };
   if (known === undefined) await driver.validate(resource);
-  const warnings = await mend(agent, driver, resource, fix, user ?? null);
+  const warnings = await fixResource(agent, driver, resource, fix, user ?? null);
   // Once it is added, the other nodes report this.
   const located = known === undefined ? await agent.checks.locateDisks(resource).catch(() => null) : null;
   if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
@@ -70,14 +70,14 @@ export async function checkResource(
   );
   const reports = others.map(({ nodeId, name: node }) => {
     const load = cluster?.peers.get(nodeId)?.load;
-    if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is out of reach'] };
+    if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is unreachable'] };
     return { node, isFresh: false, ...verdictOn(obstaclesOf(agent, nodeId, sid)) };
   });
   return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
 }
 
-/** Mends a resource on this node if that is wanted. Returns what there is to say about it. */
-async function mend(
+/** Fixes a resource on this node if that is requested. Returns the warnings about it. */
+async function fixResource(
   agent: ControlledAgent,
   driver: ResourceDriver,
   resource: ResourceDefinition | ServiceRecord,
@@ -85,19 +85,19 @@ async function mend(
   user: string | null,
 ): Promise<string[]> {
   const service = 'state' in resource ? resource : null;
-  // The cluster could not store a new definition.
+  // The cluster would be unable to store a new definition.
   if (fix && service !== null) refuseIfClosed(agent);
   const wish = { fix, isReal: true };
-  const mended = fix ? await fixFindings(await agent.checks.of(resource), wish) : [];
+  const fixed = fix ? await fixFindings(await agent.checks.of(resource), wish) : [];
   const { definition, warnings } = await fixFlaw(driver, resource, wish, otherNodeOf(agent, service));
   if (service !== null && definition !== service.definition) {
     const command = { type: 'resource-set', sid: service.sid, changes: { definition }, unset: [] } as const;
     await agent.request(command, user);
   }
-  return [...mended, ...warnings];
+  return [...fixed, ...warnings];
 }
 
-/** Returns the name of the node that may run a service, unless that is this one. */
+/** Returns the name of the node that may run a resource, unless that is this one. */
 function otherNodeOf(agent: ControlledAgent, service: ServiceRecord | null): string | null {
   if (service === null || !mayRun(service.state) || service.nodeId === agent.node.cluster?.selfId) return null;
   return agent.node.log.committed.nodes[service.nodeId ?? 0]?.name ?? null;

@@ -1,6 +1,6 @@
 /**
- * Tries a resource in `error` again at once. The log has no command for that, and older agents would refuse a new one. So the
- * resource is disabled, which clears the error, and then gets back the state that was requested.
+ * Retries a resource in `error` immediately. The log has no command for that, and older agents would refuse a new one.
+ * So the resource is disabled, which clears the error, and then gets its requested state back.
  */
 
 import { HoldfastError } from '../core/errors.js';
@@ -10,24 +10,24 @@ import type { RequestedState } from '../core/state/settings.js';
 import type { ChangeContext, PlannedChange } from './changes/planned-change.js';
 import { serviceNamed } from './known-names.js';
 
-/** The manager clears the error within a second or two. It cannot if the node that has the resource is out of reach. */
+/** The manager clears the error within a second or two, unless the resource's node is unreachable. */
 export const clearingMs = 10_000;
 
 export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string): PlannedChange {
   const { sid, state: now, requested, removing } = serviceNamed(state, name);
   if (removing) throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone`);
   if (now !== 'error') {
-    const text = `${sid} is not in error, so there is nothing to try again: its state is ${now}`;
+    const text = `${sid} is not in error, so there is nothing to retry: its state is ${now}`;
     throw new HoldfastError('HF_CONFLICT', text);
   }
   if (requested === 'disabled') {
-    const text = `${sid} is disabled, so it is not tried again: run 'holdfast enable ${sid}' if it is to run`;
+    const text = `${sid} is disabled, so it is not retried: run 'holdfast enable ${sid}' to start it`;
     throw new HoldfastError('HF_CONFLICT', text);
   }
   if (state.disarm !== null) {
     throw new HoldfastError(
       'HF_CONFLICT',
-      `${sid} cannot be tried while the cluster is disarmed: run 'holdfast arm' first`,
+      `${sid} cannot be retried while the cluster is disarmed: run 'holdfast arm' first`,
     );
   }
   const request = (wanted: RequestedState): Command => {
@@ -44,7 +44,7 @@ interface Requester {
 }
 
 /**
- * Makes the second part of a retry, when the first one is committed.
+ * Performs the second step of a retry, once the first is committed.
  * @throws HF_OUTCOME_UNKNOWN if the resource may have stayed disabled; HF_CONFLICT if it is still in error
  */
 export async function finishRetry(
@@ -56,13 +56,13 @@ export async function finishRetry(
 ): Promise<number> {
   const isCleared = await untilCleared(agent, sid, limitMs);
   const index = await agent.request(then, user).catch((error: Error) => {
-    const text = `${sid} is disabled now, and may stay so, because it could not be enabled again (${error.message})`;
+    const text = `${sid} is now disabled, and may stay disabled, because it could not be re-enabled (${error.message})`;
     throw new HoldfastError('HF_OUTCOME_UNKNOWN', `${text}: run 'holdfast enable ${sid}'`, { cause: error });
   });
   if (isCleared) return index;
   const { services, nodes } = agent.node.log.committed;
   const name = nodes[services[sid]?.nodeId ?? 0]?.name ?? 'its node';
-  const text = `${sid} is still in error, because ${name} has not stopped what may be left of it: look at ${name}`;
+  const text = `${sid} is still in error, because ${name} has not stopped what may be left of it: check ${name}`;
   throw new HoldfastError('HF_CONFLICT', text);
 }
 

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus (rule_files). Those about the whole cluster use only the figures of its leader. Otherwise
+# Alert rules for Prometheus (rule_files). Cluster-wide rules use only the leader's figures. Otherwise
 # every node would raise the same alert.
 groups:
   - name: holdfast
@@ -13,12 +13,12 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no quorum: it is reset if resources run there"
+          summary: "{{ $labels.instance }} has no quorum: it will self-fence if it runs resources"
       - alert: HoldfastLeaseShort
         expr: holdfast_lease_remaining_seconds < holdfast_lease_seconds / 2 and holdfast_watchdog_armed == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} is reset in {{ $value | humanizeDuration }} unless the other nodes hear it again"
+          summary: "{{ $labels.instance }} will self-fence in {{ $value | humanizeDuration }} unless its lease is renewed"
       - alert: HoldfastUnprotected
         expr: holdfast_protected == 0
         for: 5m
@@ -36,18 +36,18 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "Resources that are in error or wait for a node: {{ $value }}. 'holdfast status' on {{ $labels.instance }} names them"
+          summary: "Resources in error or waiting for a node: {{ $value }}. 'holdfast status' on {{ $labels.instance }} names them"
       - alert: HoldfastPetLate
         expr: holdfast_watchdog_worst_lateness_seconds > 1 and changes(holdfast_watchdog_worst_lateness_seconds[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "The watchdog of {{ $labels.instance }} was petted {{ $value | humanizeDuration }} late: the machine is too busy"
+          summary: "The watchdog of {{ $labels.instance }} was petted {{ $value | humanizeDuration }} late: the node is overloaded"
       - alert: HoldfastPulseDisk
         expr: holdfast_pulse_disk_reached == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not reach the pulse disk: 'holdfast disk' there says why"
+          summary: "{{ $labels.instance }} cannot reach the heartbeat disk: 'holdfast disk' there says why"
       - alert: HoldfastFenceDevice
         expr: holdfast_fence_devices_usable == 0
         for: 15m
@@ -59,19 +59,19 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot use the storage or a network of its virtual machines: 'holdfast status' says which"
+          summary: "{{ $labels.instance }} has lost VM storage or a VM network: 'holdfast status' says which"
       - alert: HoldfastNoSpare
         expr: max by (node) (holdfast_loss_homeless_resources + holdfast_loss_cramped_resources) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "If {{ $labels.node }} fails, {{ $value }} of its resources find no place: see 'holdfast explain --without {{ $labels.node }}'"
+          summary: "If {{ $labels.node }} fails, {{ $value }} of its resources cannot fail over: see 'holdfast explain --without {{ $labels.node }}'"
       - alert: HoldfastDisarmed
         expr: holdfast_disarmed == 1 and holdfast_leader == 1
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Nothing is fenced or recovered until somebody runs 'holdfast arm'"
+          summary: "The cluster is disarmed: nothing is fenced or recovered until you run 'holdfast arm'"
       - alert: HoldfastWarnings
         expr: holdfast_warnings > 0
         for: 15m

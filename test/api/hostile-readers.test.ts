@@ -14,7 +14,7 @@ import { statusReport, timingReport } from '../../src/status/status.js';
 import { type World, world } from '../fixtures/agent/fake-ports.js';
 import { add } from '../fixtures/core/add-resource.js';
 
-/** Gives the cluster 1,000 groups and 1,000 resources that are stopped. */
+/** Gives the cluster 1,000 groups and 1,000 stopped resources. */
 async function fill({ agent, settle }: World): Promise<void> {
   const names = Array.from({ length: 1_000 }, (_, at) => `${'abcdefgh'.repeat(5)}${at}`);
   const common = { nodes: [{ name: 'node1', priority: 1 }], restricted: false, nofailback: false, comment: '' };
@@ -82,7 +82,7 @@ t.test('1,000 hostile readers change neither the view nor the lease of a node, a
   });
   await server.listen();
 
-  // From now on the clock of the agent is the real one.
+  // From now on the agent's clock is the real one.
   let lastMs = performance.now();
   let longestMs = 0;
   const timer = setInterval(() => {

@@ -67,23 +67,23 @@ t.test('the names follow the conventions of Prometheus', async (t) => {
   }
 });
 
-t.test('values of labels are escaped, and a value that is unknown is absent', async (t) => {
+t.test('label values are escaped, and an unknown value is absent', async (t) => {
   const version = '1\\n "a"\nb,c="d"} 2';
   const watchdog = { ...healthyReport.watchdog, lastPetAgoMs: null };
   const read = parseMetrics(metricsText({ ...healthyReport, version, watchdog }));
   t.strictSame(read.get('holdfast_build_info')?.samples, [{ labels: { version }, value: 1 }]);
   t.strictSame(read.get('holdfast_watchdog_last_pet_timestamp_seconds')?.samples, []);
-  t.strictSame(read.get('holdfast_pulse_disk_reached')?.samples, [], 'no node has a pulse disk');
+  t.strictSame(read.get('holdfast_pulse_disk_reached')?.samples, [], 'no node has a heartbeat disk');
 });
 
-/** Returns the names of metrics in a query, each with the matchers of its labels. */
+/** Returns the metric names in a query, each with its label matchers. */
 function mentioned(text: string): { readonly name: string; readonly matchers: string }[] {
   const found = text.matchAll(/\b(holdfast_\w+)(?:\{(.*?)\})?/g);
   return [...found].map(([, name = '', matchers = '']) => ({ name, matchers }));
 }
 
 for (const file of ['alerts.yml', 'dashboard.json']) {
-  t.test(`${file} uses only metrics and values of labels that exist`, async (t) => {
+  t.test(`${file} uses only metrics and label values that exist`, async (t) => {
     const content = readFileSync(new URL(`../../../src/metrics/${file}`, import.meta.url), 'utf8').replaceAll(
       '\\"',
       '"',

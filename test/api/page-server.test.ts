@@ -1,4 +1,4 @@
-/** The server of the page refuses everybody who does not have its link. */
+/** The page's server refuses every client that does not have its link. */
 
 import { request } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -72,7 +72,7 @@ t.test('only a browser with the link gets answers', async (t) => {
   t.equal((await ask('GET', '/api/cluster', key)).status, 403, 'the first of nine browsers has to make room');
 });
 
-t.test('a foreign web site gets nothing, even with a name that leads here', async (t) => {
+t.test('a foreign web site gets nothing, even with a name that resolves to this host', async (t) => {
   const { ask, port, enter } = await started(t);
   const key = await enter();
   const own = `http://127.0.0.1:${port}`;
@@ -96,10 +96,10 @@ t.test('requests that are too large or malformed are refused', async (t) => {
   t.equal((await ask('POST', '/api/change', { ...key, 'content-type': 'text/plain' }, '{}')).status, 415);
   t.equal((await ask('POST', '/key', {}, JSON.stringify({ token: 'x'.repeat(2_000) }))).status, 413);
   t.equal((await ask('GET', '/', { cookie: 'x'.repeat(10_000) })).status, 431);
-  t.equal((await ask('POST', '/api/change', key, '{"a":1}')).status, 200, 'and the server goes on');
+  t.equal((await ask('POST', '/api/change', key, '{"a":1}')).status, 200, 'and the server keeps running');
 });
 
-t.test('a refusal and a bug have a sentence each', async (t) => {
+t.test('a refusal and a bug each have a message', async (t) => {
   const errors = [new HoldfastError('HF_FORBIDDEN', 'not this'), new Error('undefined is not a function')];
   const answer = async () => Promise.reject(errors.shift());
   const { ask, enter } = await started(t, { answer });
@@ -108,7 +108,7 @@ t.test('a refusal and a bug have a sentence each', async (t) => {
   t.match(JSON.parse((await ask('GET', '/api/a', key)).text), { error: { code: 'HF_INTERNAL', message: /a bug/ } });
 });
 
-t.test('a thousand silent connections do not keep the browser out', async (t) => {
+t.test('a thousand idle connections do not lock the browser out', async (t) => {
   const { ask, port, enter } = await started(t);
   const key = await enter();
   const sockets: Socket[] = [];
@@ -120,7 +120,7 @@ t.test('a thousand silent connections do not keep the browser out', async (t) =>
   t.equal((await ask('GET', '/')).status, 200);
 });
 
-t.test('a port that is taken is named', async (t) => {
+t.test('a port that is in use is named', async (t) => {
   const { port } = await started(t);
   const options = {
     html,

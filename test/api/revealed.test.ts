@@ -2,7 +2,7 @@ import t from 'tap';
 import { revealed, revealedIncident } from '../../src/api/revealed.js';
 import { FakeAgentControl } from '../fixtures/agent/fake-agent-control.js';
 
-t.test('a message has the values of parameters again', async (t) => {
+t.test('parameter values are restored in a message', async (t) => {
   const parameters = { device: '192.0.2.1:/data', options: 'user=web,password=$&secret', script: 'x '.repeat(200) };
   const probe = 'command:/bin/check --all';
   const cases: readonly (readonly [string, string])[] = [
@@ -14,7 +14,7 @@ t.test('a message has the values of parameters again', async (t) => {
   for (const [hidden, full] of cases) t.equal(revealed(hidden, { parameters, probe }), full);
 });
 
-t.test('an incident has the values of the service that it speaks of', async (t) => {
+t.test('an incident gets the values of the resource that it mentions', async (t) => {
   const control = new FakeAgentControl();
   for (const sid of ['ocf:db', 'ocf:db2']) {
     await control.mutate({

@@ -35,7 +35,7 @@ function connect(test: Owner): Promise<Pair> {
   });
 }
 
-t.test('bytes arrive in order, one slice in each turn of the event loop', async (t) => {
+t.test('bytes arrive in order, one slice per turn of the event loop', async (t) => {
   const { client, connection } = await connect(t);
   const sent = Buffer.from(Array.from({ length: 100_000 }, (_, at) => at % 251));
   client.end(sent);
@@ -150,7 +150,7 @@ t.test(
   },
 );
 
-t.test('a client that has become root is known by its login', async (t) => {
+t.test('a client that has become root is identified by its login', async (t) => {
   const client = { pid: 7, uid: 0, gid: 0 };
   t.equal(
     loginOf(client, () => '1000'),

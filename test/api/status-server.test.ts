@@ -101,7 +101,7 @@ function ask(fixture: Fixture, method: string, path: string, sent: Sent = {}): P
   });
 }
 
-/** Sends bytes as they are, and returns all that comes until the connection ends. */
+/** Sends raw bytes, and returns everything that arrives until the connection ends. */
 function sendRaw(socketPath: string, bytes: string): Promise<string> {
   return new Promise((resolve) => {
     let text = '';
@@ -143,7 +143,7 @@ t.test('reads', async (t) => {
   t.match(metrics, /^holdfast_quorate 1$/m);
 });
 
-t.test('the resource agents of the node, for those who may add resources', async (t) => {
+t.test("the node's resource agents, for clients that may add resources", async (t) => {
   const fixture = await serve(t);
   const { control } = fixture;
   const address = { name: 'ip', summary: 'the address', required: true, type: 'string', default: null };
@@ -153,7 +153,7 @@ t.test('the resource agents of the node, for those who may add resources', async
   t.same((await ask(fixture, 'GET', '/v1/agents/ocf:test:ip')).body, installed);
   t.match(await ask(fixture, 'GET', '/v1/agents/ocf:test:ipp'), { status: 404 });
   t.match(await ask(fixture, 'GET', '/v1/agents/..%2Fetc'), { status: 400 });
-  // The programs of resource agents run as root, and a definition may contain passwords.
+  // Resource agents run as root, and a definition may contain passwords.
   fixture.client = { pid: process.pid, uid: 1_000, gid: 1_000 };
   for (const path of ['/v1/agents', '/v1/agents/ocf:test:ip', '/v1/resources/vm:1/definition']) {
     t.match(await ask(fixture, 'GET', path), { status: 403, body: { error: { code: 'HF_FORBIDDEN' } } }, path);
@@ -186,7 +186,7 @@ t.test('changes', async (t) => {
   ]);
 });
 
-t.test('the agent learns who asks for a change', async (t) => {
+t.test('the agent learns who requests a change', async (t) => {
   const fixture = await serve(t, 7);
   const { control } = fixture;
   await ask(fixture, 'POST', '/v1/arm');
@@ -371,7 +371,7 @@ t.test('rules, groups, options, explanations and decisions can be read', async (
   ]);
 });
 
-t.test('a node without quorum marks its answers as possibly out of date, errors too', async (t) => {
+t.test('a node without quorum marks its answers, including errors, as possibly out of date', async (t) => {
   const fixture = await serve(t);
   t.notOk((await ask(fixture, 'GET', '/v1/resources/ocf:x')).headers['holdfast-stale']);
   fixture.control.report = { ...healthyReport, leader: null };
@@ -472,7 +472,7 @@ t.test('malformed requests', async (t) => {
       /unknown field "now": the body must be empty/,
     ],
     [set({ commment: 'x' }), 400, /unknown field "commment": did you mean "comment"\?/],
-    [set({}), 400, /no change of ocf:web was requested/],
+    [set({}), 400, /no change to ocf:web was requested/],
     [set({ unset: 'ip' }), 400, /unset must be a list/],
     [set({ unset: ['a b'] }), 400, /unset\[0\] must consist of/],
     [set({ unset: ['ip'], parameters: { ip: 'x' } }), 400, /"ip" cannot be both set and unset/],
@@ -506,13 +506,13 @@ t.test('malformed requests', async (t) => {
       400,
       /nodes\[0\]\.priority must be an integer/,
     ],
-    [post('groups/g', {}), 400, /no change of group g was requested/],
+    [post('groups/g', {}), 400, /no change to group g was requested/],
     [post('groups/g', { comment: 'x', unset: ['comment'] }), 400, /"comment" cannot be both set and unset/],
     [post('groups/constructor', { comment: 'x' }), 400, /the name of the group must consist of .*, not "constructor"/],
     [post('rules', { id: 'r' }), 400, /type is missing: it must be one of "node-affinity", "resource-affinity"/],
     [post('rules/r', { affinity: 'both' }), 400, /affinity must be one of "positive", "negative"/],
     [post('rules/r', { resources: Array(1_001).fill('vm:1') }), 400, /resources must have at most 1000 items/],
-    [post('options', {}), 400, /no change of the cluster options was requested/],
+    [post('options', {}), 400, /no change to the cluster options was requested/],
     [
       post('options', { shutdown_policy: 'freeze' }),
       400,
@@ -525,7 +525,7 @@ t.test('malformed requests', async (t) => {
     [
       post('nodes/node1/confirm-off', { confirmed: false }),
       400,
-      /check that its machine is off, then send "confirmed": true/,
+      /check that it is powered off, then send "confirmed": true/,
     ],
     [post('disarm', {}), 400, /mode is missing: it must be one of "freeze", "ignore"/],
     [post('arm?dry-run=2', {}), 400, /dry-run must be 0 or 1, not "2"/],
@@ -729,7 +729,7 @@ t.test('events', async (t) => {
   t.ok(Date.now() - left < 5_000, 'the subscription ends with the last client, not with the next keep-alive');
 });
 
-t.test('followers of events are limited in backlog', async (t) => {
+t.test('the backlog of event subscribers is limited', async (t) => {
   const control = new FakeAgentControl();
   const limits = { backlogBytes: 400, keepAliveMs: 20 } as const;
   const jobs: (() => void)[] = [];
@@ -775,13 +775,13 @@ t.test('a client on the socket that does not read events is disconnected', async
   socket.destroy();
 });
 
-t.test('a client that has closed its side with unread events does not end the agent', async (t) => {
+t.test('a client that half-closes its socket with unread events does not crash the agent', async (t) => {
   const fixture = await serve(t);
   const socket = createConnection(fixture.socketPath).pause();
   socket.write('GET /v1/events HTTP/1.1\r\n\r\n');
   while (fixture.control.listeners === 0) await sleep(5);
   const large = { ...event, text: 'x'.repeat(10_000) };
-  // More than the kernel holds for the client, and less than the backlog at which the agent disconnects it.
+  // More than the kernel buffers for the client, and less than the backlog at which the agent disconnects it.
   for (let sent = 0; sent < 30; sent += 1) {
     fixture.control.emit(large);
     await sleep(0);
@@ -813,7 +813,7 @@ t.test('connections are limited, and other users cannot lock root out', async (t
   t.match(await sendRaw(fixture.socketPath, 'GET /v1 HTTP/1.1\r\n\r\n'), refused);
   await occupy(1001, serverLimits.servedOfOthers - serverLimits.servedOfOne);
   t.match(await sendRaw(fixture.socketPath, 'GET /v1 HTTP/1.1\r\n\r\n'), /^HTTP\/1.1 503 .*HF_BUSY/s);
-  // Clients that go without reading the refusal: their connections fail, and that must not end the agent.
+  // Clients that disconnect without reading the refusal: their connections fail, and that must not crash the agent.
   for (let round = 0; round < 10; round++) {
     const rude = createConnection(fixture.socketPath).pause();
     await new Promise((resolve) => rude.once('connect', resolve));
@@ -826,7 +826,7 @@ t.test('connections are limited, and other users cannot lock root out', async (t
 });
 
 t.test(
-  'the same question gets the same answer until the agent handles an event or a client changes something',
+  'the same request gets the same answer until the agent handles an event or a client changes something',
   async (t) => {
     const fixture = await serve(t);
     const { control } = fixture;
@@ -842,7 +842,7 @@ t.test(
   },
 );
 
-t.test('a user who does not read his answers gets no more of them', async (t) => {
+t.test('a user with too many unread answers gets no more of them', async (t) => {
   const fixture = await serve(t);
   const stranger = { pid: 0, uid: 1000, gid: 1000 };
   fixture.client = stranger;
@@ -859,7 +859,7 @@ t.test('a user who does not read his answers gets no more of them', async (t) =>
   t.pass('and so is he, once the answers are gone');
 });
 
-t.test('only those who may change something see the values of parameters', async (t) => {
+t.test('only privileged clients see parameter values', async (t) => {
   const fixture = await serve(t, 7);
   await ask(fixture, 'POST', '/v1/resources', { body: { ...web, parameters: { password: 'secret' } } });
   fixture.control.isChanging = false;
@@ -876,7 +876,7 @@ t.test('only those who may change something see the values of parameters', async
   t.same(await values(1000, 7), seen, 'the admin group');
 });
 
-t.test('changes under way are limited', async (t) => {
+t.test('changes in progress are limited', async (t) => {
   const fixture = await serve(t);
   fixture.control.stuck = true;
   const waiting = Array.from({ length: serverLimits.mutations }, () =>
@@ -910,16 +910,19 @@ t.test('thousands of requests in one write do not delay the agent', async (t) =>
   delay.disable();
   t.equal(served, 50, 'one for each connection');
   t.ok(answers.every((answer) => answer.startsWith('HTTP/1.1 200 ')));
-  // Far less than a lease, also on a busy machine.
+  // Far less than a lease, even on a busy host.
   t.ok(delay.max / 1e6 < 5_000, `the longest delay was ${Math.round(delay.max / 1e6)} ms`);
 });
 
-t.test('the socket of a dead agent is replaced, that of a live one never', async (t) => {
+t.test("a dead agent's socket is replaced, but never a live agent's", async (t) => {
   const fixture = await serve(t);
   const log = { warn: () => undefined, error: () => undefined };
   const options = { control: new FakeAgentControl(), clientCredentials: () => root, log };
   const second = createStatusServer({ ...options, socketPath: fixture.socketPath });
-  await t.rejects(second.listen(), { code: 'HF_EXISTS', message: /another holdfastd listens on .*holdfast\.sock/ });
+  await t.rejects(second.listen(), {
+    code: 'HF_EXISTS',
+    message: /another holdfastd is listening on .*holdfast\.sock/,
+  });
   t.equal((await ask(fixture, 'GET', '/v1/status')).status, 200, 'the first one is unharmed');
 
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-api-'));

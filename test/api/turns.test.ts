@@ -7,7 +7,7 @@ function work(ms: number): void {
   while (performance.now() < endMs);
 }
 
-t.test('each job has a turn of its own, root comes first, and the others take turns', async (t) => {
+t.test('each job has its own turn, root comes first, and other users are served round-robin', async (t) => {
   const turns = new Turns();
   const done: string[] = [];
   const job = (name: string) => () => void done.push(name);
@@ -26,7 +26,7 @@ t.test('each job has a turn of its own, root comes first, and the others take tu
   t.same(done, ['root', 'a1', 'b1', 'a2', 'a3']);
 });
 
-t.test('jobs get half of the time at most, also what they leave to promises', async (t) => {
+t.test('jobs get at most half of the time, including their microtasks', async (t) => {
   const turns = new Turns();
   const startMs = performance.now();
   let left = 5;
@@ -37,7 +37,7 @@ t.test('jobs get half of the time at most, also what they leave to promises', as
   };
   for (let count = left; count > 0; count--) turns.add(1_000, () => void job());
   while (left > 0) await sleep(1);
-  // Five jobs of 20 ms, and a rest of the same length after each but the last. Timers may be 1 ms early.
+  // Five jobs of 20 ms, and an equally long pause after each but the last. Timers may be 1 ms early.
   const ms = performance.now() - startMs;
   t.ok(ms >= 5 * 20 + 4 * 19, `${ms} ms`);
 });

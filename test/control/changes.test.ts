@@ -1,4 +1,4 @@
-/** The checks that a requested change goes through before it is put into the log. */
+/** The checks that a requested change goes through before it is submitted to the log. */
 
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
@@ -85,7 +85,7 @@ class Cluster {
     this.apply({ type: 'rule-set', mode: 'add', rule });
   }
 
-  /** Nodes out of reach whose agents are heard. */
+  /** Unreachable nodes whose agents are still heard. */
   readonly living = new Set<number>();
 
   get context(): ChangeContext {
@@ -129,7 +129,7 @@ t.test('a resource that cannot run on this node is not added, unless it is for a
   t.match(await planAdd(cluster.context, dependent), { subject: 'vm:1' }, 'vm:9 may mount the disk');
 });
 
-t.test('a resource that would start at boot is not added, unless that is mended', async (t) => {
+t.test('a resource that would start at boot is not added, unless that is fixed', async (t) => {
   const cluster = new Cluster();
   const mended: string[] = [];
   const mend = async () => void mended.push('vm:1');
@@ -140,11 +140,11 @@ t.test('a resource that would start at boot is not added, unless that is mended'
     message: 'vm:1 was not added, because it starts at boot: disable it, or repeat the command with --fix',
   });
   const preview = await planAdd({ ...cluster.context, isReal: false }, { ...add, fix: true });
-  t.same(preview.warnings, ['to be mended: it starts at boot: disable it']);
+  t.same(preview.warnings, ['would be fixed: it starts at boot: disable it']);
   t.same(mended, [], 'a preview changes nothing');
   await t.rejects(planAdd(cluster.context, { ...add, fix: true, group: 'typo' }));
-  t.same(mended, [], 'nothing is mended for a resource that is refused');
-  t.same((await planAdd(cluster.context, { ...add, fix: true })).warnings, ['mended: it starts at boot: disable it']);
+  t.same(mended, [], 'nothing is fixed for a resource that is refused');
+  t.same((await planAdd(cluster.context, { ...add, fix: true })).warnings, ['fixed: it starts at boot: disable it']);
   t.same(mended, ['vm:1']);
 });
 
@@ -193,7 +193,7 @@ t.test('a resource can be moved, and named by its number alone', async (t) => {
     warnings: [],
     comigrated: [],
   });
-  t.match(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, [/vm:100 will be stopped and started/]);
+  t.match(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, [/vm:100 will be stopped and restarted/]);
   cluster.lrms.set(1, { ...lrm, migratesLive: ['vm'] });
   t.same(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, []);
 });
@@ -209,13 +209,13 @@ t.test('a migration can be cancelled', async (t) => {
   const command = { type: 'resource-move', sid: 'vm:100', kind: 'migrate', nodeId: 1 };
   t.match(cancel(), { command, subject: 'vm:100', warnings: [] });
   cluster.apply({ type: 'node-maintenance', nodeId: 1, enabled: true });
-  t.match(cancel(), { warnings: ['node1 is in maintenance, so the move is soon tried again'] });
+  t.match(cancel(), { warnings: ['node1 is in maintenance, so the move will be retried soon'] });
   cluster.apply(serviceState(cluster.state, 'vm:100', 'started', 1));
   moveTo('relocate', 2);
   t.throws(cancel, { code: 'HF_CONFLICT', message: /vm:100 is being stopped, to start on node2: move it back/ });
 });
 
-t.test('a move is refused if the target cannot take the service', async (t) => {
+t.test('a move is refused if the target cannot take the resource', async (t) => {
   const cluster = new Cluster(4);
   cluster.run('vm:100', 1);
   cluster.run('ct:7', 1);
@@ -225,7 +225,7 @@ t.test('a move is refused if the target cannot take the service', async (t) => {
   refused('vm:100', 'node1', 'HF_EXISTS', /is already on node1/);
   refused('vm:100', 'nod2', 'HF_NOT_FOUND', /no node nod2: did you mean node\d\?/);
   refused('vm:101', 'node2', 'HF_NOT_FOUND', /did you mean vm:100\?/);
-  refused('7', 'node2', 'HF_ARGUMENT', /7 may mean ct:7 or vm:7/);
+  refused('7', 'node2', 'HF_ARGUMENT', /7 could mean ct:7 or vm:7/);
   cluster.apply({ type: 'node-state', nodeId: 2, state: 'unknown' });
   refused('vm:100', 'node2', 'HF_CONFLICT', /node2: that node is not online/);
   cluster.apply({ type: 'node-maintenance', nodeId: 3, enabled: true });
@@ -233,14 +233,14 @@ t.test('a move is refused if the target cannot take the service', async (t) => {
   cluster.lrms.set(4, { ...lrm, mode: 'shutdown' });
   refused('vm:100', 'node4', 'HF_CONFLICT', /that node is shutting down/);
   cluster.lrms.set(4, { ...lrm, canRun: false });
-  refused('vm:100', 'node4', 'HF_CONFLICT', /may not run services/);
+  refused('vm:100', 'node4', 'HF_CONFLICT', /is not allowed to run resources/);
   cluster.lrms.set(4, lrm);
   t.equal(planMove(cluster.context, 'vm:100', 'node4', 'migrate').subject, 'vm:100');
   cluster.apply({ type: 'disarm', mode: 'freeze' });
   refused('vm:100', 'node4', 'HF_CONFLICT', /while the cluster is disarmed: run 'holdfast arm' first/);
 });
 
-t.test('a service cannot be moved while it is lost, in error, frozen, being removed or ignored', async (t) => {
+t.test('a resource cannot be moved while it is lost, in error, frozen, being removed or ignored', async (t) => {
   const cluster = new Cluster();
   const become = (sid: string, state: 'fence' | 'error' | 'freeze') => {
     cluster.run(sid, 1);
@@ -256,8 +256,8 @@ t.test('a service cannot be moved while it is lost, in error, frozen, being remo
   cluster.apply({ type: 'resource-set', sid: 'vm:5', changes: { requested: 'ignored' }, unset: [] });
   for (const [sid, message] of [
     ['vm:1', /its node is lost/],
-    ['vm:2', /it is in error: repair the cause/],
-    ['vm:3', /waits for its node/],
+    ['vm:2', /it is in error: fix the cause/],
+    ['vm:3', /is waiting for its node/],
     ['vm:4', /being removed/],
     ['vm:5', /it is not managed/],
   ] as const) {
@@ -265,7 +265,7 @@ t.test('a service cannot be moved while it is lost, in error, frozen, being remo
   }
 });
 
-t.test('a service that its node cannot stop is not started, and the refusal says what helps', async (t) => {
+t.test('a resource that its node cannot stop is not started, and the refusal gives the remedy', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:1', 1);
   cluster.apply(serviceState(cluster.state, 'vm:1', 'request_stop', 1));
@@ -276,72 +276,81 @@ t.test('a service that its node cannot stop is not started, and the refusal says
   });
 });
 
-t.test('a move is refused if a rule forbids it, and takes services along that a rule keeps together', async (t) => {
-  const cluster = new Cluster(4);
-  for (const [sid, node] of [
-    ['vm:1', 1],
-    ['vm:2', 1],
-    ['vm:3', 2],
-    ['vm:4', 3],
-    ['vm:5', 1],
-  ] as const)
-    cluster.run(sid, node);
-  cluster.rule({
-    ...common,
-    id: 'together',
-    type: 'resource-affinity',
-    affinity: 'positive',
-    resources: ['vm:1', 'vm:2'],
-  });
-  cluster.rule({
-    ...common,
-    id: 'apart',
-    type: 'resource-affinity',
-    affinity: 'negative',
-    resources: ['vm:2', 'vm:3'],
-  });
-  const strict = { ...common, type: 'node-affinity', affinity: 'positive' } as const;
-  cluster.rule({
-    ...strict,
-    id: 'pin',
-    resources: ['vm:4'],
-    strict: true,
-    nodes: [
-      { name: 'node3', priority: 0 },
-      { name: 'node4', priority: 0 },
-    ],
-  });
-  cluster.rule({ ...strict, id: 'like', resources: ['vm:5'], strict: false, nodes: [{ name: 'node1', priority: 0 }] });
-  const refusal = (sid: string, node: string) => {
-    try {
-      planMove(cluster.context, sid, node, 'migrate');
-      return null;
-    } catch (error) {
-      return (error as Error).message;
-    }
-  };
-  t.same(planMove(cluster.context, 'vm:1', 'node4', 'migrate').comigrated, ['vm:2']);
-  t.match(
-    refusal('vm:1', 'node2'),
-    /rule apart keeps it apart from vm:3, which is there: move vm:3 first/,
-    'because of vm:2',
-  );
-  cluster.apply({ type: 'resource-move', sid: 'vm:3', kind: 'migrate', nodeId: 4 });
-  t.match(refusal('vm:2', 'node4'), /vm:3, which is on its way there/);
-  t.match(refusal('vm:4', 'node1'), /rule pin allows only node3, node4/);
-  t.equal(refusal('vm:4', 'node4'), null);
-  t.match(
-    planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings.at(-1),
-    /rule like prefers node1, so the service will move back/,
-  );
-  cluster.apply({ type: 'rule-remove', id: 'like' });
-  cluster.rule({ ...strict, id: 'far', resources: ['vm:5'], strict: false, nodes: [{ name: 'node9', priority: 0 }] });
-  t.notMatch(
-    planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings,
-    [/node9/],
-    'no service moves to a node that does not exist',
-  );
-});
+t.test(
+  'a move is refused if a rule forbids it, and takes along the resources that a rule keeps together',
+  async (t) => {
+    const cluster = new Cluster(4);
+    for (const [sid, node] of [
+      ['vm:1', 1],
+      ['vm:2', 1],
+      ['vm:3', 2],
+      ['vm:4', 3],
+      ['vm:5', 1],
+    ] as const)
+      cluster.run(sid, node);
+    cluster.rule({
+      ...common,
+      id: 'together',
+      type: 'resource-affinity',
+      affinity: 'positive',
+      resources: ['vm:1', 'vm:2'],
+    });
+    cluster.rule({
+      ...common,
+      id: 'apart',
+      type: 'resource-affinity',
+      affinity: 'negative',
+      resources: ['vm:2', 'vm:3'],
+    });
+    const strict = { ...common, type: 'node-affinity', affinity: 'positive' } as const;
+    cluster.rule({
+      ...strict,
+      id: 'pin',
+      resources: ['vm:4'],
+      strict: true,
+      nodes: [
+        { name: 'node3', priority: 0 },
+        { name: 'node4', priority: 0 },
+      ],
+    });
+    cluster.rule({
+      ...strict,
+      id: 'like',
+      resources: ['vm:5'],
+      strict: false,
+      nodes: [{ name: 'node1', priority: 0 }],
+    });
+    const refusal = (sid: string, node: string) => {
+      try {
+        planMove(cluster.context, sid, node, 'migrate');
+        return null;
+      } catch (error) {
+        return (error as Error).message;
+      }
+    };
+    t.same(planMove(cluster.context, 'vm:1', 'node4', 'migrate').comigrated, ['vm:2']);
+    t.match(
+      refusal('vm:1', 'node2'),
+      /rule apart keeps it apart from vm:3, which is there: move vm:3 first/,
+      'because of vm:2',
+    );
+    cluster.apply({ type: 'resource-move', sid: 'vm:3', kind: 'migrate', nodeId: 4 });
+    t.match(refusal('vm:2', 'node4'), /vm:3, which is moving there/);
+    t.match(refusal('vm:4', 'node1'), /rule pin allows only node3, node4/);
+    t.equal(refusal('vm:4', 'node4'), null);
+    t.match(
+      planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings.at(-1),
+      /rule like prefers node1, so the resource will fail back/,
+    );
+    cluster.apply({ type: 'rule-remove', id: 'like' });
+    cluster.rule({ ...strict, id: 'far', resources: ['vm:5'], strict: false, nodes: [{ name: 'node9', priority: 0 }] });
+    t.notMatch(
+      planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings,
+      [/node9/],
+      'no resource moves to a node that does not exist',
+    );
+  },
+);
 
 t.test('a rule is checked before it is accepted', async (t) => {
   const cluster = new Cluster();
@@ -407,7 +416,7 @@ t.test('a change to a group keeps the settings that it does not name', async (t)
     name: 'h',
     nodes: [{ name: 'node9', priority: 1 }],
   });
-  t.match(strange.warnings, [/node9, which is no node of this cluster/]);
+  t.match(strange.warnings, [/node9, which is not a node of this cluster/]);
   t.throws(() => planGroupAdd(cluster.context, { name: 'web' }), {
     code: 'HF_ARGUMENT',
     message: /needs nodes/,
@@ -427,7 +436,7 @@ t.test(
     const { context } = cluster;
     t.match(planRemove(context, '1', false), {
       command: { sid: 'vm:1', purge: false },
-      warnings: [/still named in these rules: r. --purge removes it there too/],
+      warnings: [/still named in these rules: r. --purge removes it from them too/],
     });
     t.same(planRemove(context, '1', true).warnings, []);
     t.match(planStop(context, '2', 5).command, { sid: 'vm:2', timeoutS: 5 });
@@ -441,7 +450,7 @@ t.test(
   },
 );
 
-t.test('maintenance and the confirmation that a machine is off are refused where they change nothing', async (t) => {
+t.test('maintenance and confirm-off are refused where they change nothing', async (t) => {
   const cluster = new Cluster();
   t.throws(() => planMaintenance(cluster.context, 'node2', false), { code: 'HF_EXISTS' });
   cluster.apply(planMaintenance(cluster.context, 'node2', true).command);
@@ -450,7 +459,10 @@ t.test('maintenance and the confirmation that a machine is off are refused where
   t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /node3 is online/ });
   cluster.apply({ type: 'node-state', nodeId: 3, state: 'unknown' });
   cluster.living.add(3);
-  t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /its machine is on/ });
+  t.throws(() => planConfirmOff(cluster.context, 'node3'), {
+    code: 'HF_CONFLICT',
+    message: /it is up and may be running resources/,
+  });
   cluster.living.clear();
   const { command } = planConfirmOff(cluster.context, 'node3');
   t.same(command, { type: 'node-fenced', nodeId: 3, bootId: 'b3', proof: 'operator' });

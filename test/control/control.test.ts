@@ -19,7 +19,7 @@ const agent = 'ocf:heartbeat:Dummy';
 
 interface Controlled extends World {
   readonly control: LocalControl;
-  /** Requests a change, and waits until it is answered and carried out. */
+  /** Requests a change, and waits until it is answered and applied. */
   change(mutation: Mutation): Promise<void>;
 }
 
@@ -110,7 +110,7 @@ t.test('a new resource has the defaults for all settings that are not given', as
   ]);
 });
 
-t.test('a new resource needs a resource agent, a known type, and the consent of its driver', async (t) => {
+t.test('a new resource needs a resource agent, a known type, and the approval of its driver', async (t) => {
   const { agent: node, control, driver } = await controlled();
   await t.rejects(control.changes.mutate({ path: '/v1/resources', name: '', body: { sid: 'ocf:web' } }), {
     code: 'HF_ARGUMENT',
@@ -199,14 +199,14 @@ t.test('an unknown name is answered with the most similar one', async (t) => {
   t.equal(control.resources().length, 1);
 });
 
-t.test('a service that is in error or being removed cannot be started', async (t) => {
+t.test('a resource that is in error or being removed cannot be started', async (t) => {
   const { control, change, driver } = await controlled();
   driver.startFailure = 'no disk';
   await change(add('ocf:broken'));
   driver.startFailure = null;
   await t.rejects(control.changes.mutate(set('ocf:broken', { state: 'started' })), {
     code: 'HF_CONFLICT',
-    message: /is in error \(start failed: no disk.*\): repair the cause, then run 'holdfast retry ocf:broken'/,
+    message: /is in error \(start failed: no disk.*\): fix the cause, then run 'holdfast retry ocf:broken'/,
   });
   await change(set('ocf:broken', { state: 'disabled' }));
   await change(set('ocf:broken', { state: 'started' }));
@@ -219,7 +219,7 @@ t.test('a service that is in error or being removed cannot be started', async (t
   });
 });
 
-t.test('a retry starts a resource in error at once, and keeps what was requested', async (t) => {
+t.test('a retry starts a resource in error immediately, and keeps its requested state', async (t) => {
   const { control, change, driver, agent: node } = await controlled();
   driver.startFailure = 'no disk';
   await change(add('ocf:web', { maxRelocate: 0 }));
@@ -232,11 +232,11 @@ t.test('a retry starts a resource in error at once, and keeps what was requested
   t.match(service(), { state: 'started', requested: 'started', running: true });
   await t.rejects(control.changes.mutate({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} }), {
     code: 'HF_CONFLICT',
-    message: 'ocf:web is not in error, so there is nothing to try again: its state is started',
+    message: 'ocf:web is not in error, so there is nothing to retry: its state is started',
   });
 });
 
-t.test('many changes have one preview, without those that would be refused', async (t) => {
+t.test('several changes have one preview, without those that would be refused', async (t) => {
   const { control, change } = await controlled();
   for (const sid of ['ocf:a', 'ocf:b']) await change(add(sid));
   const stop = (sid: string): Mutation => ({ path: '/v1/resources/{sid}/stop', name: sid, body: {} });
@@ -308,7 +308,7 @@ t.test('groups, rules and options are reported as they were set', async (t) => {
   t.equal(control.explain('web').sid, 'ocf:web');
 });
 
-t.test('the status says what is under way', async (t) => {
+t.test('the status shows what is in progress', async (t) => {
   const { agent: node, clock, change } = await controlled();
   await change(add('ocf:web'));
   await change(add('ocf:db', { requires: ['ocf:web'] }));
@@ -341,7 +341,7 @@ t.test('the status says what is under way', async (t) => {
 });
 
 t.test(
-  'a service that cannot leave a node is named by the change, its preview, the status and the explanation',
+  'a resource that cannot leave a node is named by the change, its preview, the status and the explanation',
   async (t) => {
     const { agent: node, clock, control, change, settle } = await controlled();
     await change(add('ocf:db'));
@@ -367,7 +367,7 @@ t.test(
   },
 );
 
-t.test('an explanation names the dependencies of the service', async (t) => {
+t.test('an explanation names the dependencies of the resource', async (t) => {
   const { control, change } = await controlled();
   for (const sid of ['ocf:db', 'ocf:log']) await change(add(sid));
   await change(add('ocf:web', { requires: ['ocf:db'], after: ['ocf:log', 'ocf:db'] }));
@@ -396,7 +396,7 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
   ];
   t.match(await control.changes.rehearse(steps), {
     refusal: null,
-    warnings: [[/node9, which is no node of this cluster/], [], [], []],
+    warnings: [[/node9, which is not a node of this cluster/], [], [], []],
   });
   const opposed = await control.changes.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b']), add('ocf:c')]);
   t.equal(opposed.warnings.length, 4);
@@ -414,7 +414,7 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
   t.equal(JSON.stringify(running.node.log.committed), before);
 });
 
-t.test('what may harm a resource is mended on its node, and in the cluster', async (t) => {
+t.test('what may harm a resource is fixed on its node, and in the cluster', async (t) => {
   const { control, driver, agent: running, cluster, settle } = await controlled();
   const here = { startsAtBoot: false, mended: 0 };
   const disable = async () => {
@@ -444,7 +444,7 @@ t.test('what may harm a resource is mended on its node, and in the cluster', asy
   t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice], 'before it is added');
   const added = { path: '/v1/resources', name: '', body: { sid: 'ocf:web', agent } } as const;
   t.same((await control.changes.preview({ ...added, body: { ...added.body, fix: true } })).warnings, [
-    'to be mended: it may break',
+    'would be fixed: it may break',
   ]);
   t.same((await settled(control.changes.mutate(added))).warnings, [advice], 'it is added all the same');
   t.match(await control.check({ sid: 'web' }), { warnings: [advice], nodes: [{ canRun: true }] });
@@ -452,7 +452,7 @@ t.test('what may harm a resource is mended on its node, and in the cluster', asy
 
   here.startsAtBoot = true;
   t.match(await settled(control.check(fix, 'alice')), {
-    warnings: ['mended: it starts at boot', 'mended from its next start on; until then, it may break'],
+    warnings: ['fixed: it starts at boot', 'fixed, effective at the next start; until then, it may break'],
     nodes: [{ canRun: true, findings: [] }],
   });
   const { nodes, services } = running.node.log.committed;
@@ -484,11 +484,11 @@ t.test('a new resource is stored without its flaw', async (t) => {
     body: { sid: 'ocf:web', agent, fix: true },
   });
   await settle(1_000);
-  t.same((await answer).warnings, ['mended from its next start on; until then, it may break']);
+  t.same((await answer).warnings, ['fixed, effective at the next start; until then, it may break']);
   t.equal(running.node.log.committed.services['ocf:web']?.definition, 'sound');
 });
 
-t.test('no resource is said to be missing while this node knows nothing of the cluster', async (t) => {
+t.test('no resource is reported as missing while this node knows nothing of the cluster', async (t) => {
   const { control, agent: running, cluster } = await controlled();
   const { node } = running;
   const unconnected = new LocalControl(
@@ -509,7 +509,7 @@ t.test('no resource is said to be missing while this node knows nothing of the c
     new Map(),
     unaskedReports,
   );
-  const refusal = { code: 'HF_NO_QUORUM', message: /^corosync does not answer, so nothing is known/ };
+  const refusal = { code: 'HF_NO_QUORUM', message: /^corosync does not answer, so the cluster state is unknown/ };
   const maintenance: Mutation = { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: true } };
   for (const mutation of [
     maintenance,

@@ -1,4 +1,4 @@
-/** Carries out the requests of users about fence devices. */
+/** Applies users' requests about fence devices. */
 
 import t from 'tap';
 import {
@@ -80,11 +80,11 @@ class Cluster {
   }
 }
 
-t.test('a new device is asked at once, and has to be validated', async (t) => {
+t.test('a new device is queried immediately, and has to be validated', async (t) => {
   const cluster = new Cluster();
   t.strictSame(await cluster.add('node3'), [
     'use cipher',
-    "it proves nothing yet: run 'holdfast fence validate node3'",
+    "it is not used until it is validated: run 'holdfast fence validate node3'",
   ]);
   t.match(cluster.asked, [{ agent: 'fence_ipmilan', parameters: { ip: 'bmc-node3', lanplus: '1' } }]);
   cluster.problem = 'does not answer: check its address';
@@ -96,7 +96,7 @@ t.test('a new device is asked at once, and has to be validated', async (t) => {
   await t.rejects(cluster.add('node9'), { code: 'HF_NOT_FOUND' });
 });
 
-t.test('only a change that may concern another machine needs a new validation', async (t) => {
+t.test('only a change that may concern another host needs a new validation', async (t) => {
   const cluster = new Cluster();
   await cluster.add('node3');
   const change = async (parameters: Record<string, string>, unset: string[] = []) => {
@@ -110,7 +110,7 @@ t.test('only a change that may concern another machine needs a new validation', 
   t.equal(await change({}, ['ipport']), null);
   await t.rejects(change({}, ['colour']), { code: 'HF_ARGUMENT', message: /node3\/1 has no parameter colour/ });
   cluster.judge('node3/1', 'm3');
-  // The machine may have another power supply now.
+  // The host may have another power supply now.
   await cluster.add('node3');
   t.equal(cluster.machineOf('node3/1'), null);
   cluster.judge('node3/1', 'm3');
@@ -137,7 +137,7 @@ t.test('adding the same device again changes nothing', async (t) => {
   t.strictSame(cluster.state.fenceDevices, before);
 });
 
-t.test('every change that ends a validation says so', async (t) => {
+t.test('every change that invalidates a device warns of it', async (t) => {
   const cluster = new Cluster();
   const lost = (warnings: readonly string[]) =>
     warnings.flatMap((each) => /^(\S+) is no longer validated/.exec(each)?.[1] ?? []);
@@ -156,7 +156,7 @@ t.test('every change that ends a validation says so', async (t) => {
   ]);
 });
 
-t.test('a node is switched off for a validation only if that costs nobody anything', async (t) => {
+t.test('a node is powered off for a validation only if that does no harm', async (t) => {
   const cluster = new Cluster();
   const validate = (node = 'node3') => planFenceValidate(cluster.context, node);
   t.throws(() => validate(), /node3 has no fence devices of level 1: add one/);
@@ -175,7 +175,7 @@ t.test('a node is switched off for a validation only if that costs nobody anythi
   t.throws(() => validate(), { code: 'HF_CONFLICT' });
 });
 
-t.test('people see which devices help, and nobody sees a password', async (t) => {
+t.test('the status shows which devices are usable, and never a password', async (t) => {
   const cluster = new Cluster();
   await cluster.add('node1');
   await cluster.add('node2');
@@ -194,8 +194,8 @@ t.test('people see which devices help, and nobody sees a password', async (t) =>
   );
   t.notMatch(JSON.stringify(devices), password);
   t.strictSame(textsOf(fenceWarnings(devices)), [
-    "the fence devices of node1 are not used, because they were not validated: run 'holdfast fence validate node1'",
-    "the fence device node3/1 is not used, because node2 vanished when they switched off node3: correct that, and run 'holdfast fence validate node3'",
+    "the fence devices of node1 are not used, because they have not been validated: run 'holdfast fence validate node1'",
+    "the fence device node3/1 is not used, because node2 vanished when they switched off node3: fix that, then run 'holdfast fence validate node3'",
   ]);
   const [first] = devices;
   t.ok(first);

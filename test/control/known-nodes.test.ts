@@ -7,7 +7,7 @@ import { type ClusterState, type Command, emptyState } from '../../src/core/stat
 import { add } from '../fixtures/core/add-resource.js';
 import { nodeUp, serviceState } from '../fixtures/core/service-commands.js';
 
-/** node3 was lost with a service, and was then installed anew. Corosync gives it the node id 4. */
+/** node3 was lost with a resource, and was then reinstalled. Corosync gives it the node id 4. */
 function reinstalled(...later: readonly Command[]): ClusterState {
   const state = emptyState();
   const nodes = [1, 2, 4].map((nodeId) => ({ nodeId, name: nodeId === 4 ? 'node3' : `node${nodeId}`, votes: 1 }));
@@ -47,11 +47,11 @@ t.test('a name never means the former node while the new one has not joined', as
   });
 });
 
-t.test('the former machine can be confirmed to be off', async (t) => {
+t.test('the former host can be confirmed to be off', async (t) => {
   const context = contextOf(reinstalled(back));
   t.throws(() => planConfirmOff(context, 'node3'), {
     code: 'HF_CONFLICT',
-    message: "node3 is online, so its machine is not off: the machine that had its name is 'node id 3'",
+    message: "node3 is online, so it is not powered off: the previous host with that name is 'node id 3'",
   });
   const { command } = planConfirmOff(context, 'node id 3');
   t.match(command, { type: 'node-fenced', nodeId: 3 });

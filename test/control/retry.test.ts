@@ -1,4 +1,4 @@
-/** The second part of a retry, which must not leave a resource disabled without saying so. */
+/** The second step of a retry, which must not silently leave a resource disabled. */
 
 import t from 'tap';
 import { finishRetry, planRetry } from '../../src/control/retry.js';
@@ -26,15 +26,15 @@ async function broken(answer: (command: Command) => Promise<number>) {
   return { node, request, asked, subscribe: (listener: () => void) => agent.subscribe(listener) };
 }
 
-t.test('a resource that cannot be enabled again is said to be disabled', async (t) => {
+t.test('a resource that cannot be re-enabled is reported as disabled', async (t) => {
   const agent = await broken(() => Promise.reject(new HoldfastError('HF_NO_QUORUM', 'there is no quorum')));
   await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
     code: 'HF_OUTCOME_UNKNOWN',
-    message: /is disabled now, and may stay so, .* \(there is no quorum\): run 'holdfast enable ocf:web'$/,
+    message: /is now disabled, and may stay disabled, .* \(there is no quorum\): run 'holdfast enable ocf:web'$/,
   });
 });
 
-t.test('a resource whose error is not cleared is enabled again all the same', async (t) => {
+t.test('a resource whose error is not cleared is re-enabled anyway', async (t) => {
   const agent = await broken(() => Promise.resolve(9));
   await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
     code: 'HF_CONFLICT',

@@ -1,4 +1,4 @@
-/** Commits and previews requested changes. Each is planned by its row in table.ts, and then goes into the log. */
+/** Commits and previews requested changes. Each is planned by its row in table.ts, and then submitted to the log. */
 
 import { setImmediate } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
@@ -33,11 +33,11 @@ export interface Committed {
   readonly warnings: readonly string[];
   /** Resources that move too, because a rule keeps them together with the moved one. */
   readonly comigrated: readonly string[];
-  /** Set if what was to be added already existed, with the same settings. */
+  /** Set if the added object already existed, with the same settings. */
   readonly unchanged?: true;
 }
 
-/** The answers that a list of changes would get, made one after the other up to the first refusal. */
+/** The answers that a list of changes would get if made in sequence, up to the first refusal. */
 export interface Rehearsal {
   /** The warnings about each accepted change. */
   readonly warnings: readonly (readonly string[])[];
@@ -45,13 +45,13 @@ export interface Rehearsal {
   readonly refusal: { readonly code: ErrorCode; readonly message: string } | null;
 }
 
-/** The result of many changes if they were made together. Those that would be refused are left out. */
+/** The combined result of several changes. Those that would be refused are left out. */
 export interface ListPreview extends Preview {
   readonly refusals: readonly Refusal[];
 }
 
 export interface Refusal {
-  /** The place of the change in the list, from 0. */
+  /** The position of the change in the list, from 0. */
   readonly at: number;
   readonly code: ErrorCode;
   readonly message: string;
@@ -68,7 +68,7 @@ export class ClusterChanges {
 
   /**
    * Resolves when the change is committed. Rejects with HF_OUTCOME_UNKNOWN if it may still be.
-   * @param user the one who asks, for the log
+   * @param user who requests it, for the log
    */
   async mutate(mutation: Mutation, user?: string): Promise<Committed> {
     if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
@@ -81,7 +81,7 @@ export class ClusterChanges {
     return { index, ...answer, warnings: distinct([...warnings, ...staying]) };
   }
 
-  /** Returns what a change would lead to, without making it. Rejects if the change would be refused. */
+  /** Returns the effect of a change, without making it. Rejects if the change would be refused. */
   async preview(mutation: Mutation): Promise<Preview> {
     if (mutation.path === '/v1/force-quorum') {
       await this.#plan(mutation, this.#state);
@@ -99,7 +99,7 @@ export class ClusterChanges {
     return preview;
   }
 
-  /** Returns what many changes would lead to together, without making them. Rejects with HF_NO_QUORUM. */
+  /** Returns the combined effect of several changes, without making them. Rejects with HF_NO_QUORUM. */
   async previewAll(mutations: readonly Mutation[]): Promise<ListPreview> {
     const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip');
     const steps = [accepted.map(({ command }) => command), accepted.flatMap(({ then }) => then ?? [])];
@@ -140,7 +140,7 @@ export class ClusterChanges {
     return { accepted, refusals };
   }
 
-  /** Real changes and dry runs are planned here alike, so both are refused with the same error. */
+  /** Real changes and dry runs share this planning, so both are refused with the same error. */
   async #plan<Path extends ChangePath>(
     { path, name, body }: Mutation<Path>,
     state: ClusterState,
@@ -183,7 +183,7 @@ export class ClusterChanges {
   }
 }
 
-/** Does long work in parts, so that it does not delay heartbeats. */
+/** Does long work in slices, so that it does not delay heartbeats. */
 async function unhurried<Result>(work: Generator<undefined, Result>): Promise<Result> {
   for (let part = work.next(); ; part = work.next()) {
     if (part.done) return part.value;

@@ -12,7 +12,7 @@ import { knownNode } from '../known-nodes.js';
 import type { FenceAdd, FenceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 
-/** A device that answers needs a fraction of this, milliseconds. */
+/** In milliseconds. A working device needs a fraction of this. */
 const firstAnswerMs = 8_000;
 
 export async function planFenceAdd(
@@ -21,7 +21,7 @@ export async function planFenceAdd(
 ): Promise<PlannedChange> {
   const { nodeId, name } = knownNode(context.state, node);
   if (context.isWitness(nodeId))
-    throw new HoldfastError('HF_CONFLICT', `${name} is a witness, and is never fenced: it needs no fence device`);
+    throw new HoldfastError('HF_CONFLICT', `${name} is a witness, which is never fenced and needs no fence device`);
   const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: typed });
   const existing = devicesOf(context.state, nodeId).find(
     (each) => each.level === level && each.agent === agent && addressOf(each.parameters) === addressOf(parameters),
@@ -32,25 +32,25 @@ export async function planFenceAdd(
   const device = { id, nodeId, level, agent, parameters };
   const problem = await firstAnswer(context, device);
   const twin = twinWarning(context.state, device);
-  const next = `it proves nothing yet: run 'holdfast fence validate ${name}'`;
+  const next = `it is not used until it is validated: run 'holdfast fence validate ${name}'`;
   const command = { type: 'fence-device-set', device, mode: 'add' } as const;
   return planned(id, command, [...warnings, ...twin, ...lostValidations(context.state, command), problem ?? next]);
 }
 
-/** The command sets the device to what it is. It is still committed, so that a node without quorum cannot report success. */
+/** The command changes nothing. It is still committed, so that a node without quorum cannot report success. */
 function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameters']): PlannedChange {
   const { machine: _machine, problem: _problem, ...device } = existing;
   const { id } = device;
   if (!isDeepStrictEqual({ ...device.parameters }, { ...parameters })) {
     throw new HoldfastError(
       'HF_EXISTS',
-      `this device is already ${id}, with other parameters: change them with 'holdfast fence set ${id}'`,
+      `this device already exists as ${id}, with different parameters: change them with 'holdfast fence set ${id}'`,
     );
   }
   return { ...planned(id, { type: 'fence-device-set', device, mode: 'set' }), unchanged: true };
 }
 
-/** Warns of the devices that are validated now, and no longer after the command. */
+/** Warns of the devices that the command would invalidate. */
 function lostValidations(state: ClusterState, command: Command): string[] {
   const { fenceDevices: after = {} } = tryOut(state, command).after;
   return Object.values(state.fenceDevices ?? {})
@@ -80,20 +80,20 @@ export async function planFenceSet(
   const device = { id, nodeId: known.nodeId, level: level ?? known.level, agent, parameters };
   const problem = await firstAnswer(context, device);
   const command = { type: 'fence-device-set', device, mode: 'set' } as const;
-  const next = `it proves nothing until it is validated: run '${validateCommand(id, device.level)}'`;
+  const next = `it is not used until it is validated: run '${validateCommand(id, device.level)}'`;
   const last = problem ?? (known.machine === null ? next : null);
   const all = [...warnings, ...twinWarning(context.state, device), ...lostValidations(context.state, command)];
   return planned(id, command, last === null ? all : [...all, last]);
 }
 
-/** Parameters that together name what a device switches, each with its old name. */
+/** The parameters that together identify a device's target, each with its old name. */
 const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
 
 function addressOf(parameters: PoweredBy['parameters']): string {
   return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));
 }
 
-/** Warns if a device of another node switches the same machine. */
+/** Warns if a device of another node controls the same host. */
 function twinWarning({ fenceDevices = {} }: ClusterState, { id, nodeId, parameters }: Omit<DeviceSettings, 'level'>) {
   const twin = Object.values(fenceDevices).find(
     (each) => each.nodeId !== nodeId && addressOf(each.parameters) === addressOf(parameters),
@@ -103,7 +103,7 @@ function twinWarning({ fenceDevices = {} }: ClusterState, { id, nodeId, paramete
     : [`${id} has the same address as ${twin.id}, which belongs to another node: check both`];
 }
 
-/** Asks the device from this node, and returns what is wrong as a sentence; null if it answers. */
+/** Queries the device from this node, and returns the failure as a sentence; null if it answers. */
 async function firstAnswer(
   { fenceDevices, isReal }: { readonly fenceDevices: Pick<FenceDevices, 'run'>; readonly isReal: boolean },
   device: PoweredBy & { readonly id: string },
@@ -118,7 +118,7 @@ export function planFenceRemove({ state }: ChangeContext, id: string): PlannedCh
   return planned(id, command, lostValidations(state, command));
 }
 
-/** Without a level, the first one that proves nothing yet is validated, or else the first one. */
+/** Without a level, the first unvalidated one is validated, or else the first one. */
 export function planFenceValidate(
   { state, quorumWithout }: ChangeContext,
   node: string,
@@ -130,9 +130,9 @@ export function planFenceValidate(
   const testedLevel = level ?? next?.[0]?.level ?? 1;
   const refusal = now === 'online' ? whyNotTested(state, nodeId, testedLevel) : `${name} is not online: bring it back`;
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
-  // The quorum device may be out of reach, which the log does not know.
+  // The quorum device may be unreachable, which the log does not know.
   if (quorumWithout(nodeId) === 'none') {
-    const why = `without ${name}, the other nodes have no quorum`;
+    const why = `without ${name}, the other nodes would have no quorum`;
     throw new HoldfastError('HF_CONFLICT', `${why}: bring back the missing nodes or the quorum device first`);
   }
   return planned(name, { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel });

@@ -1,4 +1,4 @@
-/** Checks a request to force quorum, and says what the operator would take responsibility for (core/log/forced-quorum.ts). */
+/** Checks a request to force quorum, and lists the risks that the operator would accept (core/log/forced-quorum.ts). */
 
 import { HoldfastError } from '../../core/errors.js';
 import { participants } from '../../core/log/compatibility.js';
@@ -17,7 +17,7 @@ import { type PlannedChange, planned } from './planned-change.js';
 export interface ForcedQuorumPlan {
   /** The nodes that would continue. */
   readonly present: readonly string[];
-  /** The nodes that the operator has to confirm to be off. */
+  /** The nodes that the operator must confirm to be powered off. */
   readonly off: readonly string[];
   /** Sentences. */
   readonly risks: readonly string[];
@@ -52,7 +52,7 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
   refuseUnlessStuck(node, cluster);
   const present = livePeers(participants(replica, peers), selfId, nowMs);
   if (!present.some(({ heartbeat }) => heartbeat?.storing))
-    throw new HoldfastError('HF_CONFLICT', 'no reachable node can store the log: repair the disk of this one first');
+    throw new HoldfastError('HF_CONFLICT', "no reachable node can store the log: repair this node's disk first");
   const presentIds = present.map(({ nodeId }) => nodeId);
   const holders = Object.values(committed.nodes).filter(({ nodeId }) => isMentioned(committed, nodeId));
   const knownIds = new Set([...configured.nodes, ...votersOf(electorate), ...holders].map(({ nodeId }) => nodeId));
@@ -68,7 +68,7 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
     );
   }
   if (alive.length > 0) {
-    const text = `${list(namesOf(cluster, alive))} takes no part, but is still running and may run resources`;
+    const text = `${list(namesOf(cluster, alive))} is not in the cluster, but is still up and may be running resources`;
     throw new HoldfastError('HF_CONFLICT', `${text}: run 'holdfast doctor' there, or power it off`);
   }
   return { presentIds, offIds };
@@ -76,7 +76,7 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
 
 function refuseUnlessStuck(node: LocalNode, cluster: ClusterPart): void {
   if (!cluster.connected)
-    throw new HoldfastError('HF_NO_QUORUM', "corosync does not run on this node: run 'systemctl start corosync'");
+    throw new HoldfastError('HF_NO_QUORUM', "corosync is not running on this node: run 'systemctl start corosync'");
   const stall = stallOf(node, cluster);
   if (stall === null || stall.cause === 'no-device-vote') {
     const remedy = "if nodes have only just failed, try again in 15 s; for a lost node, see 'holdfast confirm-off'";
@@ -96,7 +96,7 @@ function namesOf({ configured, electorate }: ClusterPart, nodeIds: readonly numb
 function risksOf({ log }: LocalNode, cluster: ClusterPart, presentIds: readonly number[], off: readonly string[]) {
   const { electorate, configuration } = cluster;
   const present = list(namesOf(cluster, presentIds));
-  const lost = `the cluster continues with the newest log on ${present}, and later changes of the configuration are lost`;
+  const lost = `the cluster continues with the newest log on ${present}, and later configuration changes are lost`;
   if (off.length === 0) return [lost];
   const absent = list(off);
   const couldDecide = isDeviceQuorumWithout(electorate, presentIds);

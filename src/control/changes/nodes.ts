@@ -29,26 +29,27 @@ export function planConfirmOff({ state, livesOutside }: ChangeContext, node: str
   const { nodeId, name, bootId } = record;
   if (record.state === 'online') {
     const former = Object.values(state.nodes).find((other) => other.name === name && mayHold(state, other));
-    const remedy = former === undefined ? 'check the name' : `the machine that had its name is '${nameById(former)}'`;
-    throw new HoldfastError('HF_CONFLICT', `${name} is online, so its machine is not off: ${remedy}`);
+    const remedy =
+      former === undefined ? 'check the name' : `the previous host with that name is '${nameById(former)}'`;
+    throw new HoldfastError('HF_CONFLICT', `${name} is online, so it is not powered off: ${remedy}`);
   }
   if (isOff(state, record)) {
-    throw new HoldfastError('HF_EXISTS', `${name} is already known to run nothing: there is no need to confirm it`);
+    throw new HoldfastError('HF_EXISTS', `${name} is already known to run nothing, so there is nothing to confirm`);
   }
   if (livesOutside(nodeId)) {
-    const why = `${name} is cut off, but its agent is still heard, so its machine is on and may run services`;
-    throw new HoldfastError('HF_CONFLICT', `${why}: switch it off first`);
+    const why = `${name} is isolated, but its agent is still heard, so it is up and may be running resources`;
+    throw new HoldfastError('HF_CONFLICT', `${why}: power it off first`);
   }
   return planned(name, { type: 'node-fenced', nodeId, bootId, proof: 'operator' });
 }
 
-/** True if the node is out of reach, and a service may still run there. */
+/** True if the node is unreachable, and may still run a resource. */
 function mayHold({ services }: ClusterState, { nodeId, bootId, state, fencedBootIds }: NodeRecord): boolean {
   if (state === 'online' || fencedBootIds.includes(bootId)) return false;
   return Object.values(services).some((service) => service.nodeId === nodeId && service.bootId === bootId);
 }
 
-/** True if the node was declared fenced, and has left no service running that is not managed. */
+/** True if the node was declared fenced, and has left no unmanaged resource running. */
 function isOff({ services }: ClusterState, { nodeId, bootId, fencedBootIds }: NodeRecord): boolean {
   const isUnwatched = (service: ServiceRecord): boolean =>
     service.nodeId === nodeId && service.bootId === bootId && !mayRun(service.state);
@@ -86,23 +87,23 @@ export function planCancel({ state }: ChangeContext, name: string): PlannedChang
   const { sid, state: now, nodeId, targetId } = serviceNamed(state, name);
   const nameOf = (id: number | null): string => state.nodes[id ?? 0]?.name ?? `node ${id}`;
   if (now === 'relocate') {
-    const text = `${sid} is being stopped, to start on ${nameOf(targetId)}: move it back when it runs there`;
+    const text = `${sid} is being stopped, to start on ${nameOf(targetId)}: move it back once it is running there`;
     throw new HoldfastError('HF_CONFLICT', text);
   }
   if (now !== 'migrate' || nodeId === null) {
     throw new HoldfastError('HF_CONFLICT', `${sid} is not moving, so there is nothing to cancel`);
   }
   const { command, subject } = planned(sid, { type: 'resource-move', sid, kind: 'migrate', nodeId });
-  const again = `${nameOf(nodeId)} is in maintenance, so the move is soon tried again`;
+  const again = `${nameOf(nodeId)} is in maintenance, so the move will be retried soon`;
   return { command, subject, warnings: state.nodes[nodeId]?.maintenance ? [again] : [], comigrated: [] };
 }
 
-/** The states in which a service cannot be moved, with the reason and what to do instead. */
+/** The states in which a resource cannot be moved, with the reason and what to do instead. */
 const unmovable: Readonly<Partial<Record<ServiceState, string>>> = {
-  fence: 'its node is lost: it is started on another node as soon as that is safe',
-  recovery: 'it is being recovered: move it when it runs again',
-  freeze: 'it waits for its node: move it when the node is back',
-  error: "it is in error: repair the cause, then run 'holdfast retry'",
+  fence: 'its node is lost: it will fail over as soon as that is safe',
+  recovery: 'it is being recovered: move it once it is running again',
+  freeze: 'it is waiting for its node: move it when the node is back',
+  error: "it is in error: fix the cause, then run 'holdfast retry'",
   ignored: "it is not managed: move it by hand, or run 'holdfast set' with --state started first",
 };
 
@@ -122,7 +123,7 @@ function refuseTarget(
   const { name } = target;
   const refuse = (why: string) => new HoldfastError('HF_CONFLICT', `${sid} cannot be moved to ${name}: ${why}`);
   if ((targetId ?? nodeId) === target.nodeId) {
-    const where = targetId === null ? 'is already on' : 'is already on its way to';
+    const where = targetId === null ? 'is already on' : 'is already moving to';
     throw new HoldfastError('HF_EXISTS', `${sid} ${where} ${name}: nothing was changed`);
   }
   if (isWitness(target.nodeId)) throw refuse('that node is a witness: choose another one');
@@ -136,11 +137,12 @@ function refuseTarget(
   }
   const lrm = lrmOf(target.nodeId);
   if (lrm !== null && lrm.mode !== 'active') throw refuse('that node is shutting down: choose another one');
-  if (lrm !== null && !lrm.canRun) throw refuse("that node may not run services: 'holdfast status' there says why");
+  if (lrm !== null && !lrm.canRun)
+    throw refuse("that node is not allowed to run resources: 'holdfast status' there says why");
   const obstacle = obstaclesOf(target.nodeId, sid).find(({ prevents }) => prevents);
   if (obstacle !== undefined) throw refuse(obstacle.text);
   const tooSmall = whyTooSmall(target.nodeId, sid);
-  if (tooSmall !== null) throw refuse(`${tooSmall}: free memory there, or run 'holdfast options overcommit=1'`);
+  if (tooSmall !== null) throw refuse(`${tooSmall}: free up memory there, or run 'holdfast options overcommit=1'`);
 }
 
 function refuseByRule({ sid }: ServiceRecord, { choice }: Bundle, { name }: NodeRecord): void {
@@ -152,7 +154,7 @@ function refuseByRule({ sid }: ServiceRecord, { choice }: Bundle, { name }: Node
   );
 }
 
-/** Refuses the move if a service that has to be kept apart is on the target, or on its way there. */
+/** Refuses the move if a resource with negative affinity is on the target, or moving there. */
 function refuseMates({ state }: ChangeContext, service: ServiceRecord, bundle: Bundle, target: NodeRecord): void {
   for (const { ruleId, sids } of bundle.separations) {
     const mate = sids
@@ -160,7 +162,7 @@ function refuseMates({ state }: ChangeContext, service: ServiceRecord, bundle: B
       .map((sid) => state.services[sid])
       .find((other) => other !== undefined && occupies(other, target.nodeId));
     if (mate === undefined) continue;
-    const where = mate.nodeId === target.nodeId ? 'is there' : 'is on its way there';
+    const where = mate.nodeId === target.nodeId ? 'is there' : 'is moving there';
     const why = `rule ${ruleId} keeps it apart from ${mate.sid}, which ${where}`;
     const text = `${service.sid} cannot be moved to ${target.name} because ${why}: move ${mate.sid} first`;
     throw new HoldfastError('HF_CONFLICT', text);
@@ -179,17 +181,15 @@ function isOn({ state }: ChangeContext, sid: string, { nodeId }: NodeRecord): bo
 function liveWarnings({ lrmOf }: ChangeContext, service: ServiceRecord, kind: string): string[] {
   if (kind !== 'migrate' || service.nodeId === null || !mayRun(service.state)) return [];
   const live = lrmOf(service.nodeId)?.migratesLive.includes(typeOf(service.sid)) ?? true;
-  return live
-    ? []
-    : [`${service.sid} will be stopped and started, because resources of its type cannot be moved while they run`];
+  return live ? [] : [`${service.sid} will be stopped and restarted, because its type does not support live migration`];
 }
 
-/** Warns if a rule prefers other nodes, one of which is online: the service would return there by itself. */
+/** Warns if a rule prefers other nodes, one of which is online, because the resource would fail back to it. */
 function returnWarnings({ state }: ChangeContext, bundle: Bundle | undefined, { name }: NodeRecord): string[] {
   const choice = bundle?.choice ?? null;
   const online = new Set(Object.values(state.nodes).flatMap((node) => (node.state === 'online' ? node.name : [])));
   const classes = choice?.classes.map((names) => names.filter((each) => online.has(each))) ?? [];
   const best = classes.find((names) => names.length > 0) ?? [];
   if (choice === null || bundle?.failback !== true || best.length === 0 || best.includes(name)) return [];
-  return [`rule ${choice.ruleId} prefers ${best.join(', ')}, so the service will move back by itself`];
+  return [`rule ${choice.ruleId} prefers ${best.join(', ')}, so the resource will fail back automatically`];
 }

@@ -1,5 +1,5 @@
 /**
- * Common parts of the checks that a requested change goes through before it is put into the log (nodes.ts,
+ * Common parts of the checks that a requested change goes through before it is submitted to the log (nodes.ts,
  * policies.ts, resources.ts).
  */
 
@@ -13,40 +13,40 @@ import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 
-/** The knowledge by which this node checks a change. */
+/** What this node knows when it checks a change. */
 export interface ChangeContext {
   readonly state: ClusterState;
-  /** All nodes of the cluster, also those that were never online. */
+  /** All nodes of the cluster, including those that were never online. */
   readonly nodeNames: readonly string[];
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
   /** Returns the last report of a node's LRM; null if there is none. */
   readonly lrmOf: (nodeId: number) => LrmReport | null;
-  /** Returns what a node has reported to speak against running a resource there. */
+  /** Returns the obstacles that a node has reported for a resource. */
   readonly obstaclesOf: (nodeId: number, sid: string) => readonly Obstacle[];
-  /** Is the agent of a node certain to live, although the node is out of reach? */
+  /** True if the agent of an unreachable node is known to be alive. */
   readonly livesOutside: (nodeId: number) => boolean;
   readonly fenceDevices: FenceDevices;
-  /** Returns the quorum of the other nodes if one is switched off; null if this node cannot tell. */
+  /** Returns the quorum of the other nodes if one is powered off; null if this node cannot determine it. */
   readonly quorumWithout: (nodeId: number) => QuorumLeft | null;
   /** Returns how the memory limit keeps a resource off a node, as a clause; null if it does not. */
   readonly whyTooSmall: (nodeId: number, sid: string) => string | null;
   readonly selfId: number | null;
   readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;
-  /** The change will be made. False for a preview, which must not mend anything. */
+  /** The change will be made. False for a preview, which must not fix anything. */
   readonly isReal: boolean;
 }
 
-/** An accepted change: its command, and what the client is told about it. */
+/** An accepted change: its command, and the answer for the client. */
 export interface PlannedChange {
   readonly command: Command;
-  /** Follows when the command has had its effect. */
+  /** Submitted once the command has taken effect. */
   readonly then?: Command;
   /** The full name of what is changed; empty for the cluster itself. */
   readonly subject: string;
   readonly warnings: readonly string[];
   readonly comigrated: readonly string[];
-  /** The state is as requested already, so the command is not put into the log. */
+  /** The state is already as requested, so the command is not submitted. */
   readonly unchanged?: true;
 }
 

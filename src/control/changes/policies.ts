@@ -38,12 +38,12 @@ export function planGroupRemove(context: ChangeContext, given: string): PlannedC
   return planned(name, { type: 'group-remove', name });
 }
 
-/** A group as people see it: the log writes some names of nodes in another way. */
+/** A group as users see it. The log encodes some node names differently. */
 export function shownGroup(group: Group): Group {
   return { ...group, nodes: shownNodes(group.nodes) };
 }
 
-/** A rule as people see it. */
+/** A rule as users see it. */
 export function shownRule(rule: Rule): Rule {
   return rule.type === 'node-affinity' ? { ...rule, nodes: shownNodes(rule.nodes) } : rule;
 }
@@ -56,7 +56,7 @@ function loggedNodes(nodes: readonly NodePriority[]): NodePriority[] {
   return nodes.map(({ name, priority }) => {
     const logged = loggedNodeName(name);
     if (loggedNodeNamePattern.test(logged)) return { name: logged, priority };
-    const text = `${name} is too long a name for groups and rules: give the node a shorter one in corosync.conf`;
+    const text = `the node name ${name} is too long for groups and rules: shorten it in corosync.conf`;
     throw new HoldfastError('HF_ARGUMENT', text);
   });
 }
@@ -64,7 +64,7 @@ function loggedNodes(nodes: readonly NodePriority[]): NodePriority[] {
 function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readonly NodePriority[]): string[] {
   return shownNodes(nodes)
     .filter(({ name }) => !nodeNames.includes(name))
-    .map(({ name }) => `group ${group} names ${name}, which is no node of this cluster: check the name`);
+    .map(({ name }) => `group ${group} names ${name}, which is not a node of this cluster: check the name`);
 }
 
 const ruleDefaults = { strict: false, affinity: 'positive', disabled: false, comment: '' } as const;
@@ -161,7 +161,7 @@ function resourcesOf({ state }: ChangeContext, sids: readonly string[]): string[
   return [...new Set(sids.map((sid) => (sid.includes(':') ? sid : serviceNamed(state, sid).sid)))];
 }
 
-/** Returns the defaults of the settings that are to be unset. */
+/** Returns the defaults of the settings to unset. */
 function defaultsOf<Defaults extends object>(unset: readonly string[], defaults: Defaults): Partial<Defaults> {
   const known = Object.keys(defaults);
   const named = unset.map(settingOf);

@@ -16,7 +16,7 @@ import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
 import { stackedRequires } from './stacks.js';
 
-/** The settings that can be reset to their defaults, by the names that users give them. */
+/** The settings that can be reset to their defaults, by the names that users type. */
 const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
   ...Object.fromEntries(Object.entries(settingDefaults).map(([name, value]) => [name, { [name]: value }])),
   state: { requested: 'started' },
@@ -49,25 +49,25 @@ export async function planAdd(
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
-  // A definition needs an owner. A resource that is to run gets one when it is placed.
+  // A definition needs an owner. A resource that should run gets one when it is placed.
   const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
   const nodeId = place?.nodeId ?? owner;
   const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
   const { result } = tryOut(context.state, command);
-  // Nothing is mended for a resource that is refused anyway.
+  // Nothing is fixed for a resource that is refused anyway.
   if (!result.ok) throw new HoldfastError(result.code, result.message);
   const wish = { fix: fix === true, isReal: context.isReal };
   const fixes = await fixObstacles(context, command, wish);
-  // Nobody can tell if the driver does not answer. `holdfast doctor` asks again.
+  // If the driver does not answer, there are no remarks. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
   return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
 }
 
-/** Records that the data of a new VM is what this node has, unless it is added for another one, which then does that. */
+/** Records this node's disks as the data of a new VM. If it is added for another node, that node records them. */
 async function withDiskLocations(
   { checks, state, selfId }: ChangeContext,
   command: Command & { type: 'resource-add' },
@@ -86,8 +86,8 @@ async function withDiskLocations(
 }
 
 /**
- * Refuses a resource that cannot run on this node, unless it is added for another one, and one that would start here outside
- * Holdfast's control. Mends what can be mended if the client wants that, and returns what was mended.
+ * Refuses a resource that cannot run on this node, unless it is added for another one, and one that would start here
+ * outside Holdfast's control. Fixes what it can if the client asks for that, and returns what was fixed.
  */
 async function fixObstacles(
   { checks, selfId }: ChangeContext,
@@ -103,9 +103,9 @@ async function fixObstacles(
     const what = left.prevents ? 'cannot run on this node' : 'was not added';
     throw new HoldfastError('HF_CONFLICT', `${resource.sid} ${what}, because ${left.text}${how}`);
   }
-  const mended = await fixFindings(found, wish);
-  if (wish.isReal && mended.length > 0) await checks.of(resource);
-  return mended;
+  const fixed = await fixFindings(found, wish);
+  if (wish.isReal && fixed.length > 0) await checks.of(resource);
+  return fixed;
 }
 
 export async function planSet(
@@ -150,7 +150,7 @@ export async function planSet(
 }
 
 function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: ServiceRecord): string {
-  if (!stopFailed) return `repair the cause, then run 'holdfast retry ${sid}'`;
+  if (!stopFailed) return `fix the cause, then run 'holdfast retry ${sid}'`;
   const node = state.nodes[nodeId ?? 0]?.name;
   return `find out why ${node} cannot stop it, or reboot ${node}, then run 'holdfast retry ${sid}'`;
 }
@@ -160,7 +160,9 @@ export function planRemove(context: ChangeContext, name: string, purge: boolean)
   const ruled = Object.values(context.state.rules).filter((rule) => rule.resources.includes(sid));
   const named = ruled.map((rule) => rule.id).join(', ');
   const left =
-    purge || ruled.length === 0 ? [] : [`${sid} is still named in these rules: ${named}. --purge removes it there too`];
+    purge || ruled.length === 0
+      ? []
+      : [`${sid} is still named in these rules: ${named}. --purge removes it from them too`];
   return planned(sid, { type: 'resource-remove', sid, purge }, left);
 }
 
@@ -203,7 +205,7 @@ function dependenciesOf(
   };
 }
 
-/** Tells the parameters that are to be removed from the options that are to be reset to their defaults. */
+/** Separates the parameters to remove from the options to reset to their defaults. */
 function split(
   unset: readonly string[],
   parameters: Readonly<Record<string, string>>,

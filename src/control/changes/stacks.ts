@@ -1,6 +1,7 @@
 /**
- * A stack is the resources with the same `stack` setting. Each part requires the ones below it, and placement keeps them together
- * as a rule would (core/placement/rules.ts). A part joins in one command, so it never starts without either.
+ * A stack is the set of resources with the same `stack` setting. Each part requires the ones below it, and placement
+ * keeps them together as a rule would (core/placement/rules.ts). A part joins in one command, so it never starts
+ * without both constraints.
  */
 
 import { HoldfastError } from '../../core/errors.js';
@@ -58,7 +59,7 @@ export function stackedRequires(
   if (upper.length > 0)
     throw new HoldfastError(
       'HF_CONFLICT',
-      `${sid} cannot leave stack:${present} while it is below ${list(upper)}: take out the upper parts first`,
+      `${sid} cannot leave stack:${present} while it is below ${list(upper)}: take the upper parts out of the stack first`,
     );
   const others = given ?? before.filter((each) => !lower.includes(each));
   const requires = [...new Set([...partsOf(state, stack).map((part) => part.sid), ...others])];

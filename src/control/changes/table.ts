@@ -38,7 +38,7 @@ interface Row<Body> {
   readonly plan: (context: RowContext, name: string, body: Body) => PlannedChange | Promise<PlannedChange>;
 }
 
-/** Infers the body's type from the schema, and holds the row's functions to it. */
+/** Infers the body's type from the schema, and checks the row's functions against it. */
 function row<Schema extends z.ZodObject>(
   definition: Row<z.output<Schema>> & { readonly body: Schema },
 ): Row<z.output<Schema>> {
@@ -83,7 +83,7 @@ const rows = {
     plan: (context, sid) => planSet(context, sid, { state: 'disabled', unset: [] }),
   }),
   '/v1/resources/{sid}/retry': row({
-    description: 'tries it again if it is in error: disables it, and enables it again',
+    description: 'retries it if it is in error, by disabling and re-enabling it',
     subject: 'sid',
     body: empty,
     plan: planRetry,
@@ -101,7 +101,7 @@ const rows = {
     plan: (context, sid, { node }) => planMove(context, sid, node, 'migrate'),
   }),
   '/v1/resources/{sid}/cancel': row({
-    description: 'ends its move, so that it stays where it is',
+    description: 'cancels its move, so that it stays where it is',
     subject: 'sid',
     body: empty,
     plan: planCancel,
@@ -148,13 +148,13 @@ const rows = {
     plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
   }),
   '/v1/nodes/{node}/maintenance': row({
-    description: 'begins or ends its maintenance: {enabled}',
+    description: 'starts or ends its maintenance: {enabled}',
     subject: 'node',
     body: z.strictObject({ enabled: boolean }),
     plan: (context, node, { enabled }) => planMaintenance(context, node, enabled),
   }),
   '/v1/nodes/{node}/confirm-off': row({
-    description: 'confirms that its machine is off: {confirmed}',
+    description: 'confirms that it is powered off: {confirmed}',
     subject: 'node',
     body: z.strictObject({ confirmed: boolean.default(false) }),
     check: (node, { confirmed }) => refuseUnconfirmed(node, confirmed),
@@ -180,7 +180,7 @@ const rows = {
     plan: planFenceRemove,
   }),
   '/v1/nodes/{node}/fence-validation': row({
-    description: 'switches an empty node off and on, to validate its fence devices: {level}',
+    description: 'power-cycles an empty node to validate its fence devices: {level}',
     subject: 'node',
     body: z.strictObject({ level: z.exactOptional(level) }),
     plan: (context, node, { level }) => planFenceValidate(context, node, level),
@@ -245,7 +245,7 @@ function refuseUnconfirmed(node: string, confirmed: boolean): void {
   if (confirmed) return;
   throw new HoldfastError(
     'HF_ARGUMENT',
-    `if ${node} is still running, its services will run twice and damage their data: check that its machine is off, then send "confirmed": true`,
+    `if ${node} is still running, its resources will run twice and damage their data: check that it is powered off, then send "confirmed": true`,
   );
 }
 
@@ -255,5 +255,5 @@ function refuseNoChange(what: string, settings: object, unset: readonly string[]
   const both = unset.find((each) => given.includes(each) || given.includes(settingOf(each)));
   if (both !== undefined) throw new HoldfastError('HF_ARGUMENT', `"${both}" cannot be both set and unset`);
   if (given.length > 0 || unset.length > 0) return;
-  throw new HoldfastError('HF_ARGUMENT', `no change of ${what} was requested: name a setting`);
+  throw new HoldfastError('HF_ARGUMENT', `no change to ${what} was requested: name a setting`);
 }

@@ -9,7 +9,7 @@ import { releaseOf } from '../../core/versions.js';
 import { type PlannedChange, planned } from './planned-change.js';
 
 /**
- * Agents that are reachable and too old are refused by the guard of all proposals.
+ * A reachable agent that is too old already fails the check that all proposals pass.
  * @param force unreachable nodes may be left behind
  */
 export function planFinishUpgrade(cluster: ClusterPart, force: boolean): PlannedChange {
@@ -19,7 +19,7 @@ export function planFinishUpgrade(cluster: ClusterPart, force: boolean): Planned
   const missing = unheardVoters(cluster).map((nodeId) => nodeName(electorate, nodeId));
   const final = `at cluster version ${replica.protocol}, no node can be downgraded below ${releaseOf(replica.protocol)}`;
   if (missing.length === 0) return planned('', command, [final]);
-  const risk = `${list(missing)} ${missing.length === 1 ? 'is' : 'are'} unreachable, and a node that returns with an older agent is left out until it is upgraded`;
+  const risk = `${list(missing)} ${missing.length === 1 ? 'is' : 'are'} unreachable, and a node that returns with an older agent is excluded until it is upgraded`;
   if (force) return planned('', command, [final, risk]);
   throw new HoldfastError('HF_CONFLICT', `${risk}: wait for all nodes, or add --force`);
 }
