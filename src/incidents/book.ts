@@ -1,6 +1,6 @@
 /**
- * All incidents that this node knows. Nodes that were away have missed some, so all exchange what they know: each tells a
- * digest every few seconds, and as long as two digests differ, both also send records, a part at a time.
+ * All incidents that this node knows. Nodes that were down have missed some, so they gossip: each sends a digest every
+ * few seconds, and while two digests differ, both nodes also send records, a batch at a time.
  */
 
 import { createHash } from 'node:crypto';
@@ -13,16 +13,18 @@ import { type IncidentRecord, isFailure, merge, parseRecord, recordLimits, textO
 import { type Incident, incidentFrom, isWorthNotifying } from './story.js';
 
 const keptMs = 365 * 86_400_000;
-/** The most records of each sort. A script may change thousands of resources, and must not displace the failures. */
+/**
+ * The limit for each kind of record. A script may change thousands of resources, and must not displace the failures.
+ */
 const mostKept = { failures: 1_000, others: 3_000 } as const;
-/** Characters of records that go out at a time. One that is longer goes alone. */
+/** The size of a batch of records, in characters. A longer record is sent alone. */
 const partCharacters = 16_384;
 /** Changed records are written together after this time. */
 const saveDelayMs = 2_000;
-/** Lines in the file beyond the number of records before it is written anew. */
+/** How many superseded lines the file may hold before it is rewritten. */
 const mostOutdated = 1_000;
 
-/** A record changes with each service that runs again, so its text and hash are made only when somebody needs them. */
+/** A record changes with each resource that recovers, so its text and hash are computed lazily. */
 interface Kept {
   readonly record: IncidentRecord;
   line: Line | null;
@@ -33,15 +35,15 @@ interface Line {
   readonly hash: bigint;
 }
 
-/** A reset of this node, as far as the node itself has found out about it. */
+/** A reset of this node, as far as the node itself has explained it. */
 export interface OwnReset {
-  /** The id of the boot that ended; only the kernel's part of it if the agent had left no notes. */
+  /** The id of the boot that ended; only the kernel's part of it if the agent left no notes. */
   readonly bootId: string;
-  /** Null if somebody has shut the machine down. */
+  /** Null if the node was shut down on purpose. */
   readonly cause: string | null;
 }
 
-/** A message to people about something that is not in the log. */
+/** A notification about something that is not in the log. */
 export type Trouble = Pick<Notification, 'id' | 'status' | 'node' | 'title'>;
 
 export interface BookOptions {
@@ -55,13 +57,13 @@ export class IncidentBook implements Records {
   readonly #options: BookOptions;
   readonly #kept = new Map<string, Kept>();
   readonly #open = new Set<string>();
-  /** All records, oldest first; null if that has changed. */
+  /** All records, oldest first; null after a change. */
   #sorted: readonly IncidentRecord[] | null = null;
-  /** The file may still have what was dropped before. */
+  /** The file may still contain records that were dropped earlier. */
   #isPruned = false;
   /** Log index of the last command that was followed. */
   #throughIndex = 0;
-  /** Another node has told another digest since the last news. */
+  /** Another node has sent a different digest since this node's last gossip. */
   #differs = false;
   /** The id of the last record that was sent. */
   #sentId = '';
@@ -88,7 +90,7 @@ export class IncidentBook implements Records {
     try {
       return new IncidentBook(options, await options.store.load());
     } catch (error) {
-      options.log.warn({ err: error }, `earlier incidents are not known: ${(error as Error).message}`);
+      options.log.warn({ err: error }, `earlier incidents cannot be read: ${(error as Error).message}`);
       return new IncidentBook(options);
     }
   }
@@ -113,7 +115,7 @@ export class IncidentBook implements Records {
     this.#saveSoon(record.id);
   }
 
-  /** Takes in the next committed command. An agent that has restarted sees the last ones again. */
+  /** Processes the next committed command. A restarted agent sees the last ones again. */
   follow(committed: Committed): void {
     const { index } = committed.entry;
     if (index <= this.#throughIndex) return;
@@ -144,14 +146,14 @@ export class IncidentBook implements Records {
     }
   }
 
-  /** An agent that has restarted does not know its troubles any more. Those that last are noted again. */
+  /** A restarted agent has forgotten its faults. Those that persist are recorded again. */
   endFaultsOf(node: string): void {
     const own = this.open().filter(({ id, kind }) => kind === 'trouble' && id.startsWith(`${node}-`));
     const endedMs = this.#options.clock.wallMs();
     for (const record of own) this.put({ ...record, endedMs, events: record.events + 1 });
   }
 
-  /** Returns the newest failures that nobody has acknowledged yet, oldest first. */
+  /** Returns the newest unacknowledged failures, oldest first. */
   unseen(most: number): readonly Incident[] {
     const nowMs = this.#options.clock.wallMs();
     const records = this.all().filter((record) => isUnseen(record) && isWorthNotifying(record, nowMs));
@@ -165,7 +167,7 @@ export class IncidentBook implements Records {
       .map(incidentFrom);
   }
 
-  /** Returns the incidents for people, oldest first. For `sinceMs` see `AgentControl`. */
+  /** Returns the incidents for display, oldest first. For `sinceMs` see `AgentControl`. */
   tell(sinceMs: number): readonly Incident[] {
     const nowMs = this.#options.clock.wallMs();
     return this.all()
@@ -175,8 +177,8 @@ export class IncidentBook implements Records {
   }
 
   /**
-   * Marks these incidents as seen, or all. Returns the number of those that were new.
-   * @throws HF_NOT_FOUND, and marks none, if there is no incident with one of these ids
+   * Acknowledges these incidents, or all. Returns the number of those that were new.
+   * @throws HF_NOT_FOUND, and acknowledges none, if one of the ids is unknown
    */
   acknowledge(ids: readonly string[] | null, by: NonNullable<IncidentRecord['by']>): number {
     const unknown = ids?.find((id) => !this.#kept.has(id));
@@ -192,9 +194,9 @@ export class IncidentBook implements Records {
     return fresh.length;
   }
 
-  // ---- the exchange with other nodes ----
+  // ---- gossip ----
 
-  /** Returns what this node tells the others now. */
+  /** Returns what this node gossips now. */
   news(): IncidentGossip {
     this.#explainOwnResets();
     if (!this.#isPruned) this.#prune();
@@ -222,7 +224,7 @@ export class IncidentBook implements Records {
     return sum.toString(16);
   }
 
-  /** Goes through all records in turn, the newest first. */
+  /** Cycles through all records, newest first. */
   #nextPart(): string[] {
     const all = [...this.#kept.values()].sort((a, b) => byTime(b.record, a.record));
     const at = all.findIndex(({ record }) => record.id === this.#sentId) + 1;
@@ -252,7 +254,7 @@ export class IncidentBook implements Records {
     this.#open.delete(id);
   }
 
-  /** Every node keeps the same: these rules depend only on the records, and on the time within a year. */
+  /** Every node keeps the same records: these rules depend only on the records, and on the time within a year. */
   #prune(): void {
     const all = this.all();
     const sinceMs = this.#options.clock.wallMs() - keptMs;
@@ -315,7 +317,7 @@ function lineOf(kept: Kept): Line {
   return kept.line;
 }
 
-/** A node that had missed the beginning of an incident may have begun one of its own with a later command. */
+/** A node that missed the start of an incident may have opened its own with a later command. */
 function partsOfOthers(all: readonly IncidentRecord[]): IncidentRecord[] {
   /** For each lost boot of a node, the last log index of the incidents so far. */
   const through = new Map<string, number>();
@@ -330,7 +332,7 @@ function partsOfOthers(all: readonly IncidentRecord[]): IncidentRecord[] {
   });
 }
 
-/** Somebody still has to acknowledge it. */
+/** It still has to be acknowledged. */
 function isUnseen(record: IncidentRecord): boolean {
   return isFailure(record) && record.acknowledged === undefined;
 }

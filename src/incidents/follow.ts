@@ -1,6 +1,6 @@
 /**
- * Makes incidents of the committed commands of the log. All nodes see the same commands in the same order, so all come to
- * the same incidents, whoever leads and whatever is restarted.
+ * Derives incidents from the committed commands of the log. All nodes see the same commands in the same order, so all
+ * arrive at the same incidents, regardless of leader changes and restarts.
  */
 
 import type { Entry } from '../core/protocol/messages.js';
@@ -12,7 +12,7 @@ import { type Fate, type IncidentRecord, recordLimits } from './record.js';
 export interface Records {
   /** Those that have not ended, oldest first. */
   open(): readonly IncidentRecord[];
-  /** The newest one in which this service is followed, or null. */
+  /** The newest one that tracks this resource, or null. */
   lastWith(sid: string): IncidentRecord | null;
   put(record: IncidentRecord): void;
 }
@@ -26,9 +26,9 @@ export interface Committed {
   readonly nameOf: (nodeId: number | null) => string;
 }
 
-/** Services that fail within this time probably have the same cause, so they are one incident. */
+/** Resources that fail within this time probably have the same cause, so they form one incident. */
 const togetherMs = 15_000;
-/** A service that is enabled so soon after it was disabled has only been tried again. */
+/** A resource that is enabled this soon after it was disabled has only been retried. */
 const retryMs = 300_000;
 
 export function follow(records: Records, committed: Committed): void {
@@ -63,7 +63,7 @@ export function follow(records: Records, committed: Committed): void {
   }
 }
 
-/** Returns the record with one more event. Another node may have told about this one already. */
+/** Returns the record with one more event. Another node may already have gossiped this one. */
 function add(record: IncidentRecord, { entry }: Committed, changes: Partial<IncidentRecord>): IncidentRecord {
   if (record.throughIndex >= entry.index) return record;
   return { ...record, ...changes, events: record.events + 1, throughIndex: entry.index };
@@ -77,7 +77,7 @@ function begin(
   return { id: String(index), atMs: Math.max(0, wallMs), endedMs: null, events: 1, throughIndex: index, ...facts };
 }
 
-// ---- changes of users ----
+// ---- user changes ----
 
 function noteChange(records: Records, committed: Committed, by: NonNullable<IncidentRecord['by']>): void {
   const { entry, text, nameOf } = committed;
@@ -106,12 +106,12 @@ function followNode(
   const name = nameOf(command.nodeId);
   const atMs = Math.max(0, entry.wallMs);
   const isGone = command.type === 'node-state' && command.state === 'gone';
-  // A service may still be in trouble when its node is lost once more.
+  // A resource may still be down when its node is lost again.
   const open = records
     .open()
     .find((record) => record.kind === 'node' && record.node === name && (isGone || record.back === undefined));
   if (command.type === 'node-up') {
-    // A node also says so when its times change.
+    // A node also sends `node-up` when its times change.
     if (open === undefined) return;
     const hasBooted = open.bootId !== command.bootId;
     records.put(ended(add(open, committed, { back: { atMs, hasBooted } }), atMs));
@@ -123,8 +123,8 @@ function followNode(
   }
   const isNew = open === undefined;
   const isReleased = command.type === 'node-released';
-  // A node that goes down says that it runs nothing before it leaves. One that was lost says so over the pulse disk.
-  // A node in maintenance is switched off on purpose.
+  // A node that shuts down reports that it runs nothing before it leaves. One that was lost reports that over the
+  // heartbeat disk. A node in maintenance is powered off on purpose.
   const lost = state.nodes[command.nodeId];
   const isPlanned = isReleased || lost?.maintenance === true || lost?.power?.testedLevel != null;
   const record = open ?? begin(committed, { kind: 'node', node: name, ...(isPlanned ? { isPlanned } : {}) });
@@ -139,7 +139,9 @@ function followNode(
   records.put(isNew ? { ...record, ...known } : add(record, committed, known));
 }
 
-/** The command that a node has withdrawn also recovers its services, so no other one tells that they are away. */
+/**
+ * The command that records a node's release also recovers its resources, so no other command shows that they are down.
+ */
 function withdrawn(records: Records, record: IncidentRecord, { entry, state }: Committed): Partial<IncidentRecord> {
   const fate: Fate = { state: 'away', node: null, atMs: Math.max(0, entry.wallMs) };
   const open = records.open();
@@ -156,7 +158,7 @@ function withdrawn(records: Records, record: IncidentRecord, { entry, state }: C
   };
 }
 
-// ---- services ----
+// ---- resources ----
 
 function followService(
   records: Records,
@@ -171,7 +173,7 @@ function followService(
   const current = open.findLast((record) => isUnsettled(record.services?.[sid]));
   if (state === 'fence' || state === 'recovery') {
     const cause = open.findLast((record) => record.kind === 'node' && record.node === node);
-    // A service that was in trouble before is told about there.
+    // A resource that was already down is tracked in that earlier incident.
     if (cause !== undefined && current === undefined) {
       records.put(withFate(cause, committed, sid, { state: 'away', node: null, atMs }));
     }
@@ -182,8 +184,8 @@ function followService(
     settle(records, committed, sid, 'left');
     return;
   }
-  // A start that has failed sends the service to the next node. The manager remembers how many have failed in a row.
-  // A machine that is killed because its storage hangs has failed as well.
+  // A failed start sends the resource to the next node. The manager counts the consecutive failures. A VM that is
+  // killed because its storage is hung has failed as well.
   if (state !== 'error' && !(state === 'relocate' && (memo.failedStarts > 0 || memo.rescue === 'kill'))) return;
   const short = reason.slice(0, recordLimits.textCharacters);
   const fate: Fate = { state: 'failed', node, atMs, failure: { atMs, node, reason: short } };
@@ -208,7 +210,7 @@ function withFate(record: IncidentRecord, committed: Committed, sid: string, fat
   return add(record, committed, { services: { ...services, [sid]: fate } });
 }
 
-/** The service runs again, or is not to run any more. */
+/** The resource is running again, or is no longer supposed to. */
 function settle(records: Records, committed: Committed, sid: string, how: 'runs' | 'left'): void {
   const record = records.open().findLast(({ services }) => isUnsettled(services?.[sid]));
   if (record === undefined) return;
@@ -225,12 +227,12 @@ function reopen(records: Records, committed: Committed, sid: string): void {
   const fate = record?.services?.[sid];
   const atMs = Math.max(0, committed.entry.wallMs);
   if (record === null || fate?.state !== 'left' || atMs - fate.atMs >= retryMs) return;
-  // Another node may have told what has become of it since.
+  // Another node may have gossiped what has happened to it since.
   if (record.throughIndex >= committed.entry.index) return;
   records.put({ ...withFate(record, committed, sid, { ...fate, state: 'away', atMs }), endedMs: null });
 }
 
-/** An incident has ended when all its services are settled, and its node is back. */
+/** An incident has ended when all its resources are settled, and its node is back. */
 function ended(record: IncidentRecord, atMs: number): IncidentRecord {
   const isOver =
     !Object.values(record.services ?? {}).some(isUnsettled) && (record.kind !== 'node' || record.back !== undefined);

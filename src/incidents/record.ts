@@ -1,13 +1,13 @@
 /**
- * An incident as the nodes store it and pass it on: a failure with what followed from it, or a change that a user has made.
- * It has facts and no sentences, so that a later version can tell it better (story.ts).
+ * An incident as the nodes store and gossip it: a failure with its consequences, or a change made by a user. It holds
+ * facts and no sentences, so that a later version can word it better (story.ts).
  */
 
 import * as z from 'zod';
 import { sidPattern } from '../core/names.js';
 
 export const recordLimits = {
-  /** Services that are followed one by one. The others are only counted. */
+  /** Resources that are tracked individually. The others are only counted. */
   services: 400,
   textCharacters: 300,
 } as const;
@@ -17,7 +17,7 @@ const text = z.string().max(2 * recordLimits.textCharacters);
 const name = z.string().max(256);
 
 const fateSchema = z.object({
-  /** `away`: it does not run yet. `left`: nobody wants it to run any more. */
+  /** `away`: it is not running yet. `left`: it is no longer supposed to run. */
   state: z.enum(['away', 'failed', 'runs', 'left']),
   /** The node that runs it, or on which it has failed. */
   node: name.nullable(),
@@ -26,41 +26,41 @@ const fateSchema = z.object({
   failure: z.exactOptional(z.object({ atMs: instant, node: name.nullable(), reason: text })),
 });
 
-/** The present state of a service in an incident. */
+/** The current state of a resource in an incident. */
 export type Fate = z.infer<typeof fateSchema>;
 
 const userSchema = z.object({ user: name, node: name });
 
 /** Later versions may add fields and kinds. They are kept and passed on, so that all nodes have the same. */
 export const recordSchema = z.looseObject({
-  /** The log index of its first command, or the id of a message about something that is not in the log. */
+  /** The log index of its first command, or the id of a notification about something that is not in the log. */
   id: z.string().min(1).max(320),
-  /** `node`: a node was lost. `services`: services have failed. `trouble`: something else. `change`: a user's. */
+  /** `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change. */
   kind: z.string().max(64),
   atMs: instant,
-  /** Null as long as it lasts. */
+  /** Null while it lasts. */
   endedMs: instant.nullable(),
-  /** The number of events that it is made of. Of two versions, the one with more knows more. */
+  /** The number of events that it consists of. Of two versions, the one with more events is more complete. */
   events: z.int().min(1),
   /** Log index of the last one; 0 if it is not in the log. */
   throughIndex: z.int().min(0),
   node: name.nullable(),
   /** The boot of the node that was lost. */
   bootId: z.exactOptional(name),
-  /** The node had announced that it would go down. */
+  /** The node had announced its shutdown. */
   isPlanned: z.exactOptional(z.boolean()),
   /** Since when the node is known to run nothing, and how. */
   proved: z.exactOptional(z.object({ atMs: instant, proof: z.string().max(64) })),
-  /** Since when the node is back, and whether it has booted since. */
+  /** When the node came back, and whether it had rebooted. */
   back: z.exactOptional(z.object({ atMs: instant, hasBooted: z.boolean() })),
-  /** The cause of its reset, as the node itself has found out. */
+  /** The cause of its reset, as determined by the node itself. */
   cause: z.exactOptional(text),
   services: z.exactOptional(z.record(z.string().regex(sidPattern), fateSchema)),
-  /** Services beyond the limit. */
+  /** Resources beyond the limit. */
   uncounted: z.exactOptional(z.int().min(0)),
-  /** The change or the trouble, as a clause. */
+  /** The change or the fault, as a clause. */
   text: z.exactOptional(text),
-  /** The type of the command with which a user has changed something. */
+  /** The command type of a user change. */
   command: z.exactOptional(z.string().max(64)),
   /** The resource that was changed. */
   sid: z.exactOptional(z.string().regex(sidPattern)),
@@ -80,15 +80,13 @@ export function parseRecord(line: string): IncidentRecord | null {
   }
 }
 
-/** Failures have to be acknowledged. Changes need not be, nor planned shutdowns unless a service has suffered. */
+/** Failures have to be acknowledged. Changes do not, nor do planned shutdowns unless a resource was affected. */
 export function isFailure({ kind, isPlanned, services = {} }: IncidentRecord): boolean {
   if (kind === 'change') return false;
   return !isPlanned || Object.values(services).some(({ state, failure }) => state === 'away' || failure !== undefined);
 }
 
-/**
- * Joins what two nodes know of an incident. The result is the same in either order, so all nodes end up with the same.
- */
+/** Merges two nodes' versions of an incident. The result is the same in either order, so all nodes converge. */
 export function merge(a: IncidentRecord, b: IncidentRecord): IncidentRecord {
   const [base, other] = isNewer(a, b) ? [a, b] : [b, a];
   const cause = base.cause ?? other.cause;

@@ -1,37 +1,37 @@
-/** Tells incidents in sentences: what has happened, why, and what followed from it. */
+/** Describes incidents in sentences: what happened, why, and with what consequences. */
 
 import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { durationText, list } from '../core/text.js';
 import { type Fate, type IncidentRecord, isFailure } from './record.js';
 
-/** An incident as users and their programs get it. */
+/** An incident as users and their scripts get it. */
 export interface Incident {
   readonly id: string;
-  /** `failure`: somebody should know about it. `change`: a user has made it. `note`: nothing was wrong. */
+  /** `failure`: it needs attention. `change`: a user made it. `note`: nothing was wrong. */
   readonly kind: 'failure' | 'change' | 'note';
   readonly beganMs: number;
-  /** Null as long as it lasts. */
+  /** Null while it lasts. */
   readonly endedMs: number | null;
   /** One clause with the cause, such as `node2 was reset: it reached no other node`. */
   readonly title: string;
-  /** One sentence about what followed from it; null if nothing did. */
+  /** One sentence about its consequences; null if there were none. */
   readonly outcome: string | null;
-  /** All that belongs to it, in order. */
+  /** Its timeline. */
   readonly steps: readonly { readonly atMs: number; readonly text: string }[];
   readonly node: string | null;
   readonly resources: readonly string[];
   /** The kind of a change, such as `rule-remove`; null for anything else. */
   readonly change: string | null;
-  /** The user who has made the change, and the node on which he did. */
+  /** Who made the change, and on which node. */
   readonly by: { readonly user: string; readonly node: string } | null;
   readonly acknowledged: { readonly user: string; readonly node: string; readonly atMs: number } | null;
 }
 
-/** A restart of an agent or of corosync takes less, and interrupts nothing. */
+/** An agent or corosync restart takes less, and interrupts nothing. */
 const briefMs = 15_000;
 
-/** Leaves out what was over before anybody could have noticed it. */
+/** Filters out what was over before it could have been noticed. */
 export function isWorthNotifying({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowMs: number): boolean {
   if (kind !== 'node' || proved !== undefined || services !== undefined) return true;
   return (endedMs ?? nowMs) - atMs >= briefMs;
@@ -59,10 +59,10 @@ export function incidentFrom(record: IncidentRecord): Incident {
 function titleOf(record: IncidentRecord): string {
   const { kind, node, text } = record;
   if (kind === 'node') return `${node} ${whatHappened(record)}`;
-  if (kind !== 'services') return text ?? 'something has happened that this version does not know';
+  if (kind !== 'services') return text ?? 'an incident of a kind that this version does not know';
   const failed = Object.entries(record.services ?? {});
   const [first] = failed;
-  if (first === undefined) return 'services have failed';
+  if (first === undefined) return 'resources have failed';
   const [sid, { failure }] = first;
   const names = failed.length === 1 ? sid : list(failed.map(([each]) => each));
   return `${names} failed${failure === undefined ? '' : `: ${failure.reason}`}`;
@@ -70,17 +70,17 @@ function titleOf(record: IncidentRecord): string {
 
 function whatHappened({ isPlanned, proved, back, cause }: IncidentRecord): string {
   if (isPlanned && back === undefined) return 'was shut down, or its agent was stopped';
-  if (isPlanned) return back?.hasBooted === true ? 'was rebooted' : 'was without its agent for a while';
+  if (isPlanned) return back?.hasBooted === true ? 'was rebooted' : 'ran without its agent for a while';
   if (cause !== undefined) return `was reset: ${cause}`;
-  if (proved?.proof === 'withdrawal') return 'was cut off from the others, and has stopped its services';
-  if (back?.hasBooted === true) return proved?.proof === 'device' ? 'was lost, and switched off and on' : 'was reset';
+  if (proved?.proof === 'withdrawal') return 'was isolated, and released its resources';
+  if (back?.hasBooted === true) return proved?.proof === 'device' ? 'was lost, and was power-cycled' : 'was reset';
   if (proved?.proof === 'operator') return 'was lost, and is confirmed to be off';
-  if (proved?.proof === 'device') return 'was lost, and switched off by its fence devices';
+  if (proved?.proof === 'device') return 'was lost, and was powered off by its fence devices';
   if (proved !== undefined) return 'was lost, and must have been reset';
-  return back === undefined ? 'is out of reach' : 'was out of reach, and went on';
+  return back === undefined ? 'is unreachable' : 'was unreachable, but kept running';
 }
 
-/** Returns the services in one state, by name. */
+/** Returns the resources in one state, by name. */
 function inState({ services = {} }: IncidentRecord, ...states: readonly Fate['state'][]): [string, Fate][] {
   return Object.entries(services).filter(([, { state }]) => states.includes(state));
 }
@@ -94,9 +94,9 @@ function outcomeOf(record: IncidentRecord): string | null {
       : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - record.atMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
     record.kind === 'trouble' && record.endedMs !== null
-      ? `this was over after ${durationText(record.endedMs - record.atMs)}`
+      ? `resolved after ${durationText(record.endedMs - record.atMs)}`
       : null,
-    record.uncounted === undefined ? null : 'there were more services than are followed one by one',
+    record.uncounted === undefined ? null : 'further resources were affected, but not tracked individually',
   ].filter((part) => part !== null);
   return parts.length === 0 ? null : parts.join('; ');
 }
@@ -104,8 +104,8 @@ function outcomeOf(record: IncidentRecord): string | null {
 function whoRuns(services: readonly [string, Fate][], not?: 'not'): string {
   const [first] = services;
   const isOne = services.length === 1;
-  const who = isOne ? String(first?.[0]) : `${services.length} services`;
-  return not === undefined ? `${who} ${isOne ? 'runs' : 'run'}` : `${who} ${isOne ? 'does' : 'do'} not run`;
+  const who = isOne ? String(first?.[0]) : `${services.length} resources`;
+  return not === undefined ? `${who} ${isOne ? 'was' : 'were'} running` : `${who} ${isOne ? 'is' : 'are'} not running`;
 }
 
 function placesOf(services: readonly [string, Fate][]): string {
@@ -126,11 +126,11 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
     ...(failure === undefined
       ? []
       : [{ atMs: failure.atMs, text: `${sid} failed on ${failure.node}: ${failure.reason}` }]),
-    ...(state === 'runs' ? [{ atMs: sinceMs, text: `${sid} runs again on ${on}` }] : []),
-    ...(state === 'left' ? [{ atMs: sinceMs, text: `${sid} is not to run any more` }] : []),
+    ...(state === 'runs' ? [{ atMs: sinceMs, text: `${sid} is running again on ${on}` }] : []),
+    ...(state === 'left' ? [{ atMs: sinceMs, text: `${sid} is no longer supposed to run` }] : []),
   ]);
   if (kind === 'node') {
-    steps.push({ atMs, text: `${node} ${isPlanned ? 'left in order' : 'was lost'}` });
+    steps.push({ atMs, text: `${node} ${isPlanned ? 'shut down cleanly' : 'was lost'}` });
     if (proved !== undefined)
       steps.push({
         atMs: proved.atMs,

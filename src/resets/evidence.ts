@@ -1,4 +1,4 @@
-/** Reads what a machine and its cluster still know about the end of a boot. */
+/** Reads what a node and its cluster still know about the end of a boot. */
 
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -14,7 +14,7 @@ import type { BootNotes } from './notes.js';
 import { type Evidence, type LogLine, oneLine, type ResetReport, resetLimits } from './report.js';
 
 export interface ResetEvidence {
-  /** The notes of the last agent of that boot; null if there are none that can be read. */
+  /** The notes of the last agent of that boot; null if there are no readable ones. */
   readonly notes: BootNotes | null;
   /** The watchdogs as they were after the reset, before anything armed them. */
   readonly watchdogs: readonly WatchdogWord[];
@@ -33,7 +33,7 @@ export interface LogTail {
   readonly lastMs: number | null;
   /** The log ends in a reboot or a power-off. */
   readonly orderly: boolean;
-  /** The kernel's message about a panic, or null. */
+  /** The kernel's panic message, or null. */
   readonly panic: string | null;
 }
 
@@ -43,7 +43,7 @@ export interface Panic {
   readonly message: string;
 }
 
-/** The machine that is examined. Tests examine directories that look like one. */
+/** The host that is examined. Tests use directories that imitate one. */
 export interface Machine {
   /** Prefix of /sys and /var. */
   readonly root: string;
@@ -100,7 +100,7 @@ export async function readLog({ run }: Machine, bootId: string | null): Promise<
   };
 }
 
-/** Returns nothing for a line that is not an entry, such as one whose beginning was cut off. */
+/** Returns nothing for a line that is not an entry, such as a truncated one. */
 function entryOf(line: string): readonly JournalEntry[] {
   try {
     const { data } = entrySchema.safeParse(JSON.parse(line));
@@ -120,7 +120,7 @@ function lineOf({ SYSLOG_IDENTIFIER, MESSAGE, __REALTIME_TIMESTAMP }: JournalEnt
 function isOrderly(entries: readonly JournalEntry[]): boolean {
   const isJournald = ({ _TRANSPORT, MESSAGE_ID }: JournalEntry, id: string) =>
     _TRANSPORT === 'driver' && MESSAGE_ID === id;
-  // The machine went on after whatever stands before a start of journald.
+  // Whatever precedes a start of journald did not end the boot.
   const end = entries.slice(entries.findLastIndex((entry) => isJournald(entry, journalStart)) + 1);
   return end.some(
     (entry) => isJournald(entry, journalStop) || (entry._PID === '1' && shutdownTarget.test(entry.MESSAGE)),
@@ -132,7 +132,7 @@ function isOrderly(entries: readonly JournalEntry[]): boolean {
 /** Systemd moves the dumps from the first directory to the second one. */
 const dumpDirectories = ['/sys/fs/pstore', '/var/lib/systemd/pstore'] as const;
 const dumpLimits = { files: 64, bytes: 64 * 1024 } as const;
-/** Allowance for the times of dumps, which are in whole seconds, and for a clock that was corrected. */
+/** Allowance for dump timestamps, which are in whole seconds, and for clock corrections. */
 const slackMs = 10_000;
 
 /** Finds a kernel panic that was dumped after the last sign of life. Older dumps belong to other boots. */
@@ -154,8 +154,8 @@ export async function findPanic({ root }: Machine, lastSeenMs: number | null): P
 // ---- the cluster
 
 /**
- * Tells what the other nodes decided about this node's boot `bootId`, by the replicated log. Times are by the clock of
- * the leader. Null as long as this node has not caught up with the log.
+ * Describes what the other nodes decided about this node's boot `bootId`, according to the replicated log. Times are by
+ * the leader's clock. Null until this node has caught up with the log.
  */
 export function peersEvidence({ cluster, log, options }: LocalNode, bootId: string): readonly Evidence[] | null {
   const own = cluster === null ? undefined : log.committed.nodes[cluster.selfId];
@@ -168,14 +168,14 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
       said.push(`they saw this node come back at ${at}`);
       break;
     }
-    // Whatever came before this belongs to another boot, or to an absence that did not last.
+    // Whatever came before this belongs to another boot, or to a brief absence.
     if (command.type === 'node-up' && command.bootId === bootId) said = [];
     else if (command.type === 'node-state' && command.state === 'unknown')
       said.push(`they lost contact with this node at ${at}`);
     else if (command.type === 'node-power' && command.bootId === bootId && command.phase === 'off')
-      said.push(`they had its fence devices switch this node off at ${at}`);
+      said.push(`they had its fence devices power this node off at ${at}`);
     else if (command.type === 'node-released' && command.bootId === bootId)
-      said.push(`this node told them at ${at} that it was shutting down and ran nothing any more`);
+      said.push(`this node reported at ${at} that it was shutting down and no longer ran any resources`);
     else if (command.type === 'node-fenced' && command.bootId === bootId)
       said.push(`they declared this node fenced at ${at}, because ${proofWords[command.proof].evidence}`);
   }
@@ -183,7 +183,9 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
   return said.map((text) => ({ source: 'peers', text }));
 }
 
-/** Returns why the other nodes have switched this machine off in that boot; null if they did not, or if the log does not know. */
+/**
+ * Returns why the other nodes powered this node off in that boot; null if they did not, or if the log does not show it.
+ */
 export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetReport, 'cause' | 'summary'> | null {
   for (const { command } of log.record.entries) {
     if (command.type !== 'node-power' || command.bootId !== bootId || command.phase !== 'off') continue;
@@ -191,9 +193,9 @@ export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetRe
       ? {
           cause: 'switched-off',
           summary:
-            'the other nodes had lost this one, and had its fence devices switch it off; it may have lost its power before',
+            'the other nodes had lost this node, and had its fence devices power it off; it may already have lost power',
         }
-      : { cause: 'validation', summary: "'holdfast fence validate' switched the machine off on purpose" };
+      : { cause: 'validation', summary: "'holdfast fence validate' powered the node off on purpose" };
   }
   return null;
 }

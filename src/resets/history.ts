@@ -1,4 +1,4 @@
-/** Examines the reset that led to this boot, and keeps the history of resets. */
+/** Examines the reset that led to this boot, and keeps the reset history. */
 
 import { readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog, type W
 import { type BootNotes, notesSchema } from './notes.js';
 import { isIntended, type ResetReport, type ResetsReport, resetLimits, resetSchema } from './report.js';
 
-/** The content of a file cannot be used. A file that cannot be read now may still be good. */
+/** The content of a file is unusable. A file that merely cannot be read now may still be intact. */
 class Damage extends HoldfastError {}
 
 /** The directory `resets` of the state directory: the agent's notes of this boot, and the history. */
@@ -26,7 +26,7 @@ export class ResetFiles {
     this.#validations = new ValidationFiles(stateDir);
   }
 
-  /** Returns null if there are no notes that can be read. @throws NewerFormat */
+  /** Returns null if there are no readable notes. @throws NewerFormat */
   loadNotes(): Promise<BootNotes | null> {
     return this.#load('boot.json', notesSchema).catch(nullUnlessNewer);
   }
@@ -46,7 +46,7 @@ export class ResetFiles {
     return this.#save('history.json', resets.map(withFormat));
   }
 
-  /** Renames a damaged history, so that people can still look at it. */
+  /** Renames a damaged history, so that it can still be inspected. */
   async setHistoryAside(): Promise<void> {
     const path = join(this.#directory, 'history.json');
     await rename(path, `${path}.damaged`).catch(() => undefined);
@@ -95,7 +95,7 @@ export interface ThisBoot {
 /**
  * Examines the reset that led to this boot. This can take seconds, because the journal may be large.
  * @param latest the newest notes on disk
- * @returns null if the reset is in `known` already, or if no agent has run on this machine before
+ * @returns null if the reset is already in `known`, or if no agent has run on this node before
  */
 export async function examineLastReset(
   files: ResetFiles,
@@ -128,13 +128,13 @@ export async function examineLastReset(
   };
 }
 
-/** The resets of this machine, as its agent knows them. */
+/** The resets of this node, as its agent knows them. */
 export class ResetHistory {
   readonly #files: ResetFiles;
   /** Newest first. */
   #resets: readonly ResetReport[];
   #problem: string | null;
-  /** False as long as the file has earlier resets that are not in `#resets`. */
+  /** False while the file has earlier resets that are not in `#resets`. */
   #isComplete: boolean;
   #examining = true;
   #saved: Promise<string | null> = Promise.resolve(null);
@@ -157,7 +157,7 @@ export class ResetHistory {
     } catch (error) {
       const isDamaged = error instanceof Damage;
       if (isDamaged) await files.setHistoryAside();
-      return new ResetHistory(files, [], `earlier resets are not known: ${(error as Error).message}`, isDamaged);
+      return new ResetHistory(files, [], `earlier resets cannot be read: ${(error as Error).message}`, isDamaged);
     }
   }
 
@@ -181,16 +181,16 @@ export class ResetHistory {
     timer.unref();
   }
 
-  /** Returns false if it has to be tried again later. */
+  /** Returns false if it has to be retried later. */
   addPeers(node: LocalNode): boolean {
     const [newest, ...earlier] = this.#resets;
     if (newest === undefined || newest.bootId !== node.options.bootId || newest.endedBootId === null) return true;
     if (newest.evidence.some(({ source }) => source === 'peers')) return true;
     const said = peersEvidence(node, newest.endedBootId);
     if (said === null) return false;
-    // A machine that loses its power leaves no trace of its own.
-    const shot = newest.cause === 'unknown' ? powerFencingIn(node, newest.endedBootId) : null;
-    this.#resets = [{ ...newest, ...shot, evidence: [...newest.evidence, ...said] }, ...earlier];
+    // A node that loses power leaves no trace of its own.
+    const powerFencing = newest.cause === 'unknown' ? powerFencingIn(node, newest.endedBootId) : null;
+    this.#resets = [{ ...newest, ...powerFencing, evidence: [...newest.evidence, ...said] }, ...earlier];
     this.#save();
     return true;
   }
@@ -199,14 +199,14 @@ export class ResetHistory {
     return { resets: this.#resets, problem: this.#problem, examining: this.#examining };
   }
 
-  /** Returns the resets that nobody intended and nobody has acknowledged, newest first. */
+  /** Returns the unintended resets that are unacknowledged, newest first. */
   unexplained(): readonly ResetReport[] {
     return this.#resets.filter((reset) => !isIntended(reset) && reset.acknowledgedMs === null);
   }
 
   /**
-   * Marks all resets as seen, and returns how many of them were unexplained.
-   * @throws HF_STORE if this cannot be stored; then they are unexplained again after the next start of the agent
+   * Acknowledges all resets, and returns how many of them were unexplained.
+   * @throws HF_STORE if this cannot be stored; they are then unexplained again after the next agent start
    */
   async acknowledge(nowMs: number): Promise<number> {
     const { length } = this.unexplained();
@@ -225,7 +225,7 @@ export class ResetHistory {
         await this.#files.saveHistory(this.#resets);
         return null;
       } catch (error) {
-        this.#problem = `the history of resets is not stored: ${(error as Error).message}`;
+        this.#problem = `the reset history cannot be stored: ${(error as Error).message}`;
         return this.#problem;
       }
     });

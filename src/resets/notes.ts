@@ -1,6 +1,6 @@
 /**
- * The notes that the agent leaves on disk while it runs: that it is alive, and what is about to reset the machine.
- * After a reset they are the main evidence for its cause. All instants are wall-clock milliseconds.
+ * The notes that the agent leaves on disk while it runs: that it is alive, and what is about to reset the node. After a
+ * reset they are the main evidence for its cause. All instants are wall-clock milliseconds.
  */
 
 import { z } from 'zod';
@@ -14,17 +14,17 @@ import { instantSchema, oneLine } from './report.js';
 
 const faultSchema = z
   .object({
-    /** The cause to report if the machine is reset. */
+    /** The cause to report if the node is reset. */
     cause: z.enum(['self-fenced', 'watchdog-fired']),
     /** A clause in the past tense, to follow "because". */
     reason: z.string(),
     sinceMs: instantSchema,
-    /** Time at which the watchdog gets its last pet, unless the trouble passes. */
+    /** When the watchdog gets its last pet, unless the fault clears. */
     dueMs: instantSchema,
   })
   .readonly();
 
-/** Something that ends in a reset of this machine unless it passes. */
+/** A fault that ends in a reset of this node unless it clears. */
 export type Trouble = z.infer<typeof faultSchema>;
 
 const selfResetSchema = z.object({ sid: z.string().regex(sidPattern), atMs: instantSchema }).readonly();
@@ -38,14 +38,14 @@ export const notesSchema = z
     armed: z.boolean(),
     /** It could not be stopped, and was petted without a lease because nothing ran here. */
     parked: z.boolean(),
-    /** The machine is reset within this time, in milliseconds, once its agent stops working. */
+    /** The node is reset within this time, in milliseconds, once its agent stops working. */
     fenceBoundMs: z.int().min(0),
     trouble: faultSchema.nullable(),
-    /** Earlier resets for services that could not be stopped. Notes of commit 380e5c8 lack them. */
+    /** Earlier resets for resources that could not be stopped. Notes of commit 380e5c8 lack them. */
     selfResets: z.array(selfResetSchema).max(limits.selfResetsKept).catch([]),
-    /** The next such reset. It has not happened if the machine goes on with the same boot. */
+    /** The next such reset. It has not happened if the node is still in the same boot. */
     dueReset: selfResetSchema.nullable().catch(null),
-    /** Set if the agent ended normally: alone, or because the machine was going down. */
+    /** Set if the agent exited cleanly: on its own, or because the node was shutting down. */
     ended: z.enum(['agent', 'reboot', 'poweroff']).nullable(),
   })
   .readonly();
@@ -56,7 +56,7 @@ export type BootNotes = z.infer<typeof notesSchema>;
 export const notesIntervalMs = 30_000;
 /** The same while a reset is due. That never lasts long. */
 const faultyIntervalMs = 2_000;
-/** How often the agent is looked at. Changes are written at once. */
+/** How often the agent is polled. Changes are written immediately. */
 const pollIntervalMs = 1_000;
 /** Corosync has stopped delivering if this node has not received its own heartbeats for this long. */
 const silentMs = 2_500;
@@ -80,7 +80,7 @@ export interface NotesOptions {
   readonly agent: NotedAgent;
   /** Null if this node has no watchdog. */
   readonly keeper: () => NotedKeeper | null;
-  /** Trouble noted by an earlier agent of this boot, or null. */
+  /** The fault recorded by an earlier agent of this boot, or null. */
   readonly earlierTrouble: Trouble | null;
   readonly save: (notes: BootNotes) => Promise<void>;
   readonly clock: { bootMs(): number; wallMs(): number };
@@ -89,7 +89,7 @@ export interface NotesOptions {
 
 /**
  * Keeps the notes of this boot up to date. It writes one file at a time in the background, and nothing waits for it, so
- * a disk that hangs delays no heartbeat.
+ * a hung disk delays no heartbeat.
  */
 export class NotesWriter {
   readonly #options: NotesOptions;
@@ -116,14 +116,14 @@ export class NotesWriter {
       const notes = this.#take();
       if (this.#latest === null || isWorthWriting(notes, this.#latest)) this.#write(notes);
     } catch (error) {
-      // A defect in the notes must not end the agent.
+      // A bug in the notes must not crash the agent.
       this.#warn(error);
     }
   }
 
   /**
-   * Writes the last notes, after the agent has ended normally.
-   * @param kind what happens to the machine; null if only the agent knows
+   * Writes the last notes, after the agent has stopped cleanly.
+   * @param kind what happens to the node; null if only the agent knows
    */
   async end(kind: 'reboot' | 'poweroff' | null): Promise<void> {
     clearInterval(this.#timer);
@@ -142,7 +142,7 @@ export class NotesWriter {
       armed,
       parked: this.#options.keeper()?.state === 'parked',
       fenceBoundMs: node.cluster?.times.boundMs ?? node.options.fenceBoundMs,
-      trouble: armed ? this.#trouble(aliveMs) : null,
+      trouble: armed ? this.#fault(aliveMs) : null,
       ...this.#selfResets(aliveMs),
       ended: null,
     };
@@ -165,7 +165,7 @@ export class NotesWriter {
     return state !== 'idle' || (cluster === null ? options.watchdog?.active : isUnattended(cluster)) === true;
   }
 
-  #trouble(nowMs: number): Trouble | null {
+  #fault(nowMs: number): Trouble | null {
     const { agent, keeper, earlierTrouble } = this.#options;
     const { cluster } = agent.node;
     if (cluster === null || isUnattended(cluster)) {
@@ -191,12 +191,12 @@ export class NotesWriter {
     const { agent, clock } = this.#options;
     if (agent.failed !== null) return oneLine(`the agent had failed: ${agent.failed.message}`);
     if (cluster.aside.state !== 'in')
-      return 'its links were bad, and it had left the cluster so that the others could go on';
+      return 'its links were bad, and it had left the ring so that the other nodes could continue';
     if (!agent.connected) return 'corosync was not running';
     const { membership } = agent.node;
     if (!isQuorate(membership))
       return membership.quorum?.members.length === 1
-        ? 'it had no quorum, and reached no other node'
+        ? 'it had no quorum, and could not reach any other node'
         : 'it had no quorum';
     const heardMs = cluster.heartbeats.heardMs.get(cluster.selfId) ?? 0;
     if (clock.bootMs() - heardMs >= silentMs) return 'corosync had stopped delivering messages';

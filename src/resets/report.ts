@@ -1,4 +1,4 @@
-/** A reset of this machine, as it is stored on disk and as GET /v1/resets returns it. */
+/** A reset of this node, as it is stored on disk and as GET /v1/resets returns it. */
 
 import { z } from 'zod';
 import type { Problem } from '../core/problem.js';
@@ -18,18 +18,18 @@ export const resetLimits = {
 export const instantSchema = z.int().min(0).max(8.64e15);
 
 const causeSchema = z.enum([
-  /** The node's lease ran out, so the agent reset the machine: look at corosync and the network. */
+  /** The lease expired, so the agent reset the node. Check corosync and the network. */
   'self-fenced',
-  /** The watchdog was not petted any more although the lease held: look at the agent, the kernel and the device. */
+  /** The watchdog was no longer petted although the lease was valid. Check the agent, the kernel and the device. */
   'watchdog-fired',
   'kernel-panic',
-  /** An orderly reboot or power-off. */
+  /** A clean reboot or power-off. */
   'shutdown',
-  /** `holdfast watchdog validate` reset the machine on purpose. */
+  /** `holdfast watchdog validate` reset the node on purpose. */
   'validation',
-  /** The fence devices of this node have switched it off, because the others had lost it. */
+  /** This node's fence devices powered it off, because the other nodes had lost it. */
   'switched-off',
-  /** Nothing was left that names the cause, as after a power failure. */
+  /** No trace of the cause was left, as after a power failure. */
   'unknown',
 ]);
 
@@ -43,7 +43,7 @@ const evidenceSchema = z
   .object({ source: z.enum(['agent', 'watchdog', 'kernel', 'journal', 'peers']), text: z.string() })
   .readonly();
 
-/** What one source says about a reset, for people. */
+/** What one source says about a reset, for operators. */
 export type Evidence = z.infer<typeof evidenceSchema>;
 
 export const resetSchema = z
@@ -79,12 +79,12 @@ export interface ResetsReport {
   readonly examining: boolean;
 }
 
-/** Whether somebody meant the machine to be reset, so that nobody has to look into it. */
+/** Whether the reset was intended, and so needs no investigation. */
 export function isIntended({ cause }: ResetReport): boolean {
   return cause === 'shutdown' || cause === 'validation';
 }
 
-/** Warnings for the status, from the resets that nobody has acknowledged, newest first. */
+/** Status warnings for the unacknowledged resets, newest first. */
 export function resetWarnings([newest, ...earlier]: readonly ResetReport[]): readonly Problem[] {
   if (newest === undefined) return [];
   const when = newest.lastSeenMs === null ? '' : ` after ${localTime(newest.lastSeenMs)}`;

@@ -35,27 +35,27 @@ const lost = (id: number, more: Partial<IncidentRecord> = {}): IncidentRecord =>
   ...{ node: 'node1', proved: { atMs: nowMs, proof: 'takeover' }, ...more },
 });
 
-/** Lets the books tell each other until all know the same, and returns the number of rounds. */
+/** Lets the books gossip until all know the same, and returns the number of rounds. */
 function exchange(books: readonly IncidentBook[]): number {
   for (let round = 1; ; round++) {
-    const news = books.map((book) => book.news());
-    for (const book of books) for (const each of news) book.hear(each);
-    if (new Set(news.map(({ digest }) => digest)).size === 1) return round;
+    const gossip = books.map((book) => book.news());
+    for (const book of books) for (const each of gossip) book.hear(each);
+    if (new Set(gossip.map(({ digest }) => digest)).size === 1) return round;
     if (round > 100) throw new Error('they do not agree');
   }
 }
 
-t.test('nodes that have missed something get it from the others, a part at a time', async (t) => {
+t.test('nodes that have missed something get it from the others, a batch at a time', async (t) => {
   const [a, b, c] = [newBook().book, newBook().book, newBook().book];
   for (let id = 1; id <= 400; id++) (id % 2 === 0 ? a : b).put(lost(id, { node: `node${id}` }));
   const size = a.news().records.join().length;
-  t.equal(size, 0, 'nothing is sent as long as nobody lacks anything');
+  t.equal(size, 0, 'nothing is sent while no node lacks anything');
   t.ok(exchange([a, b, c]) > 2);
   t.equal(c.all().length, 400);
   t.strictSame(c.news().records, [], 'and nothing is sent any more');
 });
 
-t.test('two versions of an incident become one, whoever hears first', async (t) => {
+t.test('two versions of an incident merge into one, in either order', async (t) => {
   const services = { 'vm:1': { state: 'runs' as const, node: 'node2', atMs: nowMs } };
   const more = lost(7, { events: 3, throughIndex: 9, services });
   const seen = lost(7, { acknowledged: { user: 'alice', node: 'node1', atMs: 5 }, cause: 'power' });
@@ -63,7 +63,7 @@ t.test('two versions of an incident become one, whoever hears first', async (t) 
   t.match(merge(seen, more), { services, cause: 'power', acknowledged: { user: 'alice' } });
 });
 
-t.test('what a node has begun too late belongs to the whole incident', async (t) => {
+t.test('an incident that a node opened too late counts as part of the whole one', async (t) => {
   const { book } = newBook();
   book.put(lost(20));
   book.put(lost(10, { throughIndex: 30 }));
@@ -75,7 +75,7 @@ t.test('what a node has begun too late belongs to the whole incident', async (t)
   );
 });
 
-t.test('incidents are kept for a year, and changes of a script do not displace them', async (t) => {
+t.test('incidents are kept for a year, and scripted changes do not displace them', async (t) => {
   const { book } = newBook();
   book.put(lost(1, { atMs: nowMs - 366 * dayMs, endedMs: nowMs - 366 * dayMs }));
   book.put(lost(2, { atMs: nowMs - 364 * dayMs, node: 'node2' }));
@@ -99,7 +99,7 @@ t.test('the file has the newest version of each, and fields that this version do
   ]);
 });
 
-t.test('the takeover of ten thousand services costs little', async (t) => {
+t.test('the failover of ten thousand resources costs little', async (t) => {
   const { book } = newBook();
   const state = { nodes: {}, services: {} } as never;
   const command = (index: number, rest: object) =>
@@ -115,12 +115,12 @@ t.test('the takeover of ten thousand services costs little', async (t) => {
     command(3 + 2 * i, { type: 'service-running', sid: `vm:${i}` });
   }
   const tookMs = performance.now() - startMs;
-  // It takes 0.1 s on an idle machine. The agent has a heartbeat to send every second.
+  // It takes 0.1 s on an idle host. The agent has a heartbeat to send every second.
   t.ok(tookMs < 3_000, `${Math.round(tookMs)} ms`);
-  t.match(book.tell(0), [{ outcome: /^400 services run again.*; there were more services/ }]);
+  t.match(book.tell(0), [{ outcome: /^400 resources were running again.*; further resources were affected/ }]);
 });
 
-t.test('a node that is lost again while a service is still in trouble is another incident', async (t) => {
+t.test('a node that is lost again while a resource is still down is a new incident', async (t) => {
   const { book } = newBook();
   let index = 0;
   const memo = { failedStarts: 1 };
@@ -145,15 +145,15 @@ t.test('a node that is lost again while a service is still in trouble is another
   t.match(
     book.unseen(9),
     [{}, { node: 'node2', kind: 'failure' }],
-    'a planned shutdown after which a service is missing',
+    'a planned shutdown after which a resource is missing',
   );
 });
 
-t.test('a restarted agent ends the troubles that it no longer knows', async (t) => {
+t.test('a restarted agent ends the faults that it no longer knows', async (t) => {
   const { book } = newBook();
-  const trouble = { status: 'problem', node: 'node1', title: 'node1 cannot write to its disk' } as const;
-  book.noteFault({ ...trouble, id: 'node1-5' }, nowMs - 60_000);
-  book.noteFault({ ...trouble, id: 'node12-5' }, nowMs - 60_000);
+  const fault = { status: 'problem', node: 'node1', title: 'node1 cannot write to its disk' } as const;
+  book.noteFault({ ...fault, id: 'node1-5' }, nowMs - 60_000);
+  book.noteFault({ ...fault, id: 'node12-5' }, nowMs - 60_000);
   book.endFaultsOf('node1');
   t.same(
     book.open().map(({ id }) => id),
@@ -167,7 +167,7 @@ t.test('what was dropped does not come back from the file', async (t) => {
   t.equal(restarted.news().digest, other.news().digest);
 });
 
-t.test('a file of the first format opens whole', async (t) => {
+t.test('a file of the first format loads completely', async (t) => {
   const file = join(root, 'test/incidents/incidents-1');
   const directory = t.testdir({ incidents: readFileSync(file, 'utf8') });
   const { book } = newBook(await new IncidentFile(directory).load());

@@ -33,10 +33,10 @@ const table: readonly (readonly [string, ResetEvidence, ResetCause, RegExp])[] =
     /another program had armed it/,
   ],
 
-  ['a reboot noted by the agent', withNotes({ ended: 'reboot' }), 'shutdown', /normally/],
-  ['a power-off noted by the agent', withNotes({ ended: 'poweroff' }), 'shutdown', /normally/],
-  ['a reboot that only the journal shows', { ...plainEvidence, log: orderlyLog }, 'shutdown', /normally/],
-  ['a lease that ran out during a shutdown', { ...fenced, log: orderlyLog }, 'shutdown', /normally/],
+  ['a reboot noted by the agent', withNotes({ ended: 'reboot' }), 'shutdown', /cleanly/],
+  ['a power-off noted by the agent', withNotes({ ended: 'poweroff' }), 'shutdown', /cleanly/],
+  ['a reboot that only the journal shows', { ...plainEvidence, log: orderlyLog }, 'shutdown', /cleanly/],
+  ['a lease that ran out during a shutdown', { ...fenced, log: orderlyLog }, 'shutdown', /cleanly/],
 
   ['a lease that ran out', fenced, 'self-fenced', /because it had no quorum/],
   ['the same, and the watchdog fired too', { ...fenced, watchdogs: fired }, 'self-fenced', /no quorum/],
@@ -47,20 +47,20 @@ const table: readonly (readonly [string, ResetEvidence, ResetCause, RegExp])[] =
     /because the device refused pets/,
   ],
   [
-    'a machine that stopped long before its lease had run out',
+    'a node that stopped long before its lease had run out',
     withNotes({ trouble: { ...noQuorum, dueMs: aliveMs + 10_001 } }),
     'unknown',
-    /without a trace: power loss, or a reset by hardware/,
+    /without a trace, as after a power loss or a hardware reset/,
   ],
-  [
-    'a machine that lived on after its lease had run out',
-    { ...fenced, ...logUntil(aliveMs + 3_600_000) },
-    'unknown',
-    /without a trace/,
-  ],
+  ['a node that outlived its lease', { ...fenced, ...logUntil(aliveMs + 3_600_000) }, 'unknown', /without a trace/],
 
-  ['an agent stopped over running services', withNotes({ ended: 'agent' }), 'watchdog-fired', /had been stopped/],
-  ['the same, and no other source', { ...withNotes({ ended: 'agent' }), log: null }, 'unknown', /nothing recorded/],
+  [
+    'an agent stopped while resources were running',
+    withNotes({ ended: 'agent' }),
+    'watchdog-fired',
+    /had been stopped/,
+  ],
+  ['the same, and no other source', { ...withNotes({ ended: 'agent' }), log: null }, 'unknown', /there is no record/],
   [
     'an agent stopped long before the end',
     { ...withNotes({ ended: 'agent' }), ...logUntil(aliveMs + 60_001) },
@@ -93,12 +93,12 @@ const table: readonly (readonly [string, ResetEvidence, ResetCause, RegExp])[] =
 
   ['an agent that was well, and no journal', { ...plainEvidence, log: null }, 'unknown', /trace/],
   ['a journal alone', { ...plainEvidence, notes: null }, 'unknown', /trace/],
-  ['nothing at all', { ...plainEvidence, notes: null, log: null }, 'unknown', /nothing recorded/],
+  ['nothing at all', { ...plainEvidence, notes: null, log: null }, 'unknown', /there is no record/],
   [
     'an agent that had been stopped, and no journal',
     { ...withNotes({ armed: false, ended: 'agent' }), log: null },
     'unknown',
-    /nothing recorded/,
+    /there is no record/,
   ],
 ];
 
@@ -109,19 +109,19 @@ t.test('the cause of a reset', async (t) => {
 t.test('the evidence in sentences', async (t) => {
   const said = (evidence: ResetEvidence) => sentencesOf(evidence).map(({ source, text }) => `${source}: ${text}`);
   t.strictSame(said(fenced), [
-    'agent: it last wrote at 2026-11-22 20:00:00 UTC, and a watchdog was armed',
-    'agent: since 2026-11-22 19:59:25 UTC it expected a reset at 2026-11-22 20:00:01 UTC, because it had no quorum',
+    'agent: it last wrote its notes at 2026-11-22 20:00:00 UTC, and a watchdog was armed',
+    'agent: from 2026-11-22 19:59:25 UTC it expected a reset at 2026-11-22 20:00:01 UTC, because it had no quorum',
     'watchdog: /dev/watchdog0 does not report that it caused the last reset; many drivers never do',
     'kernel: no kernel panic was found',
     'journal: it ends at 2026-11-22 20:00:01 UTC without a shutdown',
   ]);
   const others = { notes: null, watchdogs: fired, validation, panic, log: orderlyLog };
   t.strictSame(said(others), [
-    'agent: it left no notes that can be read',
+    'agent: it left no readable notes',
     'watchdog: /dev/watchdog0 reports that it caused the last reset; some hardware repeats this until its power is cut',
-    'watchdog: a validation of /dev/watchdog0 reset the machine',
-    "kernel: /sys/fs/pstore/dmesg-1 has 'Kernel panic - not syncing: VFS'",
-    'journal: it ends at 2026-11-22 20:00:01 UTC with a normal shutdown',
+    'watchdog: a validation of /dev/watchdog0 reset the node',
+    "kernel: /sys/fs/pstore/dmesg-1 contains 'Kernel panic - not syncing: VFS'",
+    'journal: it ends at 2026-11-22 20:00:01 UTC with a clean shutdown',
   ]);
   t.match(said({ ...withNotes({ ended: 'agent', armed: false }), watchdogs: [], log: null }), [
     'agent: it was stopped at 2026-11-22 20:00:00 UTC, and no watchdog was armed',

@@ -29,7 +29,7 @@ function entry(fields: object, atS = 1_700_000_000): string {
   });
 }
 
-/** A machine whose journalctl prints these lines. */
+/** A host whose journalctl prints these lines. */
 function printing(...lines: readonly string[]): Machine & { readonly asked: ProcessRequest[] } {
   const asked: ProcessRequest[] = [];
   const run: Machine['run'] = async (request) => {
@@ -63,7 +63,7 @@ t.test('the journal gives the last lines of a boot', async (t) => {
   t.equal(await readLog(printing(), bootId), null);
 });
 
-t.test('the journal shows an orderly shutdown, which programs cannot forge', async (t) => {
+t.test('the journal shows a clean shutdown, which programs cannot forge', async (t) => {
   const isOrderly = async (...entries: readonly object[]) =>
     (await readLog(printing(...entries.map((fields) => entry(fields))), bootId))?.orderly;
   const target = (MESSAGE: string) => ({ _PID: '1', MESSAGE });
@@ -110,10 +110,10 @@ t.test('a kernel panic in pstore, and where systemd moves it to', async (t) => {
     await writeFile(join(root, path), dump);
     await utimes(join(root, path), panicMs / 1_000, panicMs / 1_000);
     t.strictSame(await findPanic(machine, panicMs), { place: path, message: 'Kernel panic - not syncing: crash' });
-    t.equal(await findPanic(machine, panicMs + 10_001), null, 'the machine lived on after it');
+    t.equal(await findPanic(machine, panicMs + 10_001), null, 'the node survived it');
     t.equal(await findPanic(machine, null), null, 'it may belong to any boot');
     await writeFile(join(root, path), 'Oops#1 Part1\n<1>[    9.0] BUG: kernel NULL pointer dereference\n');
-    t.equal(await findPanic(machine, panicMs), null, 'the machine survived an oops');
+    t.equal(await findPanic(machine, panicMs), null, 'the node survived an oops');
   }
 });
 
@@ -127,7 +127,7 @@ function rewriteLog({ log, options }: LocalNode, commands: readonly Command[]): 
   log.record = { ...log.record, entries, commitIndex: entries.length };
 }
 
-t.test('the replicated log tells what the other nodes decided', async (t) => {
+t.test('the replicated log shows what the other nodes decided', async (t) => {
   const { agent, settle } = world();
   t.equal(peersEvidence(agent.node, 'b0'), null, 'before this node has caught up');
   await settle();
@@ -149,7 +149,7 @@ t.test('the replicated log tells what the other nodes decided', async (t) => {
   log.record = { ...log.record, commitIndex: 4 };
   t.equal(said()?.length, 1, 'only what is committed is decided');
   rewriteLog(agent.node, [{ type: 'node-released', nodeId: 1, bootId: 'b0' }]);
-  t.match(said(), [/was shutting down and ran nothing any more/, /come back/]);
+  t.match(said(), [/was shutting down and no longer ran any resources/, /come back/]);
   log.record = { ...log.record, entries: [] };
   t.strictSame(said(), ['the replicated log does not go back to this reset']);
 });

@@ -1,4 +1,4 @@
-/** The history of resets on disk: each reset is found once and kept, whatever happens to the files. */
+/** The reset history on disk: each reset is found once and kept, whatever happens to the files. */
 
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, rmdir, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -57,7 +57,7 @@ t.test('a reset is found once, and kept', async (t) => {
   t.strictSame((await readdir(join(node.stateDir, 'resets'))).sort(), ['boot.json', 'history.json']);
 });
 
-t.test('the report says so while the last reset is being examined', async (t) => {
+t.test('the report shows that the last reset is still being examined', async (t) => {
   const { files } = await newNode();
   t.equal((await ResetHistory.open(files)).report().examining, true);
 });
@@ -107,7 +107,7 @@ t.test('resets are acknowledged durably; a shutdown needs none', async (t) => {
   await node.boot('three');
   const history = await node.boot('four');
   t.match(textsOf(resetWarnings(history.unexplained())), [
-    /^this node was reset after 2026-11-22 20:00:00 UTC \(and 1 more before that\): the machine stopped without a trace/,
+    /^this node was reset after 2026-11-22 20:00:00 UTC \(and 1 more before that\): the node stopped without a trace/,
   ]);
   t.equal(await history.acknowledge(5), 2);
   t.equal(await history.acknowledge(6), 0);
@@ -167,7 +167,7 @@ t.test('a damaged history is set aside', async (t) => {
     await node.boot('one');
     await writeFile(node.historyPath, damage);
     const history = await node.boot('two');
-    const problem = /^earlier resets are not known: .*history.json is damaged/;
+    const problem = /^earlier resets cannot be read: .*history.json is damaged/;
     t.match(history.report(), { resets: [{ endedBootId: 'one' }], problem });
     t.equal(await readFile(`${node.historyPath}.damaged`, 'utf8'), damage);
     await history.acknowledge(5);
@@ -182,7 +182,7 @@ t.test('a full disk: resets are still reported, and an acknowledgement fails', a
   const fillDisk = () => symlink('/dev/full', `${node.historyPath}.new`);
   await fillDisk();
   const history = await node.boot('two');
-  const problem = /^the history of resets is not stored: .*ENOSPC: free some space/;
+  const problem = /^the reset history cannot be stored: .*ENOSPC: free some space/;
   t.match(history.report(), { resets: [{ endedBootId: 'one' }], problem });
   await fillDisk();
   await t.rejects(history.acknowledge(5), { code: 'HF_STORE', message: problem });

@@ -23,7 +23,9 @@ interface Noted {
   save: (notes: BootNotes) => Promise<void>;
 }
 
-/** A node that runs a service under an armed watchdog. It is one of three, because a node alone never loses its lease. */
+/**
+ * A node that runs a resource under an armed watchdog. It is one of three, because a single node never loses its lease.
+ */
 async function running(earlierTrouble: Trouble | null = null): Promise<Noted> {
   const options = { fenceBoundMs: 60_000 };
   const { world, host: node } = await clusterWithService({ seed: 1, nodes: 3, options });
@@ -52,7 +54,7 @@ async function running(earlierTrouble: Trouble | null = null): Promise<Noted> {
   return noted;
 }
 
-/** Lets time pass, and has the notes look at the agent every second. */
+/** Advances time, and has the notes poll the agent every second. */
 async function pass(all: Noted, ms: number): Promise<void> {
   for (let passedMs = 0; passedMs < ms; passedMs += 1_000) {
     await all.world.runFor(1_000);
@@ -71,7 +73,7 @@ function clusterOf({ agent }: Noted) {
   return cluster;
 }
 
-t.test('an agent that is well writes every 30 s', async (t) => {
+t.test('a healthy agent writes every 30 s', async (t) => {
   const all = await running();
   await pass(all, 121_000);
   t.equal(all.saved.length, 5);
@@ -92,7 +94,7 @@ t.test('an agent that is well writes every 30 s', async (t) => {
   t.match(all.saved.at(-1), { armed: true, parked: true }, 'changes are written at once');
 });
 
-t.test('a lease that begins to run out is noted at once, long before the reset', async (t) => {
+t.test('a lease that begins to run out is recorded immediately, long before the reset', async (t) => {
   const all = await running();
   await pass(all, 1_000);
   loseQuorum(all);
@@ -179,7 +181,7 @@ t.test('the reason for a reset that is due', async (t) => {
   t.equal(await faultAfter(idle), null, 'no armed watchdog, no reset');
 });
 
-t.test('a reset for a service that cannot be stopped is noted before it, and remembered for a day', async (t) => {
+t.test('a reset for a resource that cannot be stopped is recorded beforehand, and remembered for a day', async (t) => {
   const all = await running();
   await pass(all, 1_000);
   const { clock } = all.node;
@@ -208,7 +210,7 @@ t.test('notes of an earlier version are read', (t) => {
   t.end();
 });
 
-t.test('a machine without a clock, and a clock that is set back', async (t) => {
+t.test('a host without a clock, and a clock that is set back', async (t) => {
   const all = await running();
   all.node.clock.wallSkewMs = -all.node.clock.wallMs();
   loseQuorum(all);
@@ -221,7 +223,7 @@ t.test('a machine without a clock, and a clock that is set back', async (t) => {
   t.equal(back.saved.length, 2);
 });
 
-t.test('nothing waits for a disk that hangs', async (t) => {
+t.test('nothing waits for a hung disk', async (t) => {
   const all = await running();
   const begun: BootNotes[] = [];
   let finish = (): void => undefined;
@@ -236,13 +238,13 @@ t.test('nothing waits for a disk that hangs', async (t) => {
   loseQuorum(all);
   await pass(all, 20_000);
   t.equal(begun.length, 1, 'one write at a time');
-  t.ok(clusterOf(all).lease.nextSeq - nextSeq >= 18, 'heartbeats go on');
+  t.ok(clusterOf(all).lease.nextSeq - nextSeq >= 18, 'heartbeats continue');
   finish();
   await turn();
   t.match(begun[1]?.trouble, { reason: 'it had no quorum' }, 'the newest notes are next');
 });
 
-t.test('a disk that fails is reported once and tried again', async (t) => {
+t.test('a failing disk is reported once and retried', async (t) => {
   const all = await running();
   all.save = async () => {
     throw new Error('the disk is full');
@@ -255,7 +257,7 @@ t.test('a disk that fails is reported once and tried again', async (t) => {
   t.equal(all.saved.length, 1);
 });
 
-t.test('the last notes say what the agent ended for', async (t) => {
+t.test('the last notes say why the agent exited', async (t) => {
   const all = await running();
   await Promise.all([all.agent.stop(), all.world.runFor(1_000)]);
   await all.notes.end(null);
