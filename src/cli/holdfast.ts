@@ -4,12 +4,12 @@
 import { basename } from 'node:path';
 import { runProgram } from './program.js';
 
-// Without a listener, writing to a closed pipe (`| head -1`) would end the process with a stack trace.
+// Without a listener, writing to a closed pipe (`| head -1`) would crash the process with a stack trace.
 process.stdout.on('error', () => undefined);
 process.stderr.on('error', () => undefined);
 const name = basename(process.argv[1] ?? '').startsWith('ha-manager') ? 'ha-manager' : 'holdfast';
 const words = process.argv.slice(2);
 // Replaces the command line of this process. Every user can read it, and it may contain a password for a resource.
 process.title = name;
-// Exits at once, although the connection of a request that timed out may still be open.
+// Exits immediately, although the connection of a timed-out request may still be open.
 process.exit(await runProgram(name, words));

@@ -16,23 +16,25 @@ import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
 
 export function addLocalCommands(program: Command, finish: Finish): void {
   withConfig(program.command('doctor'))
-    .description('check this node and its cluster, and say what to do about each problem')
+    .description('check this node and its cluster, with a remedy for each problem')
     .action(async ({ config }, command: Command) => {
       const { doctor } = await import('./doctor/doctor.js');
       finish(await doctor({ json: common(command).json, socket: namedSocket(command), config }));
     });
   addWhy(program, finish);
-  const watchdog = program.command('watchdog').description('list and test the watchdogs of this machine');
+  const watchdog = program.command('watchdog').description("list and validate this node's watchdogs");
   addWatchdogList(watchdog, finish);
   addWatchdogValidate(watchdog, finish);
-  const disk = program.command('disk').description('the disk over which nodes keep each other alive without a network');
+  const disk = program
+    .command('disk')
+    .description('manage the heartbeat disk, with which the cluster survives a network outage');
   addDiskList(disk, finish);
   addDiskPrepare(disk, finish);
   program
     .command('notify')
-    .description('test the notifications of this node')
+    .description("test this node's notifications")
     .command('test')
-    .description('send a test message through every configured channel, and say which of them work')
+    .description('send a test message through every configured channel, and report which of them work')
     .action(async (_options, command: Command) =>
       finish(await (await import('./doctor/notifications.js')).testNotifications(common(command))),
     );
@@ -40,7 +42,7 @@ export function addLocalCommands(program: Command, finish: Finish): void {
   addSimulate(program, finish);
   program
     .command('completion')
-    .description('print a script with which bash completes the words of this command')
+    .description('print a bash completion script')
     .action(async () => {
       const { completionScript } = await import('./kit/completion.js');
       await print(completionScript(program).trimEnd());
@@ -49,7 +51,7 @@ export function addLocalCommands(program: Command, finish: Finish): void {
 
 export function addClusterCommands(program: Command, finish: Finish): void {
   if (!isHaManager(program)) addBalance(program, finish);
-  const maintenance = program.command('maintenance').description('begin or end the maintenance of a node');
+  const maintenance = program.command('maintenance').description('put a node into maintenance mode, or take it out');
   addMaintenance(maintenance, finish);
   changing(program, 'disarm', 'suspend fencing and recovery in the whole cluster')
     .addArgument(disarmMode().default('freeze'))
@@ -63,9 +65,9 @@ export function addClusterCommands(program: Command, finish: Finish): void {
   if (!isHaManager(program)) addUpgradeCommands(program, finish);
   program
     .command('shutdown')
-    .description('prepare the shutdown of this node, and wait until no service runs here')
+    .description('prepare this node for a shutdown, and wait until it runs no resources')
     .addArgument(
-      new Argument('[kind]', 'what the machine will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
+      new Argument('[kind]', 'what the node will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
     )
     .action(async (kind: string, _options, command: Command) => {
       const { telling, reportWhatStops } = await import('./nodes/shutdown-risks.js');

@@ -17,18 +17,17 @@ const exitCodeHelp = `
 Exit codes:
   0    success
   1    failure, for example: no such resource, some of several changes were
-       refused, a node that may run services
-       without a working watchdog (status), something that makes a failover
-       late or impossible (timing), a problem (doctor), an unreadable history
-       of resets (why)
+       refused, a node that may run resources without a working watchdog
+       (status), something that makes a failover late or impossible (timing),
+       a problem (doctor), an unreadable reset history (why)
   2    unknown command or option, or an invalid argument; nothing was done
-  3    refused: no quorum, too many changes under way, or a conflict with a
+  3    refused: no quorum, too many changes in progress, or a conflict with a
        rule or a state; nothing was done
   4    unknown outcome: the change may or may not have been made
   5    holdfastd does not answer on its socket
   6    permission denied: changes need root or the admin group
   7    only warnings (doctor)
-  130  simulate --fuzz was interrupted before it had run all seeds`;
+  130  simulate --fuzz or maintenance enable --wait was interrupted`;
 
 /**
  * Runs one command and prints its result, or its error.
@@ -93,7 +92,7 @@ function createProgram(name: string, finish: Finish, writeHelp: (text: string) =
   program.commandsGroup('Nodes and cluster:');
   addClusterCommands(program, finish);
   addOptionsCommand(program, finish);
-  program.commandsGroup('This machine:');
+  program.commandsGroup('This node:');
   addLocalCommands(program, finish);
   addHelpCommands(program);
   return program;
@@ -116,7 +115,10 @@ function failureOf(error: unknown, called: string): Failure {
   return { code: 'HF_INTERNAL', message: `"${called}" has a bug: ${text}`, exitCode: exitCodes.failed };
 }
 
-/** Commands as other programs call them. The most similar name may do something else, and `remove` is similar to `move`. */
+/**
+ * The names that other tools use for commands. The most similar name may do something else: `remove` is similar to
+ * `move`.
+ */
 const otherNames: Readonly<Record<string, string>> = {
   move: 'migrate',
   restart: 'retry, or stop and start',
@@ -128,7 +130,7 @@ const otherNames: Readonly<Record<string, string>> = {
   log: 'decisions or watch',
 };
 
-/** Makes one sentence of commander's `error: unknown command 'x'\n(Did you mean y?)`. */
+/** Turns commander's `error: unknown command 'x'\n(Did you mean y?)` into one sentence. */
 function usageMessage(error: CommanderError, called: string): string {
   const message = error.message
     .replace(/^error: /, '')
@@ -160,7 +162,7 @@ function addHelpCommands(parent: Command): void {
   parent.commands.forEach(addHelpCommands);
   parent
     .command('help [command...]')
-    .description('show the help of a command')
+    .description('show the help for a command')
     .action((words: readonly string[]) => words.reduce(commandNamed, parent).help());
 }
 

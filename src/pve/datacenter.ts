@@ -1,6 +1,6 @@
 /**
- * Reads the options for high availability in Proxmox VE's datacenter.cfg. In a cluster the file has lines such as
- * `crs: ha=static` and `ha: shutdown_policy=migrate`. In Proxmox VE's simulator it is a JSON object.
+ * Reads the HA options in Proxmox VE's datacenter.cfg. In a cluster the file has lines such as `crs: ha=static` and
+ * `ha: shutdown_policy=migrate`. In Proxmox VE's simulator it is a JSON object.
  */
 
 import {
@@ -40,8 +40,8 @@ const bareOptions: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Reads the tables of options, and notes what becomes of all other settings. A table with a mistake is left out as
- * a whole: balancing, for instance, must not begin without the threshold that was meant for it.
+ * Reads the tables of options, and notes what happens to all other settings. A table with an error is omitted as a
+ * whole: balancing, for instance, must not start without the threshold that was meant for it.
  * @param file name of the file for the notes
  */
 export function parseDatacenter(text: string, file: string): DatacenterFile {
@@ -89,13 +89,13 @@ function entriesOf(table: string, value: unknown): Entries {
   const problems: string[] = [];
   if (isObject(value)) {
     for (const [key, each] of Object.entries(value)) {
-      if (typeof each === 'object') problems.push(`${quoted(key)} must be a text, a number, true or false`);
+      if (typeof each === 'object') problems.push(`${quoted(key)} must be a string, a number, true or false`);
       else entries.set(key, String(each));
     }
     return { entries, problems };
   }
   if (typeof value !== 'string' && typeof value !== 'number') {
-    return { entries, problems: ['it must be an object or a text'] };
+    return { entries, problems: ['it must be an object or a string'] };
   }
   const bare = bareOptions.get(table);
   for (const [at, part] of String(value).split(',').entries()) {
@@ -103,7 +103,7 @@ function entriesOf(table: string, value: unknown): Entries {
     if (text === '') continue;
     const isBare = at === 0 && bare !== undefined && !text.includes('=');
     const [, key, given = ''] = /^([^=]+)=(.*)$/s.exec(isBare ? `${bare}=${text}` : text) ?? [];
-    if (key === undefined) problems.push(`${quoted(text)} is not written NAME=VALUE`);
+    if (key === undefined) problems.push(`${quoted(text)} is not of the form NAME=VALUE`);
     else if (entries.has(key.trim())) problems.push(`${quoted(key.trim())} is given twice: remove one of the two`);
     else entries.set(key.trim(), given.trim());
   }
@@ -117,14 +117,14 @@ function settingsOfLines(text: string, book: NoteBook): readonly Setting[] {
     if (content === '') return [];
     const [, name, value = ''] = /^\s*([a-z0-9_-]+):\s*(.*)$/is.exec(content) ?? [];
     if (name === undefined) {
-      book.add('refused', line, `${quoted(content.trim())} is not written NAME: VALUE: correct or remove it`);
+      book.add('refused', line, `${quoted(content.trim())} is not of the form NAME: VALUE: correct or remove it`);
       return [];
     }
     const earlier = lineOf.get(name);
     lineOf.set(name, earlier ?? line);
     if (earlier !== undefined && tables.has(name)) {
       twice.add(name);
-      book.add('refused', line, `${name} is already in line ${earlier}: remove one of the two`);
+      book.add('refused', line, `${name} is already on line ${earlier}: remove one of the two`);
     }
     return [{ name, value, line }];
   });
@@ -145,25 +145,25 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-// ---- the settings that are not taken over ----
+// ---- the settings that are not imported ----
 
 /** Follows the name of something that configures fence devices. */
 export const aboutFenceDevices =
-  "fence devices are not imported: add them with 'holdfast fence add'; until then, a node that fails is reset by its own watchdog";
+  "fence devices are not imported: add them with 'holdfast fence add'; until then, a failed node is reset by its own watchdog";
 
-const moves = "machines move as 'migrateUri' in holdfast.conf(5) says, as fast as they can";
+const moves = "VMs migrate according to 'migrateUri' in holdfast.conf(5), without a bandwidth limit";
 
 /** What it means for the user that Holdfast does not have a setting. */
 const meanings: ReadonlyMap<string, string> = new Map([
   ['fencing', aboutFenceDevices],
   [
     'notify',
-    'Holdfast sends its own messages: set a command or a webhook in [notify] of holdfast.conf(5), on each node',
+    'Holdfast sends its own notifications: set a command or a webhook in [notify] of holdfast.conf(5), on each node',
   ],
   ['bwlimit', moves],
   ['migration', moves],
   ['migration_unsecure', moves],
-  ['replication', 'disks are not replicated: keep them where all nodes can reach them'],
+  ['replication', 'disks are not replicated: keep them on shared storage'],
 ]);
 
 /** Settings of Proxmox VE that have nothing to do with high availability. */
@@ -177,7 +177,7 @@ const unrelated: ReadonlySet<string> = new Set(
 function noteOthers(settings: readonly Setting[], book: NoteBook): void {
   const names = [...new Set(settings.map(({ name }) => name))];
   const harmless = names.filter((name) => unrelated.has(name));
-  if (harmless.length > 0) book.add('ignored', 0, `not about high availability: ${harmless.join(', ')}`);
+  if (harmless.length > 0) book.add('ignored', 0, `unrelated to high availability: ${harmless.join(', ')}`);
   for (const { name, line } of settings) {
     if (unrelated.has(name)) continue;
     const meaning = meanings.get(name);
@@ -193,12 +193,12 @@ const options = Object.entries<ClusterOption>(clusterOptions);
 export const optionNames: readonly string[] = options.map(([, { pveName }]) => pveName);
 
 export type ParsedOption =
-  /** `note` says how the value was understood if that is not obvious. */
+  /** `note` says how the value was interpreted if that is not obvious. */
   { readonly changes: Partial<ClusterOptions>; readonly note: string | null } | { readonly problem: string };
 
 /**
  * Returns null if there is no option of that name.
- * @param place where the option stands: in a file of Proxmox VE, or in a command
+ * @param place where the option appears: in a file of Proxmox VE, or in a command
  */
 export function parseOption(pveName: string, text: string, place: 'file' | 'command' = 'command'): ParsedOption | null {
   const [name, row] = options.find(([, known]) => known.pveName === pveName || known.formerName === pveName) ?? [];
@@ -213,7 +213,7 @@ export function parseOption(pveName: string, text: string, place: 'file' | 'comm
   return { changes: { [name]: value }, note: null };
 }
 
-/** Proxmox VE counts how long an imbalance lasts in rounds of its manager. */
+/** Proxmox VE measures the duration of an imbalance in rounds of its manager. */
 const roundS = 10;
 
 function parseRounds(pveName: string, text: string): ParsedOption {

@@ -21,11 +21,11 @@ export interface PveFiles {
   readonly datacenter: DatacenterFile;
   /** The names of the files relative to the directory, such as ha/groups.cfg. */
   readonly names: Readonly<Record<'groups' | 'resources' | 'rules' | 'datacenter', string>>;
-  /** Notes on the files that are not taken over. */
+  /** Notes on the files that are not imported. */
   readonly notes: readonly Note[];
 }
 
-/** @throws HoldfastError HF_ARGUMENT if the directory has none of the files, or if one of them is not a text */
+/** @throws HoldfastError HF_ARGUMENT if the directory has none of the files, or if one of them is not text */
 export function readPveFiles(directory: string): PveFiles {
   const resources = readOne(directory, 'resources.cfg');
   const groups = readOne(directory, 'groups.cfg');
@@ -78,7 +78,7 @@ function otherFiles(directory: string, known: ReadonlySet<string>): Note[] {
   return names
     .filter((name) => name.endsWith('.cfg') && !known.has(name))
     .sort()
-    .map((name) => ignored(name, 'Holdfast does not know this file, and takes over nothing from it'));
+    .map((name) => ignored(name, 'Holdfast does not know this file, and imports nothing from it'));
 }
 
 function ignored(file: string, text: string): Note {
@@ -89,7 +89,7 @@ function ignored(file: string, text: string): Note {
 const maxFileBytes = 1024 * 1024;
 
 function readText(path: string): string {
-  // Without O_NONBLOCK, a named pipe would be waited for.
+  // Without O_NONBLOCK, opening a named pipe would block.
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = fstatSync(descriptor);
@@ -114,7 +114,10 @@ function readText(path: string): string {
 /** The files with comments that Proxmox VE does not encode. */
 const commented: ReadonlySet<string> = new Set(['resources.cfg', 'groups.cfg']);
 
-/** Proxmox VE writes a comment as Latin-1 if it was typed on its web page, and as UTF-8 if it was typed in a terminal. */
+/**
+ * Proxmox VE writes a comment as Latin-1 if it was typed in its web interface, and as UTF-8 if it was typed in a
+ * terminal.
+ */
 function decodeLines(bytes: Buffer): string {
   const decode = (line: string): string => {
     const text = Buffer.from(line, 'latin1').toString('utf8');
@@ -123,7 +126,7 @@ function decodeLines(bytes: Buffer): string {
   return bytes.toString('latin1').split('\n').map(decode).join('\n');
 }
 
-/** Returns null if nothing has this path. */
+/** Returns null if the path does not exist. */
 function unlessMissing<Result>(path: string, read: (path: string) => Result): Result | null {
   try {
     return read(path);

@@ -22,9 +22,9 @@ import {
   SectionReader,
 } from './sections.js';
 
-/** What a file of sections has. */
+/** The contents of a section file. */
 interface HaFile {
-  /** The sections that are not taken over. */
+  /** The sections that are not imported. */
   readonly lost: readonly LostSection[];
   readonly notes: readonly Note[];
 }
@@ -40,14 +40,14 @@ export interface ResourcesFile extends HaFile {
   readonly resources: readonly PveResource[];
 }
 
-/** How to read a file of sections. */
+/** How to read a section file. */
 interface FileKind<Item> {
   /** The cluster cannot have more of them. */
   readonly most: number;
   /** The name that no two sections may share. */
   readonly nameOf: (section: Section) => string;
   readonly parse: (section: Section, reader: SectionReader) => Item | null;
-  /** Says what a section is about if it is not taken over: see `LostSection`. */
+  /** Returns what a section refers to if it is not imported: see `LostSection`. */
   readonly about: (section: Section) => readonly string[] | null;
 }
 
@@ -99,8 +99,7 @@ function sidOf({ type, id }: Section): string {
 
 function parseResource(section: Section, reader: SectionReader): PveResource {
   const sid = sidOf(section);
-  if (!isSid(sid))
-    reader.refuse(section.line, `${quoted(sid)} cannot be the name of a resource: write it like vm: 100`);
+  if (!isSid(sid)) reader.refuse(section.line, `${quoted(sid)} is not a valid resource name: write it like vm: 100`);
   const state = parseState(reader);
   const settings = Object.entries<ResourceSetting>(resourceSettings).flatMap(([name, row]) =>
     row.pveName === undefined ? [] : [[name, reader.setting(row.pveName, row)]],
@@ -135,7 +134,7 @@ export function parseGroups(text: string, file: string): GroupsFile {
 
 function parseGroup(section: Section, reader: SectionReader): GroupsFile['groups'][number] | null {
   if (section.type !== 'group') {
-    reader.refuse(section.line, `a section of type ${section.type} does not belong in a file of groups: remove it`);
+    reader.refuse(section.line, `a section of type ${section.type} does not belong in a groups file: remove it`);
     return null;
   }
   const group: Group = {
@@ -165,7 +164,7 @@ export function parseRules(text: string, file: string): RulesFile {
   return { rules: taken, ...rest };
 }
 
-/** Returns the resources that a rule may restrict; null if that cannot be said. */
+/** Returns the resources that a rule may restrict; null if that cannot be determined. */
 function resourcesNamedBy(section: Section): readonly string[] | null {
   const { properties, readable } = section;
   const disable = properties.find(({ key }) => key === 'disable');

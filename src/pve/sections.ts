@@ -2,8 +2,8 @@
  * Reads Proxmox VE's section files: resources.cfg, groups.cfg and rules.cfg. A section begins with a line `type: id`.
  * An indented line `key value` follows for each setting, and then an empty line. Lines that begin with # are comments.
  *
- * A section is taken over completely or not at all. A rule without the one line that cannot be read could allow a
- * resource to run where the file forbids it.
+ * A section is imported completely or not at all. A rule without its one unreadable line could allow a resource to run
+ * where the file forbids it.
  */
 
 import { isIdentifier, nearestName, sidPattern } from '../core/names.js';
@@ -11,9 +11,9 @@ import { limits, type NodePriority } from '../core/state/cluster-state.js';
 import { allowedValues, parseBoolean, parseValue, type ResourceSetting, splitList } from '../core/state/settings.js';
 
 /**
- * `changed`: the setting is taken over in another form. `ignored`: Holdfast does not have the setting, and nothing else
- * depends on it. `refused`: the section cannot be taken over. `skipped`: the same, but nothing in the files is wrong, and
- * it can be taken over later.
+ * `changed`: the setting is imported in another form. `ignored`: Holdfast does not have the setting, and nothing else
+ * depends on it. `refused`: the section cannot be imported. `skipped`: the same, but nothing in the files is wrong, and
+ * it can be imported later.
  */
 export type NoteKind = 'changed' | 'ignored' | 'refused' | 'skipped';
 
@@ -40,7 +40,7 @@ export class NoteBook {
   }
 }
 
-/** Says that a setting is not supported, and suggests the known name that is most like it. */
+/** Reports that a setting is not supported, and suggests the most similar known name. */
 export function notSupported(name: string, known: Iterable<string>, otherwise = ''): string {
   const near = nearestName(name, known);
   return `${quoted(name)} is not supported${near === undefined ? otherwise : `: did you mean ${near}?`}`;
@@ -51,13 +51,15 @@ export function quoted(text: string): string {
   return JSON.stringify(text.length <= 60 ? text : `${text.slice(0, 57)}...`);
 }
 
-/** A line of a file, without the blanks at its end. */
+/** A line of a file, without trailing whitespace. */
 export interface Line {
   readonly number: number;
   readonly content: string;
 }
 
-/** Returns all lines that are not comments. Files from other systems may have a byte order mark and other line ends. */
+/**
+ * Returns all lines that are not comments. Files from other systems may have a byte order mark and other line endings.
+ */
 export function linesOf(text: string): readonly Line[] {
   return text
     .replace(/^\uFEFF/, '')
@@ -74,20 +76,20 @@ export interface Property {
 }
 
 export interface Section {
-  /** In small letters; empty if the heading cannot be read. */
+  /** In lower case; empty if the heading cannot be read. */
   readonly type: string;
   readonly id: string;
   readonly line: number;
-  /** Also has the lines that cannot be read, so that nothing that they name is overlooked. */
+  /** Includes the unreadable lines, so that nothing that they name is overlooked. */
   readonly properties: readonly Property[];
   /** False if a line cannot be read, or if it is not clear which value counts. A note says why. */
   readonly readable: boolean;
 }
 
-/** A section that is not taken over. */
+/** A section that is not imported. */
 export interface LostSection {
   readonly line: number;
-  /** The names of the resources or groups that it is about; null: it may be about any. */
+  /** The names of the resources or groups that it refers to; null if it may refer to any. */
   readonly about: readonly string[] | null;
 }
 
@@ -129,8 +131,8 @@ function parseHeading({ number, content }: Line): OpenSection | null {
 }
 
 /**
- * Adds a line that is no heading to the section above it, even if it cannot be read or follows an empty line: it may be
- * a restriction that was meant for that section.
+ * Adds a line that is not a heading to the section above it, even if it cannot be read or follows an empty line: it may
+ * be a restriction that was meant for that section.
  */
 function addSetting(sections: OpenSection[], ended: boolean, { number, content }: Line, book: NoteBook): void {
   const isIndented = /^\s/.test(content);
@@ -143,7 +145,7 @@ function addSetting(sections: OpenSection[], ended: boolean, { number, content }
   section.readable = false;
   const name = section.type === '' ? '' : `${section.type}: ${section.id}: `;
   const problem = isIndented
-    ? 'follows no heading: write one above it, without an empty line between them'
+    ? 'does not follow a heading: write one above it, without an empty line between them'
     : 'is neither a heading "type: name" nor an indented setting: correct or remove it';
   book.add('refused', number, `${name}${quoted(content.trim())} ${problem}`);
 }
@@ -157,7 +159,7 @@ function refuseTwins(sections: readonly OpenSection[], nameOf: (section: Section
     if (earlier === undefined) continue;
     earlier.readable = false;
     section.readable = false;
-    book.add('refused', section.line, `${name} is already in line ${earlier.line}: remove one of the two`);
+    book.add('refused', section.line, `${name} is already on line ${earlier.line}: remove one of the two`);
   }
 }
 
@@ -168,14 +170,14 @@ function refuseSecondValues(section: OpenSection, book: NoteBook): void {
     lineOf.set(key, earlier ?? line);
     if (earlier === undefined) continue;
     section.readable = false;
-    const text = `${quoted(key)} is already in line ${earlier}: remove one of the two`;
+    const text = `${quoted(key)} is already on line ${earlier}: remove one of the two`;
     book.add('refused', line, `${section.type}: ${section.id}: ${text}`);
   }
 }
 
 /** Reads the settings of one section. An invalid one adds a note and sets `ok` to false. */
 export class SectionReader {
-  /** The section can be taken over. */
+  /** The section can be imported. */
   ok: boolean;
   readonly #section: Section;
   readonly #book: NoteBook;
@@ -229,7 +231,7 @@ export class SectionReader {
     const comment = isEncoded ? decodeText(property.value).replaceAll('\0', '') : property.value;
     const fitting = new TextEncoder().encodeInto(comment, new Uint8Array(limits.text)).read;
     if (fitting < comment.length) {
-      this.#book.add('changed', property.line, `${this.name}: the comment is cut to ${limits.text} bytes`);
+      this.#book.add('changed', property.line, `${this.name}: the comment is truncated to ${limits.text} bytes`);
     }
     return comment.slice(0, fitting);
   }
@@ -272,7 +274,7 @@ export class SectionReader {
         this.refuse(line, `${quoted(item)} is not written NODE or NODE:PRIORITY`);
         continue;
       }
-      if (byName.has(node.name)) this.changed(key, `${this.name} names ${node.name} twice; the last one counts`);
+      if (byName.has(node.name)) this.changed(key, `${this.name} names ${node.name} twice; the last one wins`);
       byName.set(node.name, node);
     }
     return [...byName.values()];
@@ -288,7 +290,7 @@ export class SectionReader {
 
   /**
    * Refuses the section if it has a setting that was not read, because that may be a restriction. Call this last. It
-   * says nothing more about a section that is refused already.
+   * adds no notes to a section that is already refused.
    */
   finish(): void {
     if (!this.ok) return;
@@ -318,7 +320,7 @@ export function isOn(value: string): boolean | null {
   return value === '' || parseBoolean(value);
 }
 
-/** Writes the type of a resource in small letters. */
+/** Converts the type of a resource to lower case. */
 export function lowerType(sid: string): string {
   return sid.replace(/^[^:]*:/, (type) => type.toLowerCase());
 }

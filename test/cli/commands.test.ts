@@ -40,7 +40,7 @@ t.test('reads', async (t) => {
   t.equal((await run(['status'])).exitCode, 1, 'services may run without a watchdog');
   control.report = healthyReport;
   t.same(JSON.parse((await run(['--json', 'timing'])).stdout), fittingTiming);
-  t.match(await run(['timing']), { exitCode: 0, stdout: /leaseMs +\d+ ms +fenceBound.*These times fit together\./s });
+  t.match(await run(['timing']), { exitCode: 0, stdout: /leaseMs +\d+ ms +fenceBound.*These times are consistent\./s });
   control.budget = { ...fittingTiming, fits: false, problems: ['lower totem.token'] };
   t.match(await run(['timing']), { exitCode: 1, stdout: /Please change this:\n {2}lower totem.token/ });
   t.equal((await run(['timing', '--json'])).exitCode, 1);
@@ -90,7 +90,7 @@ t.test('changes', async (t) => {
   t.match(await run(['remove', 'ocf:web']), { exitCode: 1, stderr: /no resource ocf:web/ });
 });
 
-t.test('notify test tells for each channel whether it worked', async (t) => {
+t.test('notify test reports for each channel whether it worked', async (t) => {
   t.match(await run(['notify', 'test']), { exitCode: 1, stderr: /sends no notifications: set .* \[HF_CONFIG\]/ });
   control.channels = [{ channel: 'command /bin/tell', problem: null }];
   t.match(await run(['notify', 'test']), { exitCode: 0, stdout: 'command /bin/tell: sent\n' });
@@ -178,7 +178,7 @@ const changes: readonly (readonly [string, Mutation, RegExp])[] = [
     { path: '/v1/resources/{sid}/remove', name: 'web', body: { purge: false } },
     /^stopping and removing ocf:web$/,
   ],
-  ['retry 100', { path: '/v1/resources/{sid}/retry', name: '100', body: {} }, /^trying vm:100 again$/],
+  ['retry 100', { path: '/v1/resources/{sid}/retry', name: '100', body: {} }, /^retrying vm:100$/],
   [
     'stop 100 --within 9',
     { path: '/v1/resources/{sid}/stop', name: '100', body: { timeoutS: 9 } },
@@ -297,12 +297,12 @@ const changes: readonly (readonly [string, Mutation, RegExp])[] = [
   [
     'maintenance enable n1',
     { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: true } },
-    /^n1 enters maintenance mode: /,
+    /^n1 is entering maintenance mode: /,
   ],
   [
     'crm-command node-maintenance disable n1',
     { path: '/v1/nodes/{node}/maintenance', name: 'n1', body: { enabled: false } },
-    /^n1 leaves maintenance mode$/,
+    /^n1 is leaving maintenance mode$/,
   ],
   ['disarm', { path: '/v1/disarm', name: '', body: { mode: 'freeze' } }, /^disarming the cluster \(freeze\)/],
   ['disarm ignore', { path: '/v1/disarm', name: '', body: { mode: 'ignore' } }, /^disarming the cluster \(ignore\)/],
@@ -331,7 +331,7 @@ const changes: readonly (readonly [string, Mutation, RegExp])[] = [
   [
     'confirm-off n1 --yes',
     { path: '/v1/nodes/{node}/confirm-off', name: 'n1', body: { confirmed: true } },
-    /^n1 is confirmed to be off$/,
+    /^n1 is confirmed to be powered off$/,
   ],
   [
     'remove 100 --purge',
@@ -403,7 +403,7 @@ t.test('options as ha-manager spells them', async (t) => {
     t.same(control.mutations.at(-1), mutation, typed);
   }
   const after = await run(['status', '--', '-json']);
-  t.match(after, { exitCode: 2, stderr: /"-json" is no name of a resource/ }, 'arguments after -- are not options');
+  t.match(after, { exitCode: 2, stderr: /"-json" is not a resource name/ }, 'arguments after -- are not options');
 });
 
 t.test('reads on a node without quorum print a warning', async (t) => {
@@ -418,7 +418,7 @@ t.test('reads on a node without quorum print a warning', async (t) => {
   ]) {
     t.match(await run(look), {
       exitCode: 0,
-      stderr: /^warning: this node is not part of a quorate cluster now: .*\n$/,
+      stderr: /^warning: this node is not part of a quorate cluster: .*\n$/,
     });
   }
   t.match(await run(['timing']), { stderr: '' }, 'which does not depend on the cluster');
@@ -463,7 +463,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     ['config --type vm', /^vm:100\n/],
     ['config --type ct', /^$/],
     ['config 100', /^vm:100\n/],
-    ['status --verbose', /^quorum OK.*one service.*option ha=basic/s],
+    ['status --verbose', /^quorum OK.*one resource.*option ha=basic/s],
   ];
   for (const [typed, said] of looks) {
     t.match(await run(typed.split(' ')), { exitCode: 0, stdout: said, stderr: '' }, typed);
@@ -472,12 +472,12 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
   t.match(await run(['explain', 'vm:1']), { exitCode: 1, stderr: /no resource vm:1/ });
   t.match(await run(['explain', '--without', 'node2']), {
     exitCode: 0,
-    stdout: 'if node2 failed now:\n\tocf:web -> node1 (TOO LITTLE MEMORY, node1 runs the fewest services (1))\n',
+    stdout: 'if node2 failed now:\n\tocf:web -> node1 (NOT ENOUGH MEMORY, node1 runs the fewest services (1))\n',
   });
   t.match(await run(['explain', 'web', '--without', 'node2']), { exitCode: 0, stdout: /ocf:web -> node1/ });
   t.match(await run(['explain', 'vm:1', '--without', 'node2']), {
     exitCode: 1,
-    stderr: /vm:1 does not run on node2: /,
+    stderr: /vm:1 is not running on node2: /,
   });
   t.match(await run(['explain', '--without', 'node1', '--without', 'node2']), { exitCode: 2, stderr: /one node/ });
   t.match(await run(['explain']), { exitCode: 2, stderr: /missing required argument 'sid'/ });
@@ -489,10 +489,10 @@ t.test('a check says which nodes can run a resource', async (t) => {
   t.match(all, { exitCode: 0, stderr: '' });
   t.same(all.stdout.split('\n'), [
     'vm:100 on node1: yes',
-    'vm:100 on node2: no (as far as it has looked)',
+    'vm:100 on node2: no (as of its last check)',
     '  its disk /srv/a is missing: mount it',
     'vm:100 on node3: unknown',
-    '  it is out of reach',
+    '  it is unreachable',
     '',
   ]);
   t.match(await run(['check', 'vm:100', 'node2']), { exitCode: 1, stdout: /^vm:100 on node2: no/ });
@@ -503,14 +503,14 @@ t.test('a check says which nodes can run a resource', async (t) => {
   t.match(JSON.parse((await run(['check', 'vm:100', '--json'])).stdout), { nodes: [{ canRun: true }, {}, {}] });
 });
 
-t.test('a check warns of what may harm a resource, and can mend it on this node', async (t) => {
+t.test('a check warns of what may harm a resource, and can fix it on this node', async (t) => {
   control.checkWarnings = ["its disk vda would pass errors on: run 'holdfast check --fix vm:100'"];
   t.match(await run(['check', 'vm:100']), {
     exitCode: 0,
     stdout: /^vm:100 on node1: yes/,
     stderr: "warning: its disk vda would pass errors on: run 'holdfast check --fix vm:100'\n",
   });
-  t.same(control.checks.at(-1), { sid: 'vm:100' }, 'nothing is mended unasked');
+  t.same(control.checks.at(-1), { sid: 'vm:100' }, 'nothing is fixed unasked');
   t.match(await run(['check', 'vm:100', '--json']), { exitCode: 0, stderr: '' });
   t.same(JSON.parse((await run(['check', 'vm:100', 'node1', '--json'])).stdout).warnings, control.checkWarnings);
   control.checkWarnings = [];
@@ -520,22 +520,22 @@ t.test('a check warns of what may harm a resource, and can mend it on this node'
   const { length } = control.checks;
   t.match(await run(['check', 'vm:100', 'node2', '--fix']), {
     exitCode: 2,
-    stderr: /: leave out node2 \[HF_ARGUMENT\]/,
+    stderr: /: omit node2 \[HF_ARGUMENT\]/,
   });
   t.equal(control.checks.length, length);
 });
 
-t.test('shutdown waits until no service runs here', async (t) => {
+t.test('shutdown waits until no resource runs here', async (t) => {
   const { length } = control.prepared;
   t.match(await run(['shutdown', 'reboot']), {
     exitCode: 0,
-    stdout: /^this node can reboot now: no service runs here/,
+    stdout: /^this node can reboot now: it no longer runs any resources/,
     stderr: '',
   });
   control.stopping = [{ sid: 'ocf:db', reason: 'rule r allows only node1', remedy: 'change the rule' }];
   t.match(await run(['shutdown', '--json']), {
     stdout: /^\{\n {2}"prepared": true\n\}\n$/,
-    stderr: 'warning: ocf:db stops until this node is back, because rule r allows only node1\n',
+    stderr: 'warning: ocf:db stays down until this node is back, because rule r allows only node1\n',
   });
   control.stopping = [];
   t.same(control.prepared.slice(length), ['reboot', 'poweroff']);
@@ -564,7 +564,7 @@ t.test('import', async (t) => {
   t.match(await run(['import', files]), {
     exitCode: 3,
     stdout: /refused ha\/resources.cfg:1: vm:100: this version runs only resources of type ocf/,
-    stderr: /nothing was imported, because 2 things cannot be imported: .*--partial/,
+    stderr: /nothing was imported, because 2 items cannot be imported: .*--partial/,
   });
   t.match(JSON.parse((await run(['import', files, '--json'])).stdout), { error: { code: 'HF_CONFLICT' }, done: [] });
   t.equal(control.mutations.length, before);
@@ -611,7 +611,7 @@ t.test('import', async (t) => {
   });
 });
 
-t.test('an import skips the guests that this node does not have, and takes them when it is repeated', async (t) => {
+t.test('an import skips the guests that this node does not have, and imports them when it is repeated', async (t) => {
   const files = join(directory, 'guests');
   mkdirSync(files);
   writeFileSync(
@@ -620,10 +620,10 @@ t.test('an import skips the guests that this node does not have, and takes them 
   );
   writeFileSync(join(files, 'rules.cfg'), 'resource-affinity: far\n\tresources vm:201,vm:202\n\taffinity negative\n');
   control.report = { ...healthyReport, resourceTypes: ['vm', 'ct'] };
-  control.missing.set('vm:202', 'no machine 202: define it').set('ct:203', 'no container 203: copy it');
+  control.missing.set('vm:202', 'no VM 202: define it').set('ct:203', 'no container 203: copy it');
   const before = control.mutations.length;
   const notes =
-    'skipped resources.cfg:7: vm:202: no machine 202: define it\nskipped resources.cfg:9: ct:203: no container 203: copy it\n';
+    'skipped resources.cfg:7: vm:202: no VM 202: define it\nskipped resources.cfg:9: ct:203: no container 203: copy it\n';
   t.same(await run(['import', files, '--dry-run']), {
     exitCode: 0,
     stdout: `${notes}would import vm:201\nwould import ct:204\nwould import rule far\nnothing was changed (dry run): 3 to import, 0 already exist, 2 skipped (see above)\n`,
@@ -647,7 +647,7 @@ t.test('an import skips the guests that this node does not have, and takes them 
   control.report = healthyReport;
 });
 
-t.test('an import says what becomes of every setting that it does not take over', async (t) => {
+t.test('an import reports every setting that it does not import', async (t) => {
   const files = join(directory, 'lost-settings');
   mkdirSync(join(files, 'ha'), { recursive: true });
   writeFileSync(
@@ -660,11 +660,11 @@ t.test('an import says what becomes of every setting that it does not take over'
   const { stdout, exitCode } = await run(['import', files, '--dry-run']);
   t.equal(exitCode, 0);
   const fenced =
-    "fence devices are not imported: add them with 'holdfast fence add'; until then, a node that fails is reset by its own watchdog";
+    "fence devices are not imported: add them with 'holdfast fence add'; until then, a failed node is reset by its own watchdog";
   t.same(stdout.split('\n'), [
-    'ignored ha/later.cfg: Holdfast does not know this file, and takes over nothing from it',
+    'ignored ha/later.cfg: Holdfast does not know this file, and imports nothing from it',
     `ignored ha/fence.cfg: ${fenced}`,
-    'ignored datacenter.cfg: not about high availability: keyboard, language',
+    'ignored datacenter.cfg: unrelated to high availability: keyboard, language',
     `ignored datacenter.cfg:1: fencing: ${fenced}`,
     'would import the cluster options freeze-limit=60, max_workers=8',
     'nothing was changed (dry run): 1 to import, 0 already exist',
@@ -698,7 +698,7 @@ t.test('a dry run of an import prints the warnings and errors of the import', as
   t.match(await both(), {
     exitCode: 3,
     stdout: /^refused resources.cfg:1: ocf:zz: .*'holdfast add'\nrefused resources.cfg:5: vm: 1: state/,
-    stderr: /2 things cannot be imported/,
+    stderr: /2 items cannot be imported/,
   });
   t.equal(control.mutations.length, made);
   control.report = { ...healthyReport, leader: null };
@@ -715,7 +715,7 @@ t.test('a dry run of an import prints the warnings and errors of the import', as
   t.equal(control.mutations.length, made);
 });
 
-t.test('wrong arguments are refused, and nothing is done', async (t) => {
+t.test('invalid arguments are refused, and nothing is done', async (t) => {
   const before = control.mutations.length;
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /a command is missing; see "holdfast --help"/],
@@ -749,7 +749,7 @@ t.test('wrong arguments are refused, and nothing is done', async (t) => {
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--max-restart', '1.5'], /--max-restart must be an integer/],
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--comment'], /argument missing/],
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--comment', 'x'.repeat(4_097)], /comment must be at most 4096 bytes/],
-    [['add', 'x'], /x may mean vm:x, ct:x or unit:x: use the full name, or name its --agent/],
+    [['add', 'x'], /x could mean vm:x, ct:x or unit:x: use the full name, or name its --agent/],
     [['add', 'vm:1', '--failback', 'maybe'], /--failback must be 0 or 1, not "maybe"/],
     [['add', 'vm:1', '--cpus', '-1'], /argument missing|must be a number from 0 to 4096/],
     [['add', 'vm:1', '--priority', '1001'], /--priority must be an integer from -1000 to 1000/],
@@ -761,7 +761,7 @@ t.test('wrong arguments are refused, and nothing is done', async (t) => {
     [['groupadd', 'g'], /required option '--nodes <node\[:priority\],...>' not specified/],
     [['groupadd', 'g', '--nodes', 'n1:x'], /"n1:x" must be written NODE or NODE:PRIORITY/],
     [['groupadd', 'g', '--nodes', 'n1,n2:3,n1:2'], /nodes must not contain n1 twice/],
-    [['groupset', 'g'], /no change of group g was requested/],
+    [['groupset', 'g'], /no change to group g was requested/],
     [['rules'], /a command is missing; see "holdfast rules --help"/],
     [['rules', 'ad'], /unknown command 'ad'/],
     [['rules', 'add', 'affinity', 'r'], /type must be one of "node-affinity", "resource-affinity", not "affinity"/],
@@ -773,26 +773,26 @@ t.test('wrong arguments are refused, and nothing is done', async (t) => {
     [['maintenance', 'on', 'node1'], /unknown command 'on'/],
     [['disarm', 'now'], /Allowed choices are freeze, ignore/],
     [['crm-command', 'disarm-ha'], /missing required argument 'mode'/],
-    [['confirm-off', 'node1'], /will run twice and damage their data: check that its machine is off, then add --yes/],
+    [['confirm-off', 'node1'], /will run twice and damage their data: check that it is powered off, then add --yes/],
     [['fence', 'add', 'node1', 'ip'], /the parameter "ip" must be written NAME=VALUE/],
     [['fence', 'set', 'node1', 'ip=1'], /must be the name of a node, a slash and a number, such as node3\/1/],
-    [['fence', 'set', 'node1/1'], /no change of node1\/1 was requested/],
+    [['fence', 'set', 'node1/1'], /no change to node1\/1 was requested/],
     [['fence', 'validate', 'node2', '--level', '0'], /--level must be an integer from 1 to 9/],
     [['shutdown', 'now'], /Allowed choices are reboot, poweroff/],
     [['decisions', '--limit', '0'], /--limit must be an integer from 1 to 1000/],
-    [['simulate', '--fuzz', '--init'], /--init has no effect with --fuzz: leave it out/],
-    [['simulate', 'x', '--nodes', '5'], /--nodes has no effect without --fuzz: leave it out/],
+    [['simulate', '--fuzz', '--init'], /--init has no effect with --fuzz: omit it/],
+    [['simulate', 'x', '--nodes', '5'], /--nodes has no effect without --fuzz: omit it/],
     [['simulate', 'x', '--init', '--seed', '5'], /--seed has no effect with --init/],
     [['import', '/nonexistent'], /neither \/nonexistent nor its subdirectory ha has a resources.cfg/],
-    [['set', 'ocf:web'], /no change of ocf:web was requested/],
+    [['set', 'ocf:web'], /no change to ocf:web was requested/],
     [['set', 'ocf:web', '--unset', 'a b'], /unset\[0\] must consist of/],
     [['set', 'ocf:web', 'a=1', '--unset', 'a'], /"a" cannot be both set and unset/],
     [['remove'], /missing required argument 'sid'/],
     [['remove', 'ocf:web/../x'], /must be written TYPE:NAME/],
     [['enable', 'ocf:web', '--timeout', '0'], /--timeout must be an integer from 1 to 120, not "0"/],
     [['disable', 'ocf:web', '--timeout', 'soon'], /--timeout must be an integer/],
-    [['status', '--socket', ''], /the socket path "" must have 1 to 107 bytes: check --socket and HOLDFAST_SOCKET/],
-    [['status', '--socket', 'x'.repeat(108)], /must have 1 to 107 bytes/],
+    [['status', '--socket', ''], /the socket path "" must be 1 to 107 bytes long: check --socket and HOLDFAST_SOCKET/],
+    [['status', '--socket', 'x'.repeat(108)], /must be 1 to 107 bytes long/],
   ];
   for (const [args, message] of cases) {
     const { exitCode, stdout, stderr } = await run(args);
@@ -834,7 +834,7 @@ t.test('each error of the agent has its exit code', async (t) => {
   client = { pid: process.pid, uid: 0, gid: 0 };
 });
 
-t.test('only those who may change a resource see the values of its parameters in messages', async (t) => {
+t.test('only clients that may change a resource see its parameter values in messages', async (t) => {
   await run(['add', 'ocf:hidden', '--agent', 'ocf:a:b', 'password=s3cret']);
   const [plain] = healthyReport.services;
   const detail = 'login failed with (password)';
@@ -857,7 +857,7 @@ t.test('a change that is not committed in time has an unknown outcome', async (t
   t.match(await run(['remove', 'ocf:x', '--timeout', '1']), {
     exitCode: 4,
     stdout: /^$/,
-    stderr: /may or may not have been made, because no answer came within 1 s: check before you repeat it/,
+    stderr: /may or may not have been made, because there was no answer within 1 s: check before you retry/,
   });
   control.stuck = false;
 });
@@ -866,12 +866,12 @@ t.test('the agent dies during a change', async (t) => {
   const path = join(directory, 'dying.sock');
   const dying = createServer((socket) => socket.once('data', () => socket.destroy())).listen(path);
   t.match(await run(['remove', 'ocf:x', '--socket', path]), { exitCode: 4, stderr: /may or may not have been made/ });
-  t.match(await run(['status', '--socket', path]), { exitCode: 5, stderr: /ended the connection/ });
-  t.match(await run(['watch', '--socket', path]), { exitCode: 5, stderr: /ended the connection/ });
+  t.match(await run(['status', '--socket', path]), { exitCode: 5, stderr: /closed the connection/ });
+  t.match(await run(['watch', '--socket', path]), { exitCode: 5, stderr: /closed the connection/ });
   dying.close();
 });
 
-t.test('watch ends with an error when the agent ends', async (t) => {
+t.test('watch exits with an error when the agent stops', async (t) => {
   const path = join(directory, 'going.sock');
   const going = new FakeAgentControl();
   const second = createStatusServer({ socketPath: path, control: going, clientCredentials: () => client, log });
@@ -879,10 +879,10 @@ t.test('watch ends with an error when the agent ends', async (t) => {
   const watch = run(['watch', '--socket', path]);
   while (going.listeners === 0) await sleep(10);
   await second.close();
-  t.match(await watch, { exitCode: 5, stderr: /has ended the stream of events/ });
+  t.match(await watch, { exitCode: 5, stderr: /closed the event stream/ });
 });
 
-/** Leaves the socket of a process that was killed. */
+/** Leaves behind the socket of a killed process. */
 function leaveSocket(path: string): void {
   const listen = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
   spawnSync(process.execPath, ['-e', listen]);
@@ -897,7 +897,7 @@ t.test('the agent does not answer', async (t) => {
   const other = createServer((socket) => socket.end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi')).listen(strange);
   const cases: readonly (readonly [string, RegExp])[] = [
     [join(directory, 'none.sock'), /none\.sock: there is no such socket: start holdfastd/],
-    [dead, /dead\.sock: no process listens on it: start holdfastd/],
+    [dead, /dead\.sock: no process is listening on it: start holdfastd/],
     [file, /file: it is not a socket: check --socket and HOLDFAST_SOCKET/],
     [directory, /: it is not a socket: check --socket and HOLDFAST_SOCKET/],
     [join(file, 'x'), /is not a directory/],

@@ -1,4 +1,4 @@
-/** The parts of the program that need a process of their own: signals, closed pipes, and exit codes as a shell sees them. */
+/** The parts of the program that need their own process: signals, closed pipes, and exit codes as a shell sees them. */
 
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -49,7 +49,7 @@ const event: AgentEvent = {
   detail: {},
 };
 
-t.test('the process ends with the exit code of the command, under both of its names', async (t) => {
+t.test('the process exits with the exit code of the command, under both of its names', async (t) => {
   t.match(await start(['status']).ended, { exitCode: 0, stdout: /^quorum OK/, stderr: '' });
   const manager = join(directory, 'ha-manager');
   symlinkSync(binary, manager);
@@ -68,7 +68,7 @@ t.test('a signal during a change leaves its outcome unknown', async (t) => {
   control.stuck = false;
 });
 
-t.test('other users do not see the parameters of a resource in the list of processes', async (t) => {
+t.test('other users do not see the parameters of a resource in the process list', async (t) => {
   control.stuck = true;
   const before = control.mutations.length;
   const { child, ended } = start(['add', 'ocf:db', '--agent', 'ocf:test:db', 'password=secret']);
@@ -96,7 +96,7 @@ t.test('watch prints events until Ctrl-C', async (t) => {
   }
 });
 
-t.test('watch ends without an error when its reader does', async (t) => {
+t.test('watch exits without an error when its reader does', async (t) => {
   const { child, ended } = start(['watch']);
   await until(() => control.listeners === 1);
   child.stdout?.destroy();
@@ -139,7 +139,7 @@ t.test('output that cannot be written is an error', async (t) => {
   closeSync(full);
 });
 
-t.test('a configuration file that is named must exist', async (t) => {
+t.test('an explicitly named configuration file must exist', async (t) => {
   const config = join(directory, 'none.toml');
   const missing = /the configuration file .*none\.toml/;
   t.match(await start(['watchdog', 'list', '--config', config]).ended, { exitCode: 1, stderr: missing });

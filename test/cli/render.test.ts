@@ -38,10 +38,10 @@ t.test('status', async (t) => {
     'quorum OK (3 of 3 votes, 2 needed)',
     'leader node1 (active, epoch 4, commit 17)',
     'fencing armed',
-    'running 1 of 1 services',
+    'running 1 of 1 resources',
     'lrm node1 (active, watchdog armed, lease 41.2 s, this node)',
     'lrm node2 (idle, UNPROTECTED (emulated), cannot write to its disk, heard 0.4 s ago)',
-    'lrm node3 (fence, takeover in 49.1 s at the earliest, heard 12.0 s ago)',
+    'lrm node3 (fence, failover in 49.1 s at the earliest, heard 12.0 s ago)',
     'service ocf:web (node1, started)',
     'lease held (41.2 s of 46.0 s left)',
     'watchdog /dev/watchdog0 (armed, iTCO_wdt, timeout 6 s, resets 6.0 s after the last pet, last pet 0.9 s ago, pets at most 3.00 ms late, realtime)',
@@ -58,12 +58,12 @@ t.test('status names the nodes without a usable watchdog', async (t) => {
     { ...second, protection: 'UNPROTECTED (no watchdog)' as const },
     { ...third, unprotected: true },
   ];
-  const text = (names: string) => `fencing armed, but not on ${names} (no usable watchdog, so no new services)`;
+  const text = (names: string) => `fencing armed, but not on ${names} (no usable watchdog, so no new resources)`;
   t.equal(fencing([first, without, exposed]), text('node2, node3'));
   t.equal(fencing([first, second], 'refused'), text('node1'));
 });
 
-t.test('status of a node in trouble', async (t) => {
+t.test('status of a node with faults', async (t) => {
   const report: StatusReport = {
     ...healthyReport,
     cluster: { ...healthyReport.cluster, quorate: false, votes: 1 },
@@ -115,7 +115,7 @@ t.test('status of a node in trouble', async (t) => {
   t.same(renderStatus(report, plain, false), [
     'WARNING: waiting for nodes',
     'WARNING: no watchdog',
-    'UNKNOWN: what runs is not known here, and the states below are the last known ones: ask another node',
+    'UNKNOWN: this node does not know what is running, and shows the last known states: ask another node',
     'quorum NONE (1 of 3 votes, 2 needed)',
     'leader none (this node is not part of a quorate cluster)',
     'fencing armed',
@@ -129,12 +129,12 @@ t.test('status of a node in trouble', async (t) => {
   t.match(renderStatus(lost, plain, false), { 3: 'quorum UNKNOWN (the agent is not connected to corosync)' });
 });
 
-t.test('the state of a service on a lost node is marked as outdated', async (t) => {
+t.test('the state of a resource on a lost node is marked as outdated', async (t) => {
   const shown = (node: string, state: string) =>
     renderStatus({ ...healthyReport, services: [{ ...service, node, state }] }, plain, false).find((line) =>
       line.startsWith('service'),
     );
-  t.equal(shown('node3', 'started'), 'service ocf:web (node3, started, node3 is out of reach)');
+  t.equal(shown('node3', 'started'), 'service ocf:web (node3, started, node3 is unreachable)');
   t.equal(
     shown('node3', 'fence'),
     'service ocf:web (node3, fence, requested started)',
@@ -143,7 +143,7 @@ t.test('the state of a service on a lost node is marked as outdated', async (t) 
   t.equal(shown('node1', 'started'), 'service ocf:web (node1, started)');
   const cutOff = healthyReport.nodes.map((node) => ({ ...node, lrm: 'unknown' as const }));
   const report = { ...healthyReport, nodes: cutOff, services: [service] };
-  t.ok(renderStatus(report, plain, false).includes('service ocf:web (node1, started, node1 is out of reach)'));
+  t.ok(renderStatus(report, plain, false).includes('service ocf:web (node1, started, node1 is unreachable)'));
 });
 
 t.test('a watchdog that is not armed has no last pet', async (t) => {
@@ -167,7 +167,7 @@ t.test('every node without protection is marked', async (t) => {
   }
 });
 
-t.test('characters that turn the direction of text are shown, not obeyed', async (t) => {
+t.test('characters that change the direction of text are shown, not obeyed', async (t) => {
   const comment = 'keep \u202eereh ton\u202c\u2028 שלום 👨‍🎨';
   const shown = 'keep \\u202eereh ton\\u202c\\u2028 שלום 👨‍🎨';
   t.equal(printable(comment), shown);
@@ -289,7 +289,7 @@ t.test('timing', async (t) => {
     'fenceBoundMs  60000 ms  configuration',
     'leaseMs       40000 ms  fenceBoundMs − 3·T_eff − 2 000',
     '',
-    'These times fit together.',
+    'These times are consistent.',
   ]);
   const unfit = { ...fittingTiming, fits: false, problems: ['lower totem.token'] };
   t.same(renderTiming(unfit, plain).slice(-2), ['Please change this:', '  lower totem.token']);
@@ -343,7 +343,7 @@ t.test('a resource with all settings', async (t) => {
   ]);
 });
 
-t.test('services on the move, waiting, or in trouble', async (t) => {
+t.test('resources that are moving, waiting, or failed', async (t) => {
   const cases: readonly (readonly [Partial<ServiceStatus>, string])[] = [
     [{ state: 'migrate', target: 'node2' }, 'node1, migrate, to node2, requested started'],
     [
@@ -363,7 +363,7 @@ t.test('services on the move, waiting, or in trouble', async (t) => {
   const verbose = renderStatus({ ...healthyReport, services: [{ ...service, origin: 'node3' }] }, plain, true);
   t.ok(verbose.includes('service ocf:web (node1, started, will return to node3)'));
   t.ok(
-    verbose.some((line) => line.startsWith('lrm node1 (active, one service, cpu 1.3 of 8, memory 3.0 of 16.0 GiB,')),
+    verbose.some((line) => line.startsWith('lrm node1 (active, one resource, cpu 1.3 of 8, memory 3.0 of 16.0 GiB,')),
   );
   t.ok(verbose.includes('option shutdown_policy=conditional'));
 });
@@ -377,8 +377,8 @@ t.test('nodes in maintenance, shutting down, lost and gone', async (t) => {
     [{ mode: 'restart' }, /^lrm node2 \(idle, about to reboot, /],
     [{ state: 'released', mode: 'shutdown' }, /^lrm node2 \(released, UNPROT/],
     [{ state: 'gone' }, /^lrm node2 \(gone, /],
-    [{ state: 'unknown', unprotected: true }, /check that its machine is off, then run 'holdfast confirm-off node2'/],
-    [{ state: 'fence', unprotected: true }, /check that its machine is off, then run 'holdfast confirm-off node2'/],
+    [{ state: 'unknown', unprotected: true }, /check that it is powered off, then run 'holdfast confirm-off node2'/],
+    [{ state: 'fence', unprotected: true }, /check that it is powered off, then run 'holdfast confirm-off node2'/],
     [{ state: 'fenced', unprotected: true }, /^lrm node2 \(fenced, UNPROT(?!.*confirm-off)/],
   ];
   for (const [changes, pattern] of cases) {
@@ -479,14 +479,14 @@ t.test('explanations and previews', async (t) => {
   ]);
   t.same(renderPreview(somePreview, plain), [
     'this would happen:',
-    '  relocate ocf:web node1 -> node2 (node1 goes into maintenance)',
+    '  relocate ocf:web node1 -> node2 (node1 is entering maintenance)',
     'before and after:',
     '  ocf:web: node1 started -> node2 started',
     'NO NODE for ocf:db: no node has room',
-    'STAYS: vm:1 cannot leave node1, because rule r allows only node1: change the rule',
+    'BLOCKED: vm:1 cannot leave node1, because rule r allows only node1: change the rule',
     'WARNING: node3 was not heard',
     'nothing was changed (dry run)',
   ]);
   const nothing = { ...somePreview, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
-  t.same(renderPreview(nothing, plain), ['no service would move', 'nothing was changed (dry run)']);
+  t.same(renderPreview(nothing, plain), ['no resource would move', 'nothing was changed (dry run)']);
 });

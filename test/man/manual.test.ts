@@ -111,7 +111,7 @@ async function helpBelow(words: readonly string[]): Promise<Help[]> {
 const helps = await helpBelow([]);
 const commands = helps.filter(({ isGroup }) => !isGroup);
 
-/** Returns the command with the most words with which the line begins. */
+/** Returns the longest command with which the line begins. */
 function commandOf(line: string): Help | undefined {
   return helps.findLast(({ command }) => `${line} `.startsWith(`${command} `));
 }

@@ -23,7 +23,7 @@ t.test('the files may be in the directory or in ha', async (t) => {
   t.match(readPveFiles(join(withFiles(files), 'ha')).names, { rules: 'rules.cfg' });
 });
 
-t.test('comments from the web page of Proxmox VE are Latin-1, those from a terminal UTF-8', async (t) => {
+t.test("comments from Proxmox VE's web interface are Latin-1, those from a terminal UTF-8", async (t) => {
   const web = Buffer.from('vm: 1\n\tcomment caf\xe9\n\n', 'latin1');
   const path = withFiles({ 'ha/resources.cfg': Buffer.concat([web, Buffer.from('vm: 2\n\tcomment café ☕\n')]) });
   t.same(
@@ -32,7 +32,7 @@ t.test('comments from the web page of Proxmox VE are Latin-1, those from a termi
   );
 });
 
-t.test('what is no readable text is refused, with its place and a remedy', async (t) => {
+t.test('anything but readable text is refused, with its position and a remedy', async (t) => {
   const special = (make: (path: string) => void): string => {
     const path = withFiles({});
     make(join(path, 'ha', 'rules.cfg'));

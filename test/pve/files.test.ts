@@ -92,16 +92,16 @@ t.test('an invalid line is named, and its section is left out', async (t) => {
   );
   t.equal(lost.length, 9);
   t.same(brief(notes), [
-    '1 refused: "state started" follows no heading: write one above it, without an empty line between them',
+    '1 refused: "state started" does not follow a heading: write one above it, without an empty line between them',
     '5 refused: vm: 100: "vm 101" is neither a heading "type: name" nor an indented setting: correct or remove it',
-    '13 refused: vm: 103: "state stopped" follows no heading: write one above it, without an empty line between them',
-    '21 refused: vm:105 is already in line 19: remove one of the two',
-    '17 refused: vm: 104: "state" is already in line 16: remove one of the two',
+    '13 refused: vm: 103: "state stopped" does not follow a heading: write one above it, without an empty line between them',
+    '21 refused: vm:105 is already on line 19: remove one of the two',
+    '17 refused: vm: 104: "state" is already on line 16: remove one of the two',
     '8 refused: vm: 102: state must be one of started, stopped, disabled, ignored, enabled, not "running"',
     '9 refused: vm: 102: failback must be 0 or 1, not "maybe"',
     '24 refused: vm: 106: "colour" is not supported, and may be a restriction: remove it',
     '25 refused: vm: 106: "stat" is not supported: did you mean state?',
-    '27 refused: "vm:1/7" cannot be the name of a resource: write it like vm: 100',
+    '27 refused: "vm:1/7" is not a valid resource name: write it like vm: 100',
   ]);
 });
 
@@ -124,10 +124,10 @@ t.test('files that were written on other systems or by hand', async (t) => {
   t.same(parseDatacenter('\ufeff{"ha":{"shutdown_policy":"freeze"}}', 'f').options, { shutdownPolicy: 'freeze' });
 });
 
-t.test('a long comment is cut between characters', async (t) => {
+t.test('a long comment is truncated at a character boundary', async (t) => {
   const { resources, notes } = parseResources(`vm: 1\n\tcomment ${'é'.repeat(3_000)}%00\n`, 'f');
   t.equal(resources[0]?.comment, 'é'.repeat(2_048));
-  t.same(brief(notes), ['2 changed: vm: 1: the comment is cut to 4096 bytes']);
+  t.same(brief(notes), ['2 changed: vm: 1: the comment is truncated to 4096 bytes']);
 });
 
 t.test('a file with more sections than a cluster can have is refused', async (t) => {
@@ -137,10 +137,10 @@ t.test('a file with more sections than a cluster can have is refused', async (t)
   t.same(brief(notes), ['4001 refused: a cluster cannot have more than 2000 of these sections: remove some']);
 });
 
-t.test('the last priority of a node counts, and a note says so', async (t) => {
+t.test('the last priority of a node wins, and a note says so', async (t) => {
   const { groups, notes } = parseGroups('group: a\n\tnodes n1:2,n2,n1:3\n', 'f');
   t.match(groups, [{ group: { nodes: [{ name: 'n1', priority: 3 }, { name: 'n2' }] } }]);
-  t.same(brief(notes), ['2 changed: group: a names n1 twice; the last one counts']);
+  t.same(brief(notes), ['2 changed: group: a names n1 twice; the last one wins']);
 });
 
 t.test('groups', async (t) => {
@@ -176,7 +176,7 @@ t.test('groups', async (t) => {
   t.same(brief(notes), [
     '10 refused: "n1:x" is not written NODE or NODE:PRIORITY',
     '12 refused: group: d has no nodes: add them',
-    '14 refused: a section of type pool does not belong in a file of groups: remove it',
+    '14 refused: a section of type pool does not belong in a groups file: remove it',
   ]);
 });
 
@@ -268,7 +268,7 @@ t.test('datacenter.cfg, as lines', async (t) => {
   t.same(brief(notes), [
     '3 changed: crs: 30 is more than 1, so it is taken as percent: 0.3',
     '3 changed: crs: ha-auto-rebalance-margin: 0.1 is less than 1, so it is taken as a fraction, not as percent',
-    '0 ignored: not about high availability: keyboard',
+    '0 ignored: unrelated to high availability: keyboard',
   ]);
 });
 
@@ -285,7 +285,7 @@ t.test('datacenter.cfg has percent, also where a command takes a fraction', asyn
 t.test('the notes name what Holdfast has in place of a setting', async (t) => {
   const { notes } = parseDatacenter('notify: fencing=always\nlocation: name=here', 'f');
   t.match(brief(notes)[1], /^1 ignored: notify: .*holdfast\.conf\(5\)/);
-  t.equal(brief(notes)[0], '0 ignored: not about high availability: location');
+  t.equal(brief(notes)[0], '0 ignored: unrelated to high availability: location');
 });
 
 t.test("datacenter.cfg of Proxmox VE's simulator, as JSON", async (t) => {
@@ -298,28 +298,28 @@ t.test("datacenter.cfg of Proxmox VE's simulator, as JSON", async (t) => {
   t.same(parseDatacenter('', 'f'), { options: {}, notes: [] });
 });
 
-t.test('datacenter.cfg with mistakes', async (t) => {
+t.test('datacenter.cfg with errors', async (t) => {
   const text = 'crs: ha=best,ha-magic=1,shutdown_policy=freeze,x\nha: shutdown_policy=never,fencing=hardware\n';
   const { options, notes } = parseDatacenter(text, 'f');
   t.same(options, {});
   t.same(brief(notes), [
     '1 ignored: crs: "ha-magic" is not supported',
     '1 ignored: crs: "shutdown_policy" is not supported',
-    '1 refused: crs: "x" is not written NAME=VALUE',
+    '1 refused: crs: "x" is not of the form NAME=VALUE',
     '1 refused: crs: ha must be one of basic, static, dynamic, not "best"',
     '2 ignored: ha: "fencing" is not supported',
     '2 refused: ha: shutdown_policy must be one of conditional, freeze, failover, migrate, not "never"',
   ]);
   const twice = parseDatacenter('crs: ha=static\nha: shutdown_policy=freeze\ncrs: ha=dynamic', 'f');
   t.same(twice.options, { shutdownPolicy: 'freeze' }, 'it is not clear which of the two tables counts');
-  t.same(brief(twice.notes), ['3 refused: crs is already in line 1: remove one of the two']);
+  t.same(brief(twice.notes), ['3 refused: crs is already on line 1: remove one of the two']);
   const half = parseDatacenter('crs: ha=static,ha-auto-rebalance=1,ha-auto-rebalance=0', 'f');
   t.same(half.options, {}, 'balancing does not begin with half of its options');
   t.same(brief(half.notes), ['1 refused: crs: "ha-auto-rebalance" is given twice: remove one of the two']);
   const garbage = parseDatacenter('  # note\n\n ha: freeze-limit=0\n\u0000\ufffd\u0001x\nno colon here', 'f');
   t.same(brief(garbage.notes), [
-    '4 refused: "\\u0000\ufffd\\u0001x" is not written NAME: VALUE: correct or remove it',
-    '5 refused: "no colon here" is not written NAME: VALUE: correct or remove it',
+    '4 refused: "\\u0000�\\u0001x" is not of the form NAME: VALUE: correct or remove it',
+    '5 refused: "no colon here" is not of the form NAME: VALUE: correct or remove it',
   ]);
   for (const broken of ['{', '{]', '{"crs": 3}', '{"ha": [1]}', '{"ha": {"shutdown_policy": {"toString": 1}}}']) {
     t.match(parseDatacenter(broken, 'f').notes, [{ line: 0, kind: 'refused' }], broken);

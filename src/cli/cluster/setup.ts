@@ -1,4 +1,4 @@
-/** `holdfast cluster`: makes a corosync cluster, and adds and removes nodes. */
+/** `holdfast cluster`: creates a corosync cluster, and adds and removes nodes. */
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -51,7 +51,7 @@ import {
 import { canAsk, readHidden } from '../kit/question.js';
 
 export interface SetupOptions extends CommonOptions {
-  /** Runs `holdfast cluster join` on the other nodes by ssh, instead of printing a token. */
+  /** Runs `holdfast cluster join` on the other nodes over ssh, instead of printing a token. */
   readonly ssh: boolean;
 }
 
@@ -65,23 +65,26 @@ export async function createCluster(
 ): Promise<ExitCode> {
   refuse('pvecm create');
   if (!/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/.test(name)) {
-    throw new HoldfastError('HF_ARGUMENT', `the cluster name "${name}" must be letters, digits, "_", "." and "-"`);
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      `the cluster name "${name}" must consist of letters, digits, "_", "." and "-"`,
+    );
   }
   const nodes = [...typed.map((each) => parseNode(each, false)), ...witnesses.map((each) => parseNode(each, true))];
   const wanted = newConf(name, nodes, tokenForMs(loadConfig(undefined).fenceBoundMs, nodes.length));
   const self = await findSelf(wanted.nodes);
   if (self === undefined) {
-    const message =
-      'none of these nodes has an address of this machine: run this on one of the nodes, and name them all';
+    const message = 'none of these addresses belongs to this host: run this on one of the nodes, and name them all';
     throw new HoldfastError('HF_ARGUMENT', message);
   }
   const { conf, key } = await readClusterFiles();
   if (conf !== null && conf.text !== wanted.text) {
-    const message = `this machine belongs to the cluster ${conf.clusterName} already: use 'holdfast cluster add' to add nodes`;
+    const message = `this host already belongs to the cluster ${conf.clusterName}: use 'holdfast cluster add' to add nodes`;
     throw new HoldfastError('HF_EXISTS', message);
   }
   if (conf === null && key !== null) {
-    const message = '/etc/corosync/authkey exists, and may belong to another cluster: remove it if nobody needs it';
+    const message =
+      '/etc/corosync/authkey exists, and may belong to another cluster: remove it if it is no longer needed';
     throw new HoldfastError('HF_EXISTS', message);
   }
   const next = { conf: wanted, key: key ?? randomBytes(256), with: [self.nodeId] };
@@ -103,13 +106,13 @@ export async function addNode(typed: string, isWitness: boolean, options: SetupO
   );
   if (listed !== undefined) {
     if (isWitness && listed.isWitness !== true) {
-      const message = `${node.name} is in the cluster already, and is no witness: remove it first, then add it again`;
+      const message = `${node.name} is already in the cluster, and is not a witness: remove it first, then add it again`;
       throw new HoldfastError('HF_EXISTS', message);
     }
     // This prints the token again, for a node that has lost it or missed a change.
     const present = { ...members, conf };
     if (options.ssh) await joinAll(present, self);
-    await report(present, self, options, `${node.name} is in the configuration of ${conf.clusterName} already`);
+    await report(present, self, options, `${node.name} is already in the configuration of ${conf.clusterName}`);
     return exitCodes.done;
   }
   refuseDisagreement(conf, ring);
@@ -127,27 +130,28 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
   // After a forced quorum, corosync has none until the lost nodes are removed.
   refuseDisagreement(conf, { ...ring, quorate: ring.quorate || status?.cluster.quorate === true });
   const next = { conf: withoutNode(conf, name), key, with: [...ring.versions.keys()] };
-  if (name === self.name) throw new HoldfastError('HF_CONFLICT', `this is ${name}: remove it on another node`);
+  if (name === self.name)
+    throw new HoldfastError('HF_CONFLICT', `this is ${name}: run this on another node to remove it`);
   const removed = conf.nodes.find((node) => node.name === name);
   if (removed !== undefined && ring.versions.has(removed.nodeId)) {
-    const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, and then 'systemctl disable --now holdfast corosync' on it`;
+    const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, then run 'systemctl disable --now holdfast corosync' on it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const obstacle = status !== null && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
   if (removed !== undefined && obstacle !== null) {
     const place = `${name}=${removed.addresses.join()}`;
-    const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: install ${name} again, and run 'holdfast cluster add ${place}' for its token`;
+    const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: reinstall ${name}, and run 'holdfast cluster add ${place}' for its token`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const services = status?.nodes.find((node) => node.name === name)?.services ?? 0;
   if (services > 0) {
-    const message = `${name} may still run ${services} services: wait until they have been recovered, see 'holdfast status'`;
+    const message = `${name} may still be running ${services} resources: wait until 'holdfast status' shows that they have failed over`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   await change(conf, next, self, options);
   await report(next, self, options, `removed ${name} from the cluster ${conf.clusterName}`);
   note(
-    `Before ${name} is used again, delete /etc/corosync/corosync.conf, /etc/corosync/authkey and /var/lib/holdfast on it.`,
+    `Before you reuse ${name}, delete /etc/corosync/corosync.conf, /etc/corosync/authkey and /var/lib/holdfast on it.`,
   );
   return exitCodes.done;
 }
@@ -158,7 +162,7 @@ export async function joinCluster({ json }: CommonOptions): Promise<ExitCode> {
   const next = { ...token, conf: await findIds(token.conf) };
   const self = await findSelf(next.conf.nodes);
   if (self === undefined) {
-    const message = `no node of the cluster ${next.conf.clusterName} has an address of this machine: run 'holdfast cluster add' there first`;
+    const message = `no node of the cluster ${next.conf.clusterName} has an address of this host: run 'holdfast cluster add' there first`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   refuseOther(await readClusterFiles(), next);
@@ -182,11 +186,11 @@ function refuseOther({ conf, key }: Awaited<ReturnType<typeof readClusterFiles>>
   const hasKey = Buffer.from(key ?? '').equals(Buffer.from(next.key ?? ''));
   if ((conf !== null && conf.clusterName !== next.conf.clusterName) || (!hasKey && (conf !== null || key !== null))) {
     const other = conf === null ? 'has the key of another cluster' : `belongs to another cluster, ${conf.clusterName}`;
-    const message = `this machine ${other}: if nobody needs that, stop corosync and remove corosync.conf and authkey from /etc/corosync`;
+    const message = `this host ${other}: if that cluster is no longer needed, stop corosync and remove corosync.conf and authkey from /etc/corosync`;
     throw new HoldfastError('HF_EXISTS', message);
   }
   if (conf !== null && conf.text !== next.conf.text && conf.version >= next.conf.version) {
-    const message = `this machine has version ${conf.version} of the configuration, and the token has ${next.conf.version}: use the newest token`;
+    const message = `this host has version ${conf.version} of the configuration, but the token has ${next.conf.version}: use the newest token`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
 }
@@ -214,26 +218,26 @@ export async function clusterStatus({ json }: CommonOptions): Promise<ExitCode> 
       const bad = links?.flatMap((works, link) => (works ? [] : [`, ${paint('bad', `link ${link} is DOWN`)}`])) ?? [];
       return `node ${printable(name)} (id ${nodeId}, ${isWitness ? 'witness, ' : ''}${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
     });
-    const quorum = `quorum ${ring?.quorate ? paint('good', 'OK') : paint('bad', 'NONE')} (${ring === null ? 'corosync does not run' : votesIn(ring)})`;
+    const quorum = `quorum ${ring?.quorate ? paint('good', 'OK') : paint('bad', 'NONE')} (${ring === null ? 'corosync is not running' : votesIn(ring)})`;
     await print([`cluster ${printable(clusterName)} (configuration ${version})`, quorum, ...lines].join('\n'));
     for (const problem of problems) warn(problem);
   }
   return ring?.quorate && problems.length === 0 ? exitCodes.done : exitCodes.failed;
 }
 
-/** Returns sentences about what keeps the nodes from working together. */
+/** Returns the problems that keep the nodes from working together. */
 function problemsOf(conf: CorosyncConf, ring: Ring | null): readonly string[] {
-  if (ring === null) return ["corosync does not run: run 'systemctl start corosync'"];
+  if (ring === null) return ["corosync is not running: run 'systemctl start corosync'"];
   return [...differences(conf, ring), ...fragility(conf)];
 }
 
-/** Warns of a cluster of two nodes. */
+/** Warns of a two-node cluster. */
 function fragility({ nodes, hasQuorumDevice }: CorosyncConf): readonly string[] {
   if (nodes.length !== 2 || hasQuorumDevice) return [];
   if (nodes.some(({ isWitness }) => isWitness))
-    return ['with one server and a witness, the loss of either stops all services: add a second server'];
+    return ['with one server and a witness, the loss of either stops all resources: add a second server'];
   return [
-    "with two nodes, the loss of one stops the services of both: add a witness with 'holdfast cluster add --witness', or a third node",
+    "with two nodes, the loss of either stops the resources of both: add a witness with 'holdfast cluster add --witness', or a third node",
   ];
 }
 
@@ -245,7 +249,7 @@ function differences({ nodes, version }: CorosyncConf, { versions, selfId }: Rin
       nodeId === selfId
         ? "run 'corosync-cfgtool -R'"
         : `run 'holdfast cluster join' there, with the token of 'holdfast cluster add ${name}=${addresses}'`;
-    return [`${name} uses version ${used} of the configuration, and the file here is version ${version}: ${remedy}`];
+    return [`${name} uses version ${used} of the configuration, but the file here is version ${version}: ${remedy}`];
   });
 }
 
@@ -262,7 +266,7 @@ function refuse(pvecm: string): void {
 
 function needRoot(): void {
   if (process.getuid?.() === 0) return;
-  throw new HoldfastError('HF_FORBIDDEN', 'only root may ask corosync or change the cluster: run this as root');
+  throw new HoldfastError('HF_FORBIDDEN', 'only root may query corosync or change the cluster: run this as root');
 }
 
 /** Reads `node1=192.0.2.1` or `node1=192.0.2.1,198.51.100.1`. */
@@ -291,7 +295,7 @@ async function membership(): Promise<Membership> {
   if (ring === null || self === undefined) {
     throw new HoldfastError(
       'HF_COROSYNC',
-      `corosync does not run with corosync.conf: run 'systemctl restart corosync'`,
+      `corosync is not running with corosync.conf: run 'systemctl restart corosync'`,
     );
   }
   return { conf, key, ring, self };
@@ -300,7 +304,7 @@ async function membership(): Promise<Membership> {
 /** @throws HF_NO_QUORUM, HF_CONFLICT unless there is a quorum, and all nodes in the ring have the same configuration */
 function refuseDisagreement(conf: CorosyncConf, ring: Ring): void {
   if (!ring.quorate) {
-    const message = `this node has no quorum (${votesIn(ring)}): start the other nodes, see 'holdfast cluster status'`;
+    const message = `this node has no quorum (${votesIn(ring)}): start the other nodes, and see 'holdfast cluster status'`;
     throw new HoldfastError('HF_NO_QUORUM', message);
   }
   const [difference] = differences(conf, ring);
@@ -309,27 +313,27 @@ function refuseDisagreement(conf: CorosyncConf, ring: Ring): void {
 
 export function noCluster(): HoldfastError {
   const message =
-    "this machine is in no cluster: run 'holdfast cluster create', or 'holdfast cluster join' with a token";
+    "this host is not in a cluster: run 'holdfast cluster create', or 'holdfast cluster join' with a token";
   return new HoldfastError('HF_NOT_FOUND', message);
 }
 
-/** @throws HF_NO_QUORUM, HF_CONFLICT if one more node would disturb the others */
+/** @throws HF_NO_QUORUM, HF_CONFLICT if one more node would disrupt the others */
 async function refuseFault(name: string, { nodes }: CorosyncConf, ring: Ring, options: CommonOptions): Promise<void> {
-  // A node that comes back with the old list does not answer the new node. No ring could form then (issue 760 of corosync).
+  // A node that comes back with the old list does not answer the new node, so no ring can form (corosync issue 760).
   const off = nodes.filter(({ nodeId }) => !ring.versions.has(nodeId)).map((node) => node.name);
   if (off.length > 0) {
-    const message = `${list(off)} would miss the change, and disturb the cluster on its return: start it first, or remove it`;
+    const message = `${list(off)} would miss the change, and disrupt the cluster on its return: start it first, or remove it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const neededVotes = Math.floor((ring.expectedVotes + 1) / 2) + 1;
   if (ring.votes >= neededVotes) return;
   if (nodes.length > 1) {
-    const message = `with ${name}, a quorum needs ${neededVotes} votes, and only ${ring.votes} are present: check the quorum device`;
+    const message = `with ${name}, a quorum needs ${neededVotes} votes, but only ${ring.votes} are present: check the quorum device`;
     throw new HoldfastError('HF_NO_QUORUM', message);
   }
   const status = await askAgent(options);
   if (status === null || status.disarm?.phase === 'disarmed' || status.services.length === 0) return;
-  const message = `this node has no quorum until ${name} has joined, and would be reset: run 'holdfast disarm' first, and 'holdfast arm' afterwards`;
+  const message = `this node would have no quorum until ${name} has joined, and would self-fence: run 'holdfast disarm' first, and 'holdfast arm' afterwards`;
   throw new HoldfastError('HF_CONFLICT', message);
 }
 
@@ -361,9 +365,9 @@ async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null>
   }
 }
 
-// ---- bringing a change to all nodes ----
+// ---- distributing a change ----
 
-/** Changes the configuration here and, with --ssh, on the others. If one of them fails, all get the former one back. */
+/** Changes the configuration here and, with --ssh, on the other nodes. If one of them fails, all are rolled back. */
 async function change(before: CorosyncConf, next: Installation, self: ConfNode, { ssh }: SetupOptions): Promise<void> {
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, true, ended));
@@ -388,7 +392,7 @@ async function joinAll(next: Installation, self: ConfNode): Promise<void> {
   for (const node of othersOf(next, self)) await joinBySsh(node, next);
 }
 
-/** Says what was done, and prints the token with which the other nodes get the new configuration. */
+/** Reports what was done, and prints the token with which the other nodes get the new configuration. */
 async function report(next: Installation, self: ConfNode, { json, ssh }: SetupOptions, done: string): Promise<void> {
   const { clusterName: cluster, version } = next.conf;
   const join = ssh ? [] : othersOf(next, self).map(({ name }) => name);
@@ -397,7 +401,7 @@ async function report(next: Installation, self: ConfNode, { json, ssh }: SetupOp
   else note(done);
   if (!json && token !== null) {
     const where = `on ${join.join(', ')}${join.length > 1 ? ', in this order' : ''}`;
-    note(`Now run 'holdfast cluster join' ${where}, and paste this token. It is as secret as a password.`);
+    note(`Now run 'holdfast cluster join' ${where}, and paste this token. Keep it as secret as a password.`);
     await print(token);
   }
   for (const warning of fragility(next.conf)) warn(warning);
@@ -418,18 +422,16 @@ async function joinBySsh({ name, addresses: [address = ''] }: ConfNode, next: In
   child.stdin.end(`${encodeToken(next)}\n`);
   const [code, signal] = await withProgress(name, once(child, 'exit')).catch((error: Error) => [error.message]);
   if (code === 0) return;
-  const message = `${name} has not taken over the configuration ('ssh root@${address} holdfast cluster join' ended with ${code ?? signal}): correct that, or leave out --ssh`;
+  const message = `${name} has not installed the configuration ('ssh root@${address} holdfast cluster join' exited with ${code ?? signal}): fix that, or omit --ssh`;
   throw new HoldfastError('HF_COROSYNC', message);
 }
 
-/**
- * Reads the token from standard input. It is a secret, and all users of the machine can see the arguments of a command.
- */
+/** Reads the token from standard input. It is a secret, and all local users can see the arguments of a command. */
 function readToken(): Promise<string> {
-  return canAsk() ? readHidden('Paste the token (it is not shown): ') : readAll(process.stdin);
+  return canAsk() ? readHidden('Paste the token (input is hidden): ') : readAll(process.stdin);
 }
 
-/** Runs an action that must be able to undo its changes. Ctrl-C and SIGTERM do not end it, but abort its signal. */
+/** Runs an action that must be able to undo its changes. Ctrl-C and SIGTERM do not kill it, but abort its signal. */
 async function uninterrupted<Result>(action: (ended: AbortSignal) => Promise<Result>): Promise<Result> {
   const controller = new AbortController();
   const end = () => controller.abort();

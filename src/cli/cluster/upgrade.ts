@@ -1,4 +1,4 @@
-/** `holdfast upgrade`: shows how far a rolling upgrade is, and finishes it. */
+/** `holdfast upgrade`: shows the progress of a rolling upgrade, and finishes it. */
 
 import type { Command } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
@@ -8,7 +8,7 @@ import { changing, common, type Finish, run } from '../kit/command-line.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
 
 export function addUpgradeCommands(program: Command, finish: Finish): void {
-  const upgrade = program.command('upgrade').description('show and finish a rolling upgrade of Holdfast');
+  const upgrade = program.command('upgrade').description('show or finish a rolling upgrade of Holdfast');
   upgrade
     .command('status', { isDefault: true })
     .description('show the version of each node, and whether a downgrade is still possible')
@@ -21,7 +21,7 @@ export function addUpgradeCommands(program: Command, finish: Finish): void {
     });
 }
 
-/** @returns the exit code 1 if a node is left out */
+/** @returns the exit code 1 if a node is excluded */
 async function showUpgrade({ socket, json }: CommonOptions): Promise<ExitCode> {
   const status = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
   const { versions } = status;
@@ -38,7 +38,7 @@ async function showUpgrade({ socket, json }: CommonOptions): Promise<ExitCode> {
 function nodeLines({ nodes }: StatusReport, { leftOut }: VersionStatus): string[] {
   return nodes.map(({ name, version, protocol }) => {
     if (protocol == null) return `${name}: unreachable, version unknown`;
-    const remark = leftOut.includes(name) ? ', LEFT OUT until it is upgraded' : '';
+    const remark = leftOut.includes(name) ? ', EXCLUDED until it is upgraded' : '';
     return `${name}: ${version ?? 'unknown release'}, protocol ${protocol}${remark}`;
   });
 }

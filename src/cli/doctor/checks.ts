@@ -1,6 +1,6 @@
 /**
- * The checks of `holdfast doctor`. Each is a function of facts that were collected before. The agent's own warnings are
- * not checked again. Each of them names the check that it belongs to.
+ * The checks of `holdfast doctor`. Each is a function of facts that were collected beforehand. The agent's own warnings
+ * are not checked again; each names the check that it belongs to.
  */
 
 import type { Problem } from '../../core/problem.js';
@@ -17,21 +17,21 @@ import type { CorosyncFacts } from './corosync-facts.js';
 export interface Facts extends CorosyncFacts {
   /** Null if the agent does not answer. */
   readonly status: StatusReport | null;
-  /** By corosync.conf, this machine is a witness. */
+  /** This node is a witness according to corosync.conf. */
   readonly isWitness: boolean;
   /** Why the agent does not answer, or would not start again. */
   readonly agentProblems: readonly Problem[];
   /** The state of the agent's unit, such as `enabled`; empty if there is none, null if systemd does not run here. */
   readonly unitState: string | null;
   readonly watchdogs: WatchdogList;
-  /** The programs that are configured to take the watchdog of the agent when they start. */
+  /** The programs that are configured to grab the agent's watchdog when they start. */
   readonly rivals: readonly ('corosync' | 'systemd')[];
   /** A warning if the state of this node does not survive a reset; else null. */
   readonly volatileWarning: Problem | null;
   readonly files: readonly FileFacts[];
   /** Null if it is not known. */
   readonly isClockSynchronized: boolean | null;
-  /** The kinds of sleep that systemd would put this node into, such as `suspend`; null if logind does not answer. */
+  /** The sleep modes that systemd allows on this node, such as `suspend`; null if logind does not answer. */
   readonly sleepModes: readonly string[] | null;
   /** See host/drivers/libvirt/checks/moves.ts. */
   readonly moveProblems: readonly Line[];
@@ -61,19 +61,19 @@ type Line = readonly [Warning['level'], Problem];
 
 interface Check {
   readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'start-guard';
-  /** Returns false if there is nothing to check, so that nothing is to be said. Default: true. */
+  /** Returns false if there is nothing to check, and so nothing to report. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
   readonly good: (facts: Facts) => string;
-  /** Returns why the result of the check is not known, or null. */
+  /** Returns why the result of the check is unknown, or null. */
   readonly unknown?: (facts: Facts) => string | null;
   /** Finds what the agent does not warn about. */
-  readonly look?: (facts: Facts) => readonly Line[];
+  readonly find?: (facts: Facts) => readonly Line[];
 }
 
 const withoutAgent = ({ status }: Facts): string | null => (status === null ? 'the agent does not answer' : null);
 const withoutCorosync = (facts: Facts): string | null =>
-  withoutAgent(facts) ?? (facts.status?.cluster.connected ? null : 'the agent does not reach corosync');
+  withoutAgent(facts) ?? (facts.status?.cluster.connected ? null : 'the agent cannot reach corosync');
 const withoutConf = ({ corosyncConf }: Facts): string | null =>
   corosyncConf === null ? 'corosync.conf cannot be read' : null;
 
@@ -83,18 +83,18 @@ function runsResources({ status, isWitness }: Facts): boolean {
 }
 
 export const checks: Readonly<Record<string, readonly Check[]>> = {
-  'Programs of this node': [
+  Daemons: [
     {
       name: 'agent',
-      good: ({ status }) => `holdfastd ${status?.version} runs`,
-      look: ({ agentProblems }) => agentProblems.map((found) => ['problem', found]),
+      good: ({ status }) => `holdfastd ${status?.version} is running`,
+      find: ({ agentProblems }) => agentProblems.map((found) => ['problem', found]),
     },
-    { name: 'corosync', good: () => 'corosync runs', look: checkCorosync },
+    { name: 'corosync', good: () => 'corosync is running', find: checkCorosync },
     {
       name: 'boot',
       good: () => 'systemd starts the agent at boot',
-      unknown: ({ unitState }) => (unitState === null ? 'systemd does not run here' : null),
-      look: ({ unitState }) => {
+      unknown: ({ unitState }) => (unitState === null ? 'systemd is not running here' : null),
+      find: ({ unitState }) => {
         if (unitState === null || unitState === 'enabled') return [];
         const state = unitState === '' ? 'there is no holdfast.service' : `holdfast.service is ${unitState}`;
         return [['warning', problem(`nothing starts the agent at boot (${state})`, "run 'systemctl enable holdfast'")]];
@@ -105,15 +105,15 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'watchdog',
       isNeeded: runsResources,
-      good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this machine, and no other program takes it`,
-      look: checkWatchdog,
+      good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this node, and no other program uses it`,
+      find: checkWatchdog,
     },
     {
       name: 'sleep',
       isNeeded: runsResources,
       good: () => 'systemd neither suspends nor hibernates this node',
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
-      look: checkSleep,
+      find: checkSleep,
     },
     { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
     { name: 'resets', good: () => 'all unexpected resets of this node are acknowledged', unknown: withoutAgent },
@@ -121,95 +121,94 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   Cluster: [
     {
       name: 'quorum',
-      good: ({ status }) => `${status?.cluster.votes} votes, and ${status?.cluster.quorumVotes} are needed`,
+      good: ({ status }) => `${status?.cluster.votes} votes, ${status?.cluster.quorumVotes} needed`,
       unknown: withoutCorosync,
     },
     {
       name: 'links',
-      good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them work`,
+      good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them are up`,
       unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
-      look: checkLinks,
+      find: checkLinks,
     },
     {
       name: 'disk',
       isNeeded: ({ status }) => status !== null && status.pulseDisk !== null,
-      good: () =>
-        'all nodes hear each other through the disk, and nothing is known that would make it fail with the network',
+      good: () => 'all nodes hear each other through the disk, and it has no known dependency on the cluster network',
       unknown: ({ status }) => {
         const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
         return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
       },
-      look: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
+      find: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
     },
     {
       name: 'fence-devices',
       isNeeded: ({ status }) => status !== null && status.fenceDevices.length > 0,
-      good: () => 'every node that runs resources has a fence device that works',
-      look: checkFenceDevices,
+      good: () => 'every node that runs resources has a working fence device',
+      find: checkFenceDevices,
     },
     {
       name: 'encryption',
-      good: () => 'corosync accepts messages only from those who have its key',
+      good: () => 'corosync accepts only messages that are authenticated with its key',
       unknown: withoutConf,
-      look: checkEncryption,
+      find: checkEncryption,
     },
     {
       name: 'nodes',
       good: () => 'all other nodes are present and protected',
       unknown: withoutCorosync,
-      look: checkNodes,
+      find: checkNodes,
     },
     {
       name: 'versions',
       good: ({ status }) =>
         `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
       unknown: withoutCorosync,
-      look: checkVersions,
+      find: checkVersions,
     },
     {
       name: 'services',
-      good: () => 'all run that should, and none starts by itself or runs twice',
+      good: () => 'all resources that should run are running, and none starts by itself or runs twice',
       unknown: withoutCorosync,
-      look: checkServices,
+      find: checkServices,
     },
     {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'this node refuses to start the VMs and containers that it does not own',
-      look: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
+      find: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
     },
     {
       name: 'moves',
       isNeeded: runsResources,
-      good: () => 'nothing hinders the virtual machines that run here',
+      good: () => 'nothing prevents the VMs on this node from migrating',
       unknown: withoutCorosync,
-      look: ({ moveProblems }) => moveProblems,
+      find: ({ moveProblems }) => moveProblems,
     },
   ],
-  'This machine': [
+  'This node': [
     {
       name: 'store',
-      good: () => 'this node can store the state of the cluster, and keeps it over a reset',
+      good: () => 'this node can store the cluster state, and keeps it across a reset',
       unknown: withoutAgent,
-      look: ({ volatileWarning }) => (volatileWarning === null ? [] : [['warning', volatileWarning]]),
+      find: ({ volatileWarning }) => (volatileWarning === null ? [] : [['warning', volatileWarning]]),
     },
     {
       name: 'notifications',
-      good: () => "none has failed: 'holdfast notify test' tries them",
+      good: () => "none has failed; 'holdfast notify test' tests them",
       unknown: withoutAgent,
     },
     {
       name: 'permissions',
-      good: () => 'only root can change the configuration and the store, or read the key of corosync',
-      look: ({ files }) => files.flatMap(checkFile),
+      good: () => "only root can change the configuration and the store, or read corosync's key",
+      find: ({ files }) => files.flatMap(checkFile),
     },
     {
       name: 'clock',
       good: () => 'it is synchronized',
       unknown: ({ isClockSynchronized }) => (isClockSynchronized === null ? 'timedatectl does not answer' : null),
-      look: ({ isClockSynchronized }) => {
+      find: ({ isClockSynchronized }) => {
         const drift = problem(
-          'it is not synchronized, so the logs of the nodes do not match',
+          "it is not synchronized, so the timestamps in the nodes' logs do not match",
           "run 'timedatectl set-ntp true'",
         );
         return isClockSynchronized === false ? [['warning', drift]] : [];
@@ -223,8 +222,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     .flat()
     .filter(({ isNeeded }) => isNeeded?.(facts) ?? true)
     .flatMap((check) => {
-      const told = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
-      const lines = [...told.map((warning): Line => [warning.level, warning]), ...(check.look?.(facts) ?? [])];
+      const reported = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
+      const lines = [...reported.map((warning): Line => [warning.level, warning]), ...(check.find?.(facts) ?? [])];
       const found = lines.map(([level, each]) => ({
         check: check.name,
         level,
@@ -238,7 +237,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
 /** Returns the finding of a check that has found nothing wrong. */
 function verdict({ name, good, unknown }: Check, facts: Facts): Finding {
   const why = unknown?.(facts) ?? null;
-  if (why !== null) return { check: name, level: 'note', text: `not known, because ${why}`, remedy: null };
+  if (why !== null) return { check: name, level: 'note', text: `unknown, because ${why}`, remedy: null };
   return { check: name, level: 'good', text: good(facts), remedy: null };
 }
 
@@ -250,17 +249,20 @@ function checkCorosync({ status, neighbours, corosyncConf, confProblem }: Facts)
     return [
       [
         'problem',
-        problem('this machine is in no cluster', "run 'holdfast cluster create', or 'holdfast cluster join'"),
+        problem('this host is not in a cluster', "run 'holdfast cluster create', or 'holdfast cluster join'"),
       ],
     ];
   }
   if (status !== null || neighbours !== null) return [];
   if (corosyncConf === null) {
     return [
-      ['problem', problem('corosync has no configuration', 'make a cluster, or copy corosync.conf from another node')],
+      [
+        'problem',
+        problem('corosync has no configuration', 'create a cluster, or copy corosync.conf from another node'),
+      ],
     ];
   }
-  return [['problem', problem('corosync does not answer', "run 'systemctl start corosync', or look in its journal")]];
+  return [['problem', problem('corosync does not answer', "run 'systemctl start corosync', or check its journal")]];
 }
 
 function linksIn({ nodes }: CorosyncConf): number {
@@ -270,7 +272,7 @@ function linksIn({ nodes }: CorosyncConf): number {
 function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null {
   if (neighbours === null) return 'corosync does not answer';
   const missing = (corosyncConf?.nodes.length ?? 0) - 1 - [...neighbours.matchAll(/^nodeid: \d+ reachable/gm)].length;
-  return missing > 0 ? `corosync does not reach ${missing} of the other nodes` : null;
+  return missing > 0 ? `corosync cannot reach ${missing} of the other nodes` : null;
 }
 
 function checkLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
@@ -280,10 +282,10 @@ function checkLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
     lines.push(['problem', problem(`all links to ${list(isolated)} are down`, 'check the cables and switches')]);
   }
   if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksIn(corosyncConf) < 2) {
-    const text = 'corosync has a single link, so one cable or switch can cut off a node';
+    const text = 'corosync has a single link, so one cable or switch failure can isolate a node';
     lines.push(['warning', problem(text, 'add a second network (ring1_addr in corosync.conf)')]);
   }
-  // Corosync lists only the nodes that it reaches. So these links are broken, and another one works.
+  // Corosync lists only reachable nodes, so these links are down while another one works.
   const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
   const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
   if (pairs.length > 0)
@@ -304,12 +306,12 @@ function checkFenceDevices({ status, corosyncConf }: Facts): Line[] {
   });
   const lines: Line[] = [];
   if (without.length > 0) {
-    const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so services start elsewhere only a minute after a loss`;
+    const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so a failover takes a minute`;
     lines.push(['note', problem(text, "run 'holdfast fence add'")]);
   }
   if (shared.length > 0) {
     const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
-    lines.push(['note', problem(text, 'connect the devices to another switch if you can')]);
+    lines.push(['note', problem(text, 'connect the devices to a different switch if you can')]);
   }
   return lines;
 }
@@ -317,16 +319,16 @@ function checkFenceDevices({ status, corosyncConf }: Facts): Line[] {
 function checkEncryption({ status, corosyncConf }: Facts): Line[] {
   if (corosyncConf === null || corosyncConf.isAuthenticated || isDebianDefault(corosyncConf)) return [];
   const remedy =
-    'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key of corosync-keygen to all nodes';
+    'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key from corosync-keygen to all nodes';
   const secrets = status?.fenceDevices.length ? ', and read the passwords of the fence devices' : '';
-  return [['warning', problem(`anybody on the network of corosync can make services run twice${secrets}`, remedy)]];
+  return [['warning', problem(`anyone on the corosync network can make resources run twice${secrets}`, remedy)]];
 }
 
 // ---- the watchdog ----
 
 const rivalTexts = {
-  corosync: problem('corosync takes it at its next start', 'set watchdog_device to off in corosync.conf'),
-  systemd: problem('systemd takes it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
+  corosync: problem('corosync will grab it at its next start', 'set watchdog_device to off in corosync.conf'),
+  systemd: problem('systemd will grab it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
 } as const;
 
 function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
@@ -334,7 +336,7 @@ function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals
   if (status?.disarm) {
     lines.push([
       'warning',
-      problem('the cluster is disarmed, so lost services stay lost', "run 'holdfast arm' when you are done"),
+      problem('the cluster is disarmed, so failed resources are not recovered', "run 'holdfast arm' when you are done"),
     ]);
   }
   if (choice === null) return lines;
@@ -347,7 +349,7 @@ function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals
   else lines.push(...rivals.map((rival): Line => ['warning', prefixed(`${device} is free, but `, rivalTexts[rival])]));
   if (watchdogs.some((each) => each.device === device && each.nowayout)) {
     const text = `${device} cannot be stopped, so this node is reset if its agent stops for more than 10 minutes`;
-    lines.push(['note', problem(text, 'if you do not want that, load the driver with nowayout=0')]);
+    lines.push(['note', problem(text, 'to avoid that, load the driver with nowayout=0')]);
   }
   return lines;
 }
@@ -377,27 +379,27 @@ function checkNodes({ status }: Facts): Line[] {
 const maxServices = 5;
 
 function checkServices({ status }: Facts): Line[] {
-  // Without quorum, this node does not know what runs elsewhere. It has a problem of its own then.
+  // Without quorum, this node does not know what runs elsewhere. The lost quorum is reported separately.
   if (!status?.cluster.connected || !status.cluster.quorate) return [];
   const { missing } = runningOf(status);
-  // Without the detail: it may name values of parameters, and what this prints often goes to a log.
+  // Without the detail, which may contain parameter values: this output often goes to a log.
   const lines = missing.slice(0, maxServices).map((service): Line => {
     const { sid, state, node } = service;
     const where = node === null ? '' : ` on ${node}`;
-    const text = `${sid} should run and does not (${state}${where})`;
+    const text = `${sid} should be running, but is not (${state}${where})`;
     return [isUnderWay(service, status) ? 'warning' : 'problem', problem(text, `run 'holdfast explain ${sid}'`)];
   });
   const more = missing.length - maxServices;
   return more > 0
-    ? [...lines, ['problem', problem(`${more} more services should run and do not`, "see 'holdfast status'")]]
+    ? [...lines, ['problem', problem(`${more} more resources should be running, but are not`, "see 'holdfast status'")]]
     : lines;
 }
 
 function checkVersions({ status }: Facts): Line[] {
   const heard = (status?.nodes ?? []).filter(({ mode }) => mode !== null);
-  // Two releases call themselves 0.1.0, and only their protocol tells them apart.
+  // Two releases call themselves 0.1.0, and differ only in their protocol.
   const labelOf = ({ version, protocol }: (typeof heard)[number]): string =>
-    `${version ?? 'an unknown one'}${protocol == null ? '' : ` with protocol ${protocol}`}`;
+    `${version ?? 'an unknown version'}${protocol == null ? '' : ` with protocol ${protocol}`}`;
   const labels = [...new Set(heard.map(labelOf))];
   if (labels.length < 2) return [];
   const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);
@@ -412,8 +414,7 @@ const openToOthers = 0o077;
 
 function checkFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
   const excess = mode & (isSecret ? openToOthers : writableByOthers);
-  if (userId !== 0)
-    return [['problem', problem(`${path} belongs to another user than root`, `run 'chown root ${path}'`)]];
+  if (userId !== 0) return [['problem', problem(`${path} is not owned by root`, `run 'chown root ${path}'`)]];
   if (excess === 0) return [];
   const verb = (excess & writableByOthers) === 0 ? 'read' : 'change';
   return [

@@ -1,4 +1,4 @@
-/** Reads corosync's configuration, and asks its programs about this node. The agent is not needed for that. */
+/** Reads corosync's configuration, and queries its tools about this node. This works without the agent. */
 
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
@@ -8,9 +8,9 @@ import { readPart } from '../../host/os/files.js';
 import { runProcess } from '../../host/os/process.js';
 
 export interface CorosyncFacts {
-  /** Null if there is no corosync.conf, or a faulty one. */
+  /** Null if corosync.conf is missing or invalid. */
   readonly corosyncConf: CorosyncConf | null;
-  /** Why corosync would not start again; null if there is a good corosync.conf or none at all. */
+  /** Why corosync would not start again; null if corosync.conf is valid or missing. */
   readonly confProblem: Problem | null;
   /** The output of `corosync-cfgtool -n`; null if corosync does not answer. */
   readonly neighbours: string | null;
@@ -43,12 +43,12 @@ function corosyncConfiguration(text: string): Pick<CorosyncFacts, 'corosyncConf'
 
 /** Returns the addresses of all links, of this node and of others. */
 export function linkAddresses({ corosyncConf, neighbours }: CorosyncFacts): string[] {
-  // The configuration may have names instead.
+  // The configuration may have host names instead.
   const present = [...(neighbours ?? '').matchAll(/\((\S+)->/g)].map(([, own = '']) => own);
   return [...new Set([...present, ...(corosyncConf?.nodes ?? []).flatMap(({ addresses }) => addresses)])];
 }
 
-/** Returns what a program has printed; null if it has failed, is missing, or does not end in time. */
+/** Returns a program's output; null if it fails, is missing, or times out. */
 export async function outputOf(file: string, ...args: readonly string[]): Promise<string | null> {
   const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
   const limits = { timeoutMs: 5_000, killGraceMs: 500, keepBytes: maxOutputBytes };

@@ -1,4 +1,4 @@
-/** `holdfast doctor`: collects facts about this node and its cluster, has them checked, and prints the findings. */
+/** `holdfast doctor`: collects facts about this node and its cluster, checks them, and prints the findings. */
 
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -44,7 +44,7 @@ export interface DoctorOptions {
 
 export async function doctor({ json, socket, config }: DoctorOptions): Promise<ExitCode> {
   if (process.getuid?.() !== 0) {
-    throw new HoldfastError('HF_FORBIDDEN', 'only root can check everything: run this as root');
+    throw new HoldfastError('HF_FORBIDDEN', 'only root can run all checks: run this as root');
   }
   const findings = diagnose(await withProgress('the checks', collect(socket, config)));
   if (json) await printJson(findings);
@@ -65,7 +65,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
   const watchdogs = await readWatchdogs(config);
   const { confPath, keyPath, ...corosync } = await corosyncFacts();
   const files = [
-    // The address of a webhook often contains a password.
+    // A webhook URL often contains a password.
     factsOf(configFile ?? defaultConfigFile, config.notify.webhook !== null),
     factsOf(config.stateDir, false),
     factsOf(confPath, false),
@@ -103,7 +103,7 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
 
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
   const types = status?.services.map(({ sid }) => typeOf(sid)).filter((type) => type === 'vm' || type === 'ct') ?? [];
-  // The override is for the time when the agent does not answer.
+  // The override is meant for when the agent does not answer.
   if (status === null && existsSync('/var/lib/holdfast/start-guard')) return startGuardProblems(['vm']);
   return types.length === 0 ? null : startGuardProblems(types);
 }
@@ -149,7 +149,7 @@ function managerProperty(name: string): Promise<string | null> {
   return outputOf('systemctl', 'show', `--property=${name}`, '--value');
 }
 
-// ---- the page ----
+// ---- the output ----
 
 const marks: Readonly<Record<Finding['level'], readonly [string, Tone]>> = {
   good: ['good', 'good'],
@@ -166,7 +166,7 @@ export function renderFindings(findings: readonly Finding[], paint: Paint): read
     const names = named(level);
     return names.length === 0 ? [] : [`${counted(names.length, level)} (${[...new Set(names)].join(', ')})`];
   };
-  const summary = [...count('problem'), ...count('warning')].join(', ') || 'no problem was found';
+  const summary = [...count('problem'), ...count('warning')].join(', ') || 'no problems found';
   const groups = Object.entries(checks).flatMap(([heading, group]) => {
     const found = group.flatMap(({ name }) => findings.filter(({ check }) => check === name));
     return section(

@@ -1,4 +1,4 @@
-/** Finds out for `holdfast doctor` whether the start guard is in effect on this node. See src/package/start-guard. */
+/** Checks for `holdfast doctor` whether the start guard is in effect on this node. See src/package/start-guard. */
 
 import { constants, existsSync } from 'node:fs';
 import { access, readFile, stat } from 'node:fs/promises';
@@ -14,7 +14,7 @@ const override = '/run/holdfast-override';
 const overrideMs = 600_000;
 const daemons = ['libvirtd', 'virtqemud'];
 
-/** Returns the pid of a daemon; 0 if it does not run. */
+/** Returns the pid of a daemon; 0 if it is not running. */
 type PidOf = (daemon: string) => Promise<number>;
 
 const mainPid: PidOf = async (daemon) =>
@@ -35,15 +35,15 @@ export async function startGuardProblems(types: readonly string[], root = '/', p
   if (types.includes('ct') && !dropIns.some(has)) missing.push(...dropIns.slice(0, 1));
   const problems: Problem[] = [];
   if (missing.length > 0) {
-    const text = `nothing refuses a second start on this node, because these are missing or not executable (${missing.join(', ')})`;
-    problems.push(problem(text, "restore them as 'The start guard' in holdfast(8) describes"));
+    const text = `nothing prevents a second start on this node, because these files are missing or not executable (${missing.join(', ')})`;
+    problems.push(problem(text, 'restore them as described in holdfast-start-guard(7)'));
   }
   for (const daemon of hasLibvirt && missing.length === 0 ? daemons : []) {
     const pid = await pidOf(daemon);
     const loaded = await readFile(join(root, 'run/holdfast/start-guard/loaded', daemon), 'utf8').catch(() => '');
     if (pid === 0 || Number(loaded) === pid) continue;
     problems.push(
-      problem(`${daemon} has not loaded the hook that refuses a second start`, `run 'systemctl reload ${daemon}'`),
+      problem(`${daemon} has not loaded the hook that prevents a second start`, `run 'systemctl reload ${daemon}'`),
     );
   }
   const sinceMs = Date.now() - ((await stat(join(root, override)).catch(() => null))?.mtimeMs ?? 0);

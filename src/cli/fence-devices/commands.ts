@@ -31,9 +31,10 @@ function levelOption(description: string): Option {
 }
 
 const secretOption = (): Option =>
-  new Option('--secret <name>', 'ask for the value of this parameter, without showing it; may be repeated').argParser(
-    collect,
-  );
+  new Option(
+    '--secret <name>',
+    'prompt for the value of this parameter, without echoing it; may be repeated',
+  ).argParser(collect);
 
 async function parametersOf(
   typed: readonly string[],
@@ -43,7 +44,9 @@ async function parametersOf(
 }
 
 export function addFenceCommands(program: Command, finish: Finish): void {
-  const fence = program.command('fence').description('manage the devices that switch nodes off, such as BMCs');
+  const fence = program
+    .command('fence')
+    .description('manage the fence (STONITH) devices that power nodes off, such as BMCs');
   fence
     .command('list')
     .alias('status')
@@ -53,15 +56,15 @@ export function addFenceCommands(program: Command, finish: Finish): void {
     );
   fence
     .command('scan')
-    .description('find the BMC of this machine, and show the command that adds it')
+    .description("find this node's BMC, and show the command that adds it")
     .action(async (_options, command: Command) => finish(await (await import('./list.js')).scanFence(common(command))));
   addDeviceCommands(fence, finish);
   withTimeout(
     fence
       .command('validate <node>')
-      .description('empty a node, and have its fence devices switch it off and on, to prove that they work')
+      .description('evacuate a node and power-cycle it, to prove that its fence devices work')
       .addOption(levelOption('only the devices of this level'))
-      .option('--yes', 'do not ask before the node is switched off'),
+      .option('--yes', 'do not ask before the node is powered off'),
   ).action(async (node: string, { level, yes, timeout }, command: Command) => {
     const { validateFence } = await import('./validate.js');
     const options = { ...common(command), yes: yes === true, timeoutMs: timeout };
@@ -70,7 +73,7 @@ export function addFenceCommands(program: Command, finish: Finish): void {
 }
 
 function addDeviceCommands(fence: Command, finish: Finish): void {
-  changing(fence, 'add <node> <name=value...>', 'add a device that switches this node off')
+  changing(fence, 'add <node> <name=value...>', 'add a device that powers this node off')
     .option('--agent <name>', 'the fence agent', 'fence_ipmilan')
     .addOption(levelOption('the lowest level is used first; all devices of a level are used together').default(1))
     .addOption(secretOption())

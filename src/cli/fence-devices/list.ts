@@ -1,21 +1,20 @@
-/** `holdfast fence`: shows the fence devices, and finds the BMC of this machine. */
+/** `holdfast fence`: shows the fence devices, and finds this node's BMC. */
 
 import { ownBmc } from '../../host/fence-devices/own-bmc.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, paintFor, print, printable, printJson, warn, withProgress } from '../kit/output.js';
 import { isUsable, renderDevice } from './render.js';
 
-/** @returns the exit code 1 if some device would not help now */
+/** @returns the exit code 1 if a device is unusable */
 export async function listFenceDevices({ socket, json }: CommonOptions): Promise<ExitCode> {
   const { devices } = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/fence-devices'));
   if (json) await printJson({ devices });
-  else if (devices.length === 0)
-    await print("there are no fence devices: 'holdfast fence scan' finds the BMC of this machine");
+  else if (devices.length === 0) await print("there are no fence devices: 'holdfast fence scan' finds this node's BMC");
   else await print(devices.flatMap((device) => renderDevice(device, paintFor())).join('\n'));
   return devices.every(isUsable) ? exitCodes.done : exitCodes.failed;
 }
 
-/** Prints the command that adds the BMC of this machine as its fence device. */
+/** Prints the command that adds this node's BMC as its fence device. */
 export async function scanFence({ socket, json }: CommonOptions): Promise<ExitCode> {
   const found = await withProgress('the BMC', ownBmc());
   const { local } = await new AgentClient(socket, warn).get('/v1/status');
@@ -31,9 +30,7 @@ export async function scanFence({ socket, json }: CommonOptions): Promise<ExitCo
   if (json) await printJson({ node, address, cipher, command });
   else {
     await print(
-      printable(
-        `the BMC of ${node} has the address ${address}. Run this, with the name of a user who may switch the machine:`,
-      ),
+      printable(`the BMC of ${node} has the address ${address}. Run this, with a BMC user that may control the power:`),
     );
     await print(printable(`  ${command}`));
   }

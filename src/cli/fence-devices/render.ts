@@ -4,7 +4,7 @@ import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, StatusReport } from '../../status/report.js';
 import { type Paint, printable } from '../kit/output.js';
 
-/** True if the device would help now. */
+/** True if the device could fence its node now. */
 export function isUsable({ state, failures }: FenceDeviceStatus): boolean {
   return state === 'validated' && failures.length === 0;
 }
@@ -15,7 +15,8 @@ export function renderDevice(
 ) {
   const settings = Object.entries(parameters).map(([name, value]) => `${name}=${value ?? '(secret)'}`);
   const verdicts = {
-    validated: failures.length === 0 ? paint('good', 'validated') : paint('bad', 'validated, but does not work now'),
+    validated:
+      failures.length === 0 ? paint('good', 'validated') : paint('bad', 'validated, but currently not working'),
     new: `${paint('notable', 'NOT VALIDATED')}, so it is not used: run 'holdfast fence validate ${printable(node)}' on another node`,
     doubted: paint('bad', 'NOT USED'),
   };
@@ -26,12 +27,12 @@ export function renderDevice(
   ];
 }
 
-/** True if some device would switch the node off now. */
+/** True if some device could power the node off now. */
 export function hasFenceDevice(name: string, { fenceDevices }: Pick<StatusReport, 'fenceDevices'>): boolean {
   return fenceDevices.some((each) => each.node === name && isUsable(each));
 }
 
-/** Returns the line of the status; none if there are no devices. */
+/** Returns the status line; none if there are no devices. */
 export function fenceLine(
   { fenceDevices, nodes }: Pick<StatusReport, 'fenceDevices' | 'nodes'>,
   paint: Paint,

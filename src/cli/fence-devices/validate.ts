@@ -1,4 +1,4 @@
-/** `holdfast fence validate NODE`: empties a node, has its fence devices switch it off and on, and says what that has proved. */
+/** `holdfast fence validate NODE`: evacuates a node, power-cycles it with its fence devices, and reports the result. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
@@ -10,21 +10,21 @@ import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../
 import { canAsk, isConfirmed } from '../kit/question.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
-  /** Only this level; absent: all that were not validated yet, or else all. */
+  /** Only this level. If absent, all unvalidated levels, or else all. */
   readonly level?: number;
   readonly yes: boolean;
   readonly timeoutMs: number;
-  /** The pause between two looks at the cluster. */
+  /** The polling interval. */
   readonly lookMs?: number;
 }
 
-/** The services of a node need minutes if they are moved live. */
+/** Live-migrating the resources of a node takes minutes. */
 const emptyMs = 1_800_000;
-/** An agent that restarts answers again before that. */
+/** An agent restart takes less than this. */
 const silenceMs = 30_000;
 
 export async function validateFence(name: string, options: ValidateFenceOptions): Promise<ExitCode> {
-  const message = `interrupted: the cluster goes on, and ${name} may still be in maintenance, which 'holdfast maintenance disable ${name}' ends`;
+  const message = `interrupted, but the cluster continues: if ${name} stays in maintenance, run 'holdfast maintenance disable ${name}'`;
   return interruptibly('the validation', message, new Validation(name, options).run());
 }
 
@@ -68,7 +68,7 @@ class Validation {
     const { level } = this.#options;
     this.#nodeIn(report);
     if (report.local.name === name) {
-      const why = `${name} is this machine, and this command would be switched off with it`;
+      const why = `${name} is this node, so this command would be powered off with it`;
       throw new HoldfastError('HF_CONFLICT', `${why}: run it on another node`);
     }
     const devices = this.#devicesIn(report);
@@ -86,32 +86,34 @@ class Validation {
     const name = this.#name;
     if (this.#options.yes) return;
     const there = services.filter(({ node }) => node === name).map(({ sid }) => sid);
-    const moved = there.length === 0 ? '' : ` Its services move to other nodes first: ${list(there)}.`;
-    const question = `${name} will be switched OFF AND ON, without a shutdown.${moved} Go on?`;
+    const moved = there.length === 0 ? '' : ` Its resources move to other nodes first: ${list(there)}.`;
+    const question = `${name} will be POWER-CYCLED, without a shutdown.${moved} Continue?`;
     if (!canAsk()) {
-      throw new HoldfastError('HF_ARGUMENT', `the validation switches ${name} off: add --yes if that may happen now`);
+      throw new HoldfastError('HF_ARGUMENT', `the validation powers ${name} off: add --yes to confirm`);
     }
     if (!(await isConfirmed(question))) throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
   }
 
   async #test(level: number): Promise<void> {
     await this.#client.change(`/v1/nodes/${segment(this.#name)}/fence-validation`, { level }, this.#options.timeoutMs);
-    await this.#say(`${this.#name} is being switched off by its fence devices of level ${level}`);
+    await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
     // The cluster gives up by itself, with a reason.
     const { power } = await this.#follow((node) => node.power !== 'off', Number.POSITIVE_INFINITY, '');
-    // A device that does not answer has switched nothing.
+    // A device that does not answer has powered nothing off.
     if (power === null) return;
-    await this.#say(`${this.#name} is being switched on again: this takes as long as it needs to boot`);
+    await this.#say(`${this.#name} is being powered on again: waiting for it to boot`);
     await this.#follow((node) => node.power === null, Number.POSITIVE_INFINITY, '');
   }
 
   async #maintain(enabled: boolean): Promise<void> {
     const name = this.#name;
     await this.#client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, this.#options.timeoutMs);
-    await this.#say(enabled ? `${name} is emptied: its services move to other nodes` : `${name} takes services again`);
+    await this.#say(
+      enabled ? `${name} is being evacuated: its resources move to other nodes` : `${name} accepts resources again`,
+    );
   }
 
-  /** Looks at the node until it is as wanted. */
+  /** Polls the node until it is in the wanted state. */
   async #follow(isWanted: (node: NodeStatus) => boolean, limitMs: number, fault: string): Promise<NodeStatus> {
     const startMs = performance.now();
     let heardMs = startMs;
@@ -124,11 +126,11 @@ class Validation {
       heardMs = performance.now();
       const node = this.#nodeIn(report);
       if (isWanted(node)) return node;
-      // Before the validation, nobody has a reason to switch it off.
+      // Before the validation, nothing should power it off.
       const isLost = node.power === null && !isPresent(node);
-      if (isLost) throw new HoldfastError('HF_CONFLICT', `${this.#name} is out of reach: bring it back first`);
+      if (isLost) throw new HoldfastError('HF_CONFLICT', `${this.#name} is unreachable: bring it back first`);
       if (performance.now() - startMs < limitMs) continue;
-      throw new HoldfastError('HF_CONFLICT', `${this.#name} ${fault}: 'holdfast status' shows what stays there`);
+      throw new HoldfastError('HF_CONFLICT', `${this.#name} ${fault}: 'holdfast status' shows what is left there`);
     }
   }
 
@@ -152,22 +154,19 @@ function isPresent({ state }: NodeStatus): boolean {
   return state === 'online' || state === 'maintenance';
 }
 
-/** Refuses what the cluster would refuse later, when the node is empty already. @throws HF_CONFLICT */
+/** Refuses now what the cluster would refuse only after the evacuation. @throws HF_CONFLICT */
 function refuseUnready({ nodes }: StatusReport, name: string): void {
   const missing = nodes.find((node) => node.state !== 'gone' && !isPresent(node));
   if (missing !== undefined) {
-    throw new HoldfastError(
-      'HF_CONFLICT',
-      `${missing.name} is out of reach: bring it back before you validate ${name}`,
-    );
+    throw new HoldfastError('HF_CONFLICT', `${missing.name} is unreachable: bring it back before you validate ${name}`);
   }
   const busy = nodes.find(({ power }) => power !== null);
   if (busy !== undefined) {
-    throw new HoldfastError('HF_BUSY', `${busy.name} is being switched off and on now: wait until it is back`);
+    throw new HoldfastError('HF_BUSY', `${busy.name} is being power-cycled: wait until it is back`);
   }
 }
 
 function verdict({ id, node, state, problem }: FenceDeviceStatus): string {
-  if (state === 'validated') return `${id} is validated: it has switched off ${node}, and no other node`;
-  return `${id} is NOT validated: ${problem ?? 'the validation did not begin'}`;
+  if (state === 'validated') return `${id} is validated: it powered off ${node}, and no other node`;
+  return `${id} is NOT validated: ${problem ?? 'the validation did not start'}`;
 }

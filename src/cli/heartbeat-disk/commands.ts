@@ -6,8 +6,10 @@ import { common, type Finish, parseName } from '../kit/command-line.js';
 export function addDiskPrepare(disk: Command, finish: Finish): void {
   disk
     .command('prepare')
-    .summary('make a pulse disk of an empty disk')
-    .description('make a pulse disk of an empty disk, or in a directory; run this on one node. It never replaces data.')
+    .summary('initialize an empty disk as the heartbeat disk')
+    .description(
+      'initialize the heartbeat disk on an empty disk, or in a directory; run this on one node. It never overwrites data.',
+    )
     .addArgument(
       new Argument('<path>', 'a block device, or a directory on a file system that all nodes share').argParser((text) =>
         parseName('the path', text),
@@ -22,7 +24,7 @@ export function addDiskPrepare(disk: Command, finish: Finish): void {
 export function addDiskList(disk: Command, finish: Finish): void {
   disk
     .command('list', { isDefault: true })
-    .description('show how each node reaches the pulse disk, and which storage could be one')
+    .description('show the heartbeat disk on each node, and the storage that could serve as one')
     .action(async (_options, command: Command) => {
       const { listDisks } = await import('./show.js');
       finish(await listDisks(common(command)));

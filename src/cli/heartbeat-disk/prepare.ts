@@ -1,4 +1,7 @@
-/** `holdfast disk prepare`: makes a pulse disk of an empty one. Other processes touch it, because it may hang for ever. */
+/**
+ * `holdfast disk prepare`: initializes an empty disk as the heartbeat disk. Child processes do the I/O, because it may
+ * hang forever.
+ */
 
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
@@ -14,7 +17,7 @@ import { section } from '../kit/format.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
 
 const diskProgram = packageFile('build/Release/holdfast-disk');
-/** A disk that takes longer is of no use for pulses. */
+/** A disk that takes longer is too slow for heartbeats. */
 const timeoutMs = 60_000;
 
 /**
@@ -29,10 +32,10 @@ export async function prepareDisk(
 ): Promise<ExitCode> {
   const path = resolve(typed);
   if (process.getuid?.() !== 0) {
-    throw new HoldfastError('HF_FORBIDDEN', `the pulse disk ${path} can only be prepared by root: run this as root`);
+    throw new HoldfastError('HF_FORBIDDEN', `only root can prepare the heartbeat disk ${path}: run this as root`);
   }
   const hidden = sandboxProblem(path);
-  if (hidden !== null) throw new HoldfastError('HF_CONFLICT', `the pulse disk ${path} ${hidden}`);
+  if (hidden !== null) throw new HoldfastError('HF_CONFLICT', `the heartbeat disk ${path} ${hidden}`);
   const { conf } = await readClusterFiles(corosyncDirectory);
   if (conf === null) throw noCluster();
   const unfit = await deviceRefusal(path, root);
@@ -40,13 +43,13 @@ export async function prepareDisk(
   const result = await withProgress(path, prepare(path, conf.clusterName));
   if (result !== 'prepared' && result !== 'ready') throw refusal(path, result);
   const unchanged = result === 'ready';
-  // Laboratories may use storage that is of no use elsewhere.
+  // Labs may use storage that would be unsuitable in production.
   const links = conf.nodes.flatMap(({ addresses }) => addresses);
   const warnings = textsOf(await storageProblems(path, links, root));
   if (json) await printJson({ path, cluster: conf.clusterName, unchanged, warnings });
   else {
-    const done = unchanged ? 'is prepared already' : 'is prepared';
-    await print(`the pulse disk ${printable(path)} ${done} for the cluster ${printable(conf.clusterName)}`);
+    const done = unchanged ? 'is already prepared' : 'is prepared';
+    await print(`the heartbeat disk ${printable(path)} ${done} for the cluster ${printable(conf.clusterName)}`);
     const steps = [
       `add this line to ${defaultConfigFile}: heartbeatDisk = ${printable(JSON.stringify(path))}`,
       'run this: systemctl restart holdfast',
@@ -59,14 +62,14 @@ export async function prepareDisk(
 
 /** Returns `prepared`, `ready`, or a problem (native/heartbeat_disk/problems.h). */
 async function prepare(path: string, clusterName: string): Promise<string> {
-  // blkid also finds what is at the end of a disk.
+  // blkid also finds signatures at the end of a disk.
   const found = await run(path, 'blkid', ['-p', '-o', 'export', path]);
   const signature = found.status === 8 ? 'several signatures' : signatureIn(found.stdout);
   if (signature !== null) return `signature ${signature}`;
   return (await run(path, diskProgram, ['--prepare', path, clusterName])).stdout.trim();
 }
 
-/** Returns the first thing that blkid has found on the disk. Of an empty partition, it only tells where that is. */
+/** Returns the first signature that blkid found on the disk. For an empty partition, it only reports the position. */
 function signatureIn(output: string): string | null {
   const values = output.split('\n').filter((line) => line !== '' && !/^(DEVNAME|PART_ENTRY_\w+)=/.test(line));
   return values.find((line) => /^(PT)?TYPE=/.test(line))?.replace(/.*=/, '') ?? values[0] ?? null;
@@ -78,21 +81,18 @@ async function run(path: string, file: string, args: readonly string[]) {
   const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: 65_536 });
   if (end.kind === 'exit') return end;
   if (end.kind === 'unstartable') {
-    throw new HoldfastError(
-      'HF_ADDON',
-      `${file} cannot be started (${end.code}): install util-linux and holdfast again`,
-    );
+    throw new HoldfastError('HF_ADDON', `${file} cannot be started (${end.code}): reinstall util-linux and holdfast`);
   }
-  const message = `the pulse disk ${path} does not answer: check the storage and the way to it, and repeat this`;
+  const message = `the heartbeat disk ${path} does not answer: check the storage and the path to it, then retry`;
   throw new HoldfastError('HF_OUTCOME_UNKNOWN', message);
 }
 
 function refusal(path: string, problem: string): HoldfastError {
   if (problem === 'missing') {
-    const message = `there is no ${path}: name a block device, or a directory on a file system that all nodes share`;
+    const message = `${path} does not exist: name a block device, or a directory on a file system that all nodes share`;
     return new HoldfastError('HF_NOT_FOUND', message);
   }
-  // A write that failed may have been made in part.
+  // A failed write may have been partly applied.
   const code = problem.startsWith('write') ? 'HF_OUTCOME_UNKNOWN' : 'HF_CONFLICT';
-  return new HoldfastError(code, `the pulse disk ${path} ${heartbeatDiskProblem(path, problem)}`);
+  return new HoldfastError(code, `the heartbeat disk ${path} ${heartbeatDiskProblem(path, problem)}`);
 }

@@ -1,4 +1,4 @@
-/** `holdfast disk`: shows the pulse disk, and which storage could be one. */
+/** `holdfast disk`: shows the heartbeat disk, and the storage that could serve as one. */
 
 import { textsOf } from '../../core/problem.js';
 import { list } from '../../core/text.js';
@@ -23,7 +23,7 @@ import { heartbeatDiskLine, verdictOnDisk } from '../status/render.js';
 
 /** A candidate that this node has examined. */
 export interface ExaminedCandidate extends DiskCandidate {
-  /** The reasons that would make it useless, as sentences with a remedy. */
+  /** The problems that would make it ineffective, each with a remedy. */
   readonly problems: readonly string[];
   /** The slowest of three writes; null if it was not measured, as on block devices. */
   readonly writeMs: number | null;
@@ -52,13 +52,13 @@ async function examine(candidates: readonly DiskCandidate[]): Promise<ExaminedCa
       // Writing to a device would damage the data on it.
       const took = path.startsWith('/dev/') ? null : await measureWrite(path);
       if (took !== 'late') return { ...candidate, problems, writeMs: took };
-      const late = `${path} does not answer: check the storage and the way to it`;
+      const late = `${path} does not answer: check the storage and the path to it`;
       return { ...candidate, problems: [...problems, late], writeMs: null };
     }),
   );
 }
 
-// ---- the page ----
+// ---- the output ----
 
 /** More lines than this would hide the others. */
 const maxUnsuitable = 10;
@@ -69,13 +69,13 @@ export function renderDisks({ pulseDisk, candidates }: ExaminedDisks, paint: Pai
   const unsuitable = others.filter((candidate) => !suitable.includes(candidate));
   const rest = unsuitable.length - maxUnsuitable;
   const lines = [
-    ...(pulseDisk === null ? ['no node has a pulse disk'] : heartbeatDiskLine({ pulseDisk }, paint)),
+    ...(pulseDisk === null ? ['no node has a heartbeat disk'] : heartbeatDiskLine({ pulseDisk }, paint)),
     ...(pulseDisk?.nodes ?? []).map((node) => `\t${nodeLine(node, paint)}`),
     ...group(
-      'storage that all nodes have',
+      'storage that all nodes share',
       suitable.flatMap((candidate) => suitableLines(candidate, paint)),
     ),
-    ...group('storage that cannot be the pulse disk now', [
+    ...group('storage that is currently unsuitable as the heartbeat disk', [
       ...unsuitable.slice(0, maxUnsuitable).map(unsuitableLine),
       ...(rest > 0 ? [`${rest} more: --json lists them`] : []),
     ]),
@@ -92,9 +92,9 @@ function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDisk, pai
   const texts: Readonly<Record<NodeHeartbeatDisk['state'], string>> = {
     ok: `${where}${paint('good', 'OK')}${tookMs === null ? '' : ` (${Math.ceil(tookMs)} ms)`}`,
     failed: `${where}${paint('bad', 'FAILED')}: it ${problem}`,
-    other: `${where}${paint('bad', 'is another disk')} than on the other nodes`,
+    other: `${where}${paint('bad', 'is not the same disk')} as on the other nodes`,
     none: paint('notable', 'none is configured'),
-    outdated: paint('notable', 'its agent knows no pulse disks'),
+    outdated: paint('notable', 'its agent has no heartbeat disk support'),
     unknown: `${where}${paint('notable', 'UNKNOWN')}: no other node confirms that it is heard through the disk`,
   };
   return `${printable(node)}: ${texts[state]}`;
@@ -119,10 +119,10 @@ function unsuitableLine({ path, against, missingOn }: DiskCandidate): string {
 function nextStep(suitable: readonly ExaminedCandidate[]): readonly string[] {
   const best = suitable.find(({ problems }) => problems.length === 0);
   if (best === undefined) {
-    return ["no storage was found that suits: 'man holdfast' says what does, under THE PULSE DISK"];
+    return ["no suitable storage was found: see 'Choosing a disk' in holdfast-heartbeat-disk(7)"];
   }
   const { path } = best;
   const typed = /^[\w./:@+-]+$/.test(path) ? path : `'${printable(path).replaceAll("'", "'\\''")}'`;
-  // The answer of that command says how to go on.
-  return [`to use the first one that suits, run this on one node: holdfast disk prepare ${typed}`];
+  // That command prints the next steps.
+  return [`to use the first suitable one, run this on one node: holdfast disk prepare ${typed}`];
 }

@@ -31,7 +31,7 @@ const maxFrameCharacters = 1_048_576;
 /** The header with a warning if the answer may be out of date, because the node has no quorum. */
 const staleHeader = 'holdfast-stale';
 
-/** While many others connect, a connection may be refused. It is then tried again for this long. */
+/** While many other clients connect, a connection may be refused. It is then retried for this long. */
 const patienceMs = 5_000;
 const retryMs = 50;
 
@@ -54,11 +54,11 @@ interface Reply {
 
 const causes: Readonly<Record<string, Problem>> = {
   ENOENT: problem('there is no such socket', 'start holdfastd, or name its socket with --socket'),
-  EACCES: problem('you may not open it', 'run this as root, or check the permissions of its directory'),
-  ECONNREFUSED: problem('no process listens on it', 'start holdfastd, and look in its journal for why it ended'),
+  EACCES: problem('you have no permission to open it', 'run this as root, or check the permissions of its directory'),
+  ECONNREFUSED: problem('no process is listening on it', 'start holdfastd, and check its journal for why it exited'),
   ENOTSOCK: problem('it is not a socket', 'check --socket and HOLDFAST_SOCKET'),
   ENOTDIR: problem('a part of the path is not a directory', 'check --socket and HOLDFAST_SOCKET'),
-  EAGAIN: problem('it accepts no connections at the moment', 'check whether holdfastd is stopped or overloaded'),
+  EAGAIN: problem('it is not accepting connections', 'check whether holdfastd is stopped or overloaded'),
 };
 
 function unreachable(socketPath: string, cause: Problem, error?: Error): HoldfastError {
@@ -71,7 +71,7 @@ function systemCode(error: Error): string {
   return 'code' in error && typeof error.code === 'string' ? error.code : error.message;
 }
 
-/** Returns whether too many others were connecting. The agent has then received nothing. */
+/** Returns whether the socket's backlog was full. The agent has then received nothing. */
 function isFull(error: unknown): boolean {
   const cause = error instanceof HoldfastError ? error.cause : undefined;
   return cause instanceof Error && systemCode(cause) === 'EAGAIN';
@@ -118,7 +118,7 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
 
 /** Completes a path of the route table. */
 export interface Place {
-  /** Takes the place of the part in braces. */
+  /** Replaces the part in braces. */
   readonly name?: string;
   /** Such as `limit=5`. */
   readonly query?: string;
@@ -137,9 +137,9 @@ export class AgentClient {
 
   /** @param remark receives each warning about the answers once, such as that they may be out of date */
   constructor(socketPath: string, remark: (text: string) => void = () => undefined) {
-    // A path in a socket address has at most 107 bytes (unix(7)). A longer one would silently be cut off.
+    // A path in a socket address has at most 107 bytes (unix(7)). A longer one would be silently truncated.
     if (socketPath === '' || Buffer.byteLength(socketPath) > 107 || socketPath.includes('\0')) {
-      const message = `the socket path "${socketPath}" must have 1 to 107 bytes: check --socket and HOLDFAST_SOCKET`;
+      const message = `the socket path "${socketPath}" must be 1 to 107 bytes long: check --socket and HOLDFAST_SOCKET`;
       throw new HoldfastError('HF_ARGUMENT', message);
     }
     this.#socketPath = socketPath;
@@ -157,16 +157,16 @@ export class AgentClient {
     return this.#call<Acts[Path]>(call, (cause) => this.#silent(cause), actCompletions[path]);
   }
 
-  /** Asks what a change would lead to. */
+  /** Requests a preview of a change. */
   preview(path: string, body: unknown, timeoutMs: number): Promise<Preview> {
     const call = { method: 'POST', path: `${path}?dry-run=1`, body, timeoutMs } as const;
     return this.#call(call, (cause) => this.#silent(cause), completePreview);
   }
 
-  /** Asks for a change and waits for its commit. An error after the request was sent is HF_OUTCOME_UNKNOWN. */
+  /** Requests a change and waits for its commit. An error after the request was sent is HF_OUTCOME_UNKNOWN. */
   change(path: string, body: unknown, timeoutMs: number): Promise<ChangeAnswer> {
     const lost = (cause: string) => {
-      const message = `the change may or may not have been made, because ${cause}: check before you repeat it`;
+      const message = `the change may or may not have been made, because ${cause}: check before you retry`;
       return new HoldfastError('HF_OUTCOME_UNKNOWN', message);
     };
     return this.#call({ method: 'POST', path, body, timeoutMs }, lost, (answer: ChangeAnswer) => {
@@ -177,16 +177,13 @@ export class AgentClient {
 
   /** The error for a program that accepts the connection but does not answer properly. */
   #silent(cause: string): HoldfastError {
-    return unreachable(
-      this.#socketPath,
-      problem(cause, 'look in the journal of holdfastd, and check that this is its socket'),
-    );
+    return unreachable(this.#socketPath, problem(cause, 'check the journal of holdfastd, and that this is its socket'));
   }
 
   /**
-   * @param lost makes the error for a failure after the connection was established
+   * @param lost builds the error for a failure after the connection was established
    * @param fromOlder receives the answer of an older agent, and completes it
-   * @returns the answer, which has the type that the path has in `api/answers.ts`, since the agent's own code makes it
+   * @returns the answer, with the type that the path has in `api/answers.ts`, since the agent's own code builds it
    */
   async #call<Answer>(
     call: Call,
@@ -200,12 +197,12 @@ export class AgentClient {
     try {
       return fromOlder(answer as Answer);
     } catch {
-      // It lacks what every version has.
+      // It lacks fields that every version has.
       throw lost(stranger);
     }
   }
 
-  /** A missing route has the same code as a missing resource. Only the agent's list of routes tells them apart. */
+  /** A missing route has the same code as a missing resource. Only the agent's list of routes distinguishes them. */
   async #olderRefusal({ method, path }: Call, error: HoldfastError): Promise<HoldfastError> {
     if (error.code !== 'HF_NOT_FOUND' && error.code !== 'HF_ARGUMENT') return error;
     const [bare = ''] = path.split('?');
@@ -231,7 +228,7 @@ export class AgentClient {
     return new Promise((resolve, reject) => {
       const request = this.#open(call, reject, lost);
       const timer = setTimeout(() => {
-        reject(lost(`no answer came within ${call.timeoutMs / 1000} s`));
+        reject(lost(`there was no answer within ${call.timeoutMs / 1000} s`));
         request.destroy();
       }, call.timeoutMs);
       request.once('close', () => clearTimeout(timer));
@@ -272,7 +269,7 @@ export class AgentClient {
     });
     request.on('error', (error) => {
       if (connected) {
-        reject(lost(`holdfastd ended the connection (${systemCode(error)})`));
+        reject(lost(`holdfastd closed the connection (${systemCode(error)})`));
         return;
       }
       const code = connectionCode(error, this.#socketPath);
@@ -290,16 +287,16 @@ export class AgentClient {
     try {
       const response = await this.#stream('/v1/events', signal);
       response.socket.setTimeout(silenceMs, () =>
-        response.destroy(new Error(`nothing came for ${silenceMs / 1000} s`)),
+        response.destroy(new Error(`nothing arrived for ${silenceMs / 1000} s`)),
       );
       for await (const data of dataOf(response)) yield JSON.parse(data) as AgentEvent;
     } catch (error) {
       if (signal.aborted) return;
       if (error instanceof HoldfastError) throw error;
       const cause = error instanceof Error ? systemCode(error) : String(error);
-      throw this.#silent(`the stream of events broke off (${cause})`);
+      throw this.#silent(`the event stream was interrupted (${cause})`);
     }
-    const cause = problem('it has ended the stream of events, probably to stop or restart', 'repeat the command later');
+    const cause = problem('it closed the event stream, probably to stop or restart', 'repeat the command later');
     throw unreachable(this.#socketPath, cause);
   }
 
@@ -308,7 +305,7 @@ export class AgentClient {
       const lost = (cause: string) => this.#silent(cause);
       const request = this.#open({ method: 'GET', path, signal }, reject, lost);
       const timer = setTimeout(() => {
-        reject(lost(`no answer came within ${readMs / 1000} s`));
+        reject(lost(`there was no answer within ${readMs / 1000} s`));
         request.destroy();
       }, readMs);
       request.once('close', () => clearTimeout(timer));
@@ -328,7 +325,7 @@ export class AgentClient {
   #refusal(error: unknown, lost: (cause: string) => HoldfastError): HoldfastError {
     if (error instanceof HoldfastError) return error;
     if (error instanceof SyntaxError) return lost(stranger);
-    return lost(`the answer broke off (${error instanceof Error ? systemCode(error) : String(error)})`);
+    return lost(`the answer was cut short (${error instanceof Error ? systemCode(error) : String(error)})`);
   }
 }
 
@@ -360,11 +357,11 @@ export interface Change {
   readonly done: (name: string) => string;
   /** Makes the change if that takes more than one request. */
   readonly make?: (client: AgentClient, timeoutMs: number) => Promise<ChangeAnswer>;
-  /** Says what to do if the outcome is unknown, as a clause. By default: check before you repeat it. */
+  /** What to do if the outcome is unknown, as a clause. By default: check before you retry. */
   readonly ifUnknown?: string;
 }
 
-/** Encodes a name as a part of a path. Only the agent checks it, so that the rules for names are in one place. */
+/** Encodes a name as a path segment. Only the agent validates it, so that the rules for names are in one place. */
 export function segment(name: string): string {
   return encodeURIComponent(name);
 }

@@ -1,4 +1,4 @@
-/** Asks the agent, and prints its answer as JSON or as text. */
+/** Queries the agent, and prints its answer as JSON or as text. */
 
 import type { Reads } from '../../api/answers.js';
 import { AgentClient, type CommonOptions, type Place } from './agent-client.js';
@@ -17,7 +17,7 @@ export function ask<Path extends keyof Reads>(socket: string, path: Path, place?
   return withProgress('holdfastd', new AgentClient(socket, warn).get(path, place));
 }
 
-/** Asks for `path`, prints the answer and returns it. */
+/** Requests `path`, prints the answer and returns it. */
 export async function show<Path extends keyof Reads>(
   { socket, json }: CommonOptions,
   path: Path,

@@ -21,11 +21,11 @@ import { renderPreview } from './preview.js';
 export interface ChangeOptions extends CommonOptions {
   readonly timeoutMs: number;
   readonly dryRun: boolean;
-  /** A change that was made already is no error. */
+  /** A change that has already been made is not an error. */
   readonly asHaManager?: boolean;
 }
 
-/** Asks for a change and waits until it is committed. A dry run asks for a preview instead. */
+/** Requests a change and waits until it is committed. A dry run requests a preview instead. */
 export async function change(wanted: Change, options: ChangeOptions): Promise<ExitCode> {
   try {
     return await makeChange(wanted, options);
@@ -56,7 +56,7 @@ async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitC
 export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions): Promise<ChangeAnswer> {
   const { path, body, make, ifUnknown } = wanted;
   const client = new AgentClient(socket);
-  const message = 'interrupted: the change may or may not have been made; check before you repeat it';
+  const message = 'interrupted: the change may or may not have been made; check before you retry';
   const answer = make === undefined ? client.change(path, body, timeoutMs) : make(client, timeoutMs);
   try {
     return await interruptibly('the commit', message, answer);
@@ -71,7 +71,7 @@ async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
   await printLines([
-    answer.unchanged && name !== '' ? `${name} already exists with these settings: nothing has changed` : done(name),
+    answer.unchanged && name !== '' ? `${name} already exists with these settings: nothing was changed` : done(name),
     ...others,
   ]);
   for (const warning of answer.warnings) warn(warning);

@@ -40,25 +40,25 @@ export function namedSocket(command: Command): string | null {
 export function changing(parent: Command, usage: string, description: string): Command {
   return withTimeout(parent.command(usage).description(description)).option(
     '--dry-run',
-    'change nothing, only show what would happen',
+    'only show what would happen, and change nothing',
   );
 }
 
-/** Declares a command that changes one resource, or several after a question. Its action calls `runSeveral`. */
+/** Declares a command that changes one resource, or several after a confirmation. Its action calls `runSeveral`. */
 export function severally(parent: Command, usage: string, description: string): Command {
   const command = changing(parent, usage, description);
-  return isHaManager(parent) ? command : command.option('--yes', 'do not ask before several resources are changed');
+  return isHaManager(parent) ? command : command.option('--yes', 'do not ask before changing several resources');
 }
 
 export function withTimeout(command: Command): Command {
   return command.addOption(
-    new Option('--timeout <seconds>', 'how long to wait until the change is committed')
+    new Option('--timeout <seconds>', 'how long to wait for the change to be committed')
       .default(defaultTimeoutS * 1000, String(defaultTimeoutS))
       .argParser((text) => 1000 * parseInteger('--timeout', text, 1, maxTimeoutS)),
   );
 }
 
-/** Asks the agent for a change, or for a preview of it if the command line has --dry-run. */
+/** Requests a change from the agent, or a preview of it if the command line has --dry-run. */
 export async function run(command: Command, change: Change): Promise<ExitCode> {
   return (await import('./changes.js')).change(change, changeOptions(command));
 }
@@ -121,7 +121,7 @@ export function parseFlag(name: string, text: string): boolean {
 }
 
 export function parseName(what: string, text: string): string {
-  if (text === '') throw new HoldfastError('HF_ARGUMENT', `${what} must not be empty: give a name, or leave it out`);
+  if (text === '') throw new HoldfastError('HF_ARGUMENT', `${what} must not be empty: give a name, or omit it`);
   return text;
 }
 
@@ -143,13 +143,13 @@ export function withConfig(command: Command): Command {
   return command.addOption(
     new Option(
       '--config <file>',
-      'the configuration of holdfastd (default: /etc/holdfast/holdfast.conf, if it exists)',
+      'the configuration file of holdfastd (default: /etc/holdfast/holdfast.conf, if it exists)',
     ).argParser((text) => parseName('--config', text)),
   );
 }
 
 export function portOption(): Option {
   return new Option('--port <number>', 'the port for the browser')
-    .default(0, 'any free one')
+    .default(0, 'any free port')
     .argParser((text) => parseInteger('--port', text, 1, 65_535));
 }

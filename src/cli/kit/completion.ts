@@ -21,7 +21,7 @@ function wordsOf(command: Command): string {
   return [...subcommands, ...names, ...options].join(' ');
 }
 
-/** Returns a script with which bash completes commands, options, resources and nodes. */
+/** Returns a bash completion script for commands, options, resources and nodes. */
 export function completionScript(program: Command): string {
   const commands = commandsBelow(program);
   const paths = commands.flatMap(([path]) => (path === '' ? [] : [path]));

@@ -12,7 +12,7 @@ export function section(heading: string, lines: readonly string[]): readonly str
   return [printable(heading), ...lines.map((line) => `\t${line}`)];
 }
 
-/** Quotes a value that contains blanks or other unusual characters. */
+/** Quotes a value that contains spaces or other unusual characters. */
 export function word(text: string): string {
   return /^[\w.,:;/@%+=[\]-]+$/.test(text) ? text : printable(JSON.stringify(text));
 }

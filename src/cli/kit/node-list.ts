@@ -3,8 +3,8 @@ import { HoldfastError } from '../../core/errors.js';
 import type { NodePriority } from '../../core/state/cluster-state.js';
 
 /**
- * Parses `node1:2,node2`. An IPv6 address is the name of a node that has no other, and ends with numbers as well. So it
- * stands in brackets if a priority follows: `[fd77::2]:5`. Only the agent knows whether there are such nodes.
+ * Parses `node1:2,node2`. A node without a name is named by its IPv6 address, which also ends in digits. So that needs
+ * brackets if a priority follows: `[fd77::2]:5`. Only the agent knows whether there are such nodes.
  */
 export function parseNodes(text: string): readonly NodePriority[] {
   return (text.match(/\[[^\]]*\][^,;\s]*|[^,;\s]+/g) ?? []).map((item) => {
@@ -12,7 +12,7 @@ export function parseNodes(text: string): readonly NodePriority[] {
     const [, bracketed, plain, priority = '0'] = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::(\d{1,7}))?$/.exec(item) ?? [];
     const name = bracketed ?? plain;
     if (name !== undefined) return { name, priority: Number(priority) };
-    const text = `"${item}" must be written NODE or NODE:PRIORITY, with a name that has colons in brackets`;
+    const text = `"${item}" must be written NODE or NODE:PRIORITY, with brackets around a name that contains colons`;
     throw new HoldfastError('HF_ARGUMENT', text);
   });
 }

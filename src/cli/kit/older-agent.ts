@@ -46,7 +46,7 @@ export const olderAgentContact = { hasAnswered: false, hasCommitted: false };
 export function crashFromOlderAgent(): HoldfastError | null {
   if (!olderAgentContact.hasAnswered) return null;
   if (!olderAgentContact.hasCommitted) return unsupportedByAgent();
-  const consequence = 'the change may have been made only in part, so check before you repeat it';
+  const consequence = 'the change may have been made only in part, so check before you retry';
   return new HoldfastError('HF_OUTCOME_UNKNOWN', olderAgentSentence(consequence));
 }
 

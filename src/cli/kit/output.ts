@@ -13,7 +13,7 @@ export const exitCodes = {
   forbidden: 6,
   /** Nothing is wrong now, but something may be soon. */
   warned: 7,
-  /** The code that shells give a process that SIGINT has ended. */
+  /** The code that shells report for a process killed by SIGINT. */
   interrupted: 130,
 } as const;
 
@@ -57,7 +57,7 @@ const colours: Readonly<Record<Tone, string>> = { good: '32', notable: '33;1', b
 
 export const coloured: Paint = (tone, text) => `\u001b[${colours[tone]}m${text}\u001b[0m`;
 
-/** Characters that control the terminal, end a line, or turn the direction of the text around them. */
+/** Characters that control the terminal, end a line, or change the direction of the surrounding text. */
 const controls = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
 /** Escapes control characters, so that names and messages from elsewhere cannot control the terminal or mislead a reader. */
@@ -100,7 +100,7 @@ function codeOf(error: Error): string {
 }
 
 function cannotWrite(cause: string): HoldfastError {
-  const message = `cannot write the output (${cause}): a requested change may have been made anyway; check before you repeat the command`;
+  const message = `cannot write the output (${cause}): a requested change may have been made anyway; check before you retry`;
   return new HoldfastError('HF_OUTPUT', message);
 }
 

@@ -2,20 +2,19 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { limits } from '../../core/state/cluster-state.js';
 
-/** The longest value, with a byte order mark and a line end. */
+/** The longest value, with a byte order mark and a line ending. */
 const maxBytes = limits.text + 5;
 const standardInput = '/dev/stdin';
 
 /**
- * Reads the values of parameters from files, because what is typed stands in the history of the shell and in the list of
- * processes.
+ * Reads parameter values from files, because typed values end up in the shell history and the process list.
  * @param pairs each NAME=FILE; `-` as the file is standard input
- * @returns the same as NAME=VALUE, without the line end at the end of the file
+ * @returns the same as NAME=VALUE, without the file's final line ending
  * @throws HF_ARGUMENT
  */
 export async function readParameters(pairs: readonly string[] = []): Promise<readonly string[]> {
   const read: string[] = [];
-  // One after the other: standard input has only one value.
+  // Sequentially, because standard input has only one value.
   for (const pair of pairs) {
     const at = pair.indexOf('=');
     if (at < 1 || at === pair.length - 1) {
@@ -32,9 +31,10 @@ async function readValue(name: string, path: string): Promise<string> {
   const refuse = (why: string) =>
     new HoldfastError('HF_ARGUMENT', `the parameter ${name} cannot be read from ${path}: ${why}`);
   const bytes = await readStart(path).catch((error: NodeJS.ErrnoException) => {
-    throw refuse(`the system says ${error.code ?? error.message}; check the name of the file and its permissions`);
+    throw refuse(`the system reports ${error.code ?? error.message}; check the file's name and permissions`);
   });
-  if (bytes.length > maxBytes) throw refuse(`it has more than ${limits.text} bytes; name a file with only the value`);
+  if (bytes.length > maxBytes)
+    throw refuse(`it is longer than ${limits.text} bytes; name a file that contains only the value`);
   const text = decode(bytes)?.replace(/\r?\n$/, '');
   if (text === undefined) throw refuse('it is not UTF-8 text; save it as UTF-8');
   // More likely, the program that should have written the value has failed.

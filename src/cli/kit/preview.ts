@@ -9,7 +9,7 @@ export function renderPreview(preview: Preview, paint: Paint): readonly string[]
   return [...previewLines(preview, paint), paint('faint', 'nothing was changed (dry run)')];
 }
 
-/** Shows what changes of many resources lead to together. */
+/** Shows the combined effect of changes to several resources. */
 export function renderListPreview(
   sids: readonly string[],
   preview: ListPreview,
@@ -28,10 +28,10 @@ function previewLines(preview: Preview, paint: Paint): readonly string[] {
   const sids = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
   const changed = sids.map((sid) => `  ${printable(sid)}: ${placeOf(before[sid])} -> ${placeOf(after[sid])}`);
   return [
-    ...(moves.length === 0 ? ['no service would move'] : ['this would happen:', ...moves.map(moveLine)]),
+    ...(moves.length === 0 ? ['no resource would move'] : ['this would happen:', ...moves.map(moveLine)]),
     ...(changed.length === 0 ? [] : ['before and after:', ...changed]),
     ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
-    ...staying.map((each) => `${paint('bad', 'STAYS:')} ${printable(sentenceOn(each, each.node).text)}`),
+    ...staying.map((each) => `${paint('bad', 'BLOCKED:')} ${printable(sentenceOn(each, each.node).text)}`),
     ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
   ];
 }

@@ -8,12 +8,12 @@ import { output } from './output.js';
 /** The input of the terminal. Tests replace it. */
 export const terminal: { input: NodeJS.ReadableStream & { readonly isTTY?: boolean } } = { input: process.stdin };
 
-/** True if there is somebody who can be asked. */
+/** True if there is a terminal to prompt on. */
 export function canAsk(): boolean {
   return terminal.input.isTTY === true;
 }
 
-/** Asks a question that only "y" or "yes" answers with yes. The question does not get mixed up with the result. */
+/** Asks for a confirmation, which only "y" or "yes" gives. The prompt does not get mixed up with the result. */
 export async function isConfirmed(question: string): Promise<boolean> {
   output.stderr.write(`${question} [y/N] `);
   const lines = createInterface({ input: terminal.input });
@@ -25,7 +25,7 @@ export async function isConfirmed(question: string): Promise<boolean> {
   return /^y(es)?$/i.test(answer.trim());
 }
 
-/** Reads a line that is not shown while it is typed. */
+/** Reads a line without echoing it. */
 export async function readHidden(prompt: string): Promise<string> {
   output.stderr.write(prompt);
   const silent = new Writable({ write: (_chunk, _encoding, written) => written() });
@@ -37,15 +37,15 @@ export async function readHidden(prompt: string): Promise<string> {
 }
 
 /**
- * Asks for the values of these parameters, because what is typed on the command line is seen by all users of the machine. Without
- * a terminal, standard input has one line for each.
+ * Prompts for the values of these parameters, because all local users can see the command line. Without a terminal,
+ * standard input has one line for each.
  * @throws HF_ARGUMENT if a value is missing
  */
 export async function readSecrets(names: readonly string[]): Promise<Record<string, string>> {
   const values: Record<string, string> = {};
   const piped = canAsk() || names.length === 0 ? [] : (await readAll(terminal.input)).split(/\r?\n/);
   for (const name of names) {
-    const value = canAsk() ? await readHidden(`${name} (it is not shown): `) : (piped.shift() ?? '');
+    const value = canAsk() ? await readHidden(`${name} (input is hidden): `) : (piped.shift() ?? '');
     if (value === '') throw new HoldfastError('HF_ARGUMENT', `${name} is empty: type it, or pipe it to this command`);
     values[name] = value;
   }

@@ -1,4 +1,4 @@
-/** Finds the resources that are meant by the names and patterns of a command. */
+/** Resolves the names and patterns of a command to resources. */
 
 import { noSuchStack, stackNamed } from '../../control/changes/stacks.js';
 import { sidNamed } from '../../control/known-names.js';
@@ -24,9 +24,9 @@ export function isPattern(name: string): boolean {
 }
 
 /**
- * Returns the resources that the names mean, in the order of `known`. In a pattern, `*` stands for any characters and `?` for
- * one. Without a colon, it is compared with the names without their types.
- * @throws HF_NOT_FOUND with the nearest name if a name or a pattern fits nothing; HF_ARGUMENT
+ * Returns the resources that the names match, in the order of `known`. In a pattern, `*` stands for any characters and
+ * `?` for one. Without a colon, it is matched against the names without their types.
+ * @throws HF_NOT_FOUND with the nearest name if a name or a pattern matches nothing; HF_ARGUMENT
  */
 export function sidsNamed(names: readonly string[], known: readonly string[]): readonly string[] {
   const meant = new Set(
@@ -40,16 +40,16 @@ function sidsFitting(typed: string, known: readonly string[]): readonly string[]
   const shown = (sid: string): string => (pattern.includes(':') ? sid : sid.slice(sid.indexOf(':') + 1));
   const fitting = known.filter((sid) => fits(pattern, shown(sid)));
   if (fitting.length > 0) return fitting;
-  // The beginning of the pattern is compared with beginnings of the same length.
+  // The pattern's literal prefix is compared with prefixes of the same length.
   const [beginning = ''] = pattern.split(/[*?]/);
   const cut = (sid: string): string => shown(sid).slice(0, beginning.length);
   const near = nearestName(beginning, known.map(cut));
   const meant = known.find((sid) => near !== undefined && cut(sid) === near);
   const hint = meant === undefined ? "'holdfast status' lists all resources" : `did you mean ${meant}?`;
-  throw new HoldfastError('HF_NOT_FOUND', `no resource fits "${pattern}": ${hint}`);
+  throw new HoldfastError('HF_NOT_FOUND', `no resource matches "${pattern}": ${hint}`);
 }
 
-/** Takes a time that grows with the length of the text, however many stars the pattern has. */
+/** Its running time grows with the length of the text, however many stars the pattern has. */
 function fits(pattern: string, text: string): boolean {
   const parts = pattern.split('*');
   const [first = ''] = parts;
@@ -66,7 +66,7 @@ function fits(pattern: string, text: string): boolean {
   return end >= from && findPart(last, text.slice(end), 0) === 0;
 }
 
-/** Returns where a part without stars first fits the text, or -1. */
+/** Returns where a part without stars first matches the text, or -1. */
 function findPart(part: string, text: string, from: number): number {
   for (let at = from; at + part.length <= text.length; at++) {
     if ([...part].every((character, i) => character === '?' || character === text[at + i])) return at;
@@ -76,6 +76,6 @@ function findPart(part: string, text: string, from: number): number {
 
 function checked(name: string): string {
   if (/^[A-Za-z0-9*?][A-Za-z0-9_.:*?-]{0,127}$/.test(name)) return name;
-  const text = `"${name}" is no name of a resource: write TYPE:NAME, or a pattern such as 'ocf:app*'`;
+  const text = `"${name}" is not a resource name: write TYPE:NAME, or a pattern such as 'ocf:app*'`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }

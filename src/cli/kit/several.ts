@@ -1,6 +1,6 @@
 /**
- * Commands for several resources: one preview of everything that follows, one question, and then one change after the other.
- * Each of them is a command of its own in the log, so some may be made and others refused.
+ * Commands for several resources: one preview of the combined effect, one confirmation, and then the changes in
+ * sequence. Each is a separate command in the log, so some may be made and others refused.
  */
 
 import type { ChangeAnswer } from '../../api/answers.js';
@@ -34,10 +34,10 @@ export interface SeveralOptions extends ChangeOptions {
 export interface Several {
   /** The names and patterns that were typed. */
   readonly names: readonly string[];
-  /** The verb of the question, such as `Stop`. */
+  /** The verb of the prompt, such as `Stop`. */
   readonly verb: string;
   readonly changeOf: (sid: string) => Change;
-  /** A pattern means only the resources in this state. */
+  /** A pattern matches only the resources in this state. */
   readonly state?: string;
   /** The change takes a whole stack along, so the agent gets the name of the stack. */
   readonly isMove?: boolean;
@@ -45,7 +45,7 @@ export interface Several {
   readonly isOrdered?: boolean;
 }
 
-/** Changes one resource as any command does, or several after a question. */
+/** Changes one resource as any command does, or several after a confirmation. */
 export async function changeSeveral(several: Several, options: SeveralOptions): Promise<ExitCode> {
   const { names, changeOf } = several;
   const [only] = names;
@@ -53,7 +53,7 @@ export async function changeSeveral(several: Several, options: SeveralOptions): 
   const isStack = stackNamed(only ?? '') !== null && several.isMove !== true;
   if (only !== undefined && isOne && !isStack) return change(changeOf(only), options);
   const changes = (await sidsOf(several, options)).map((sid) => ({ sid, change: changeOf(sid) }));
-  // A stack is one thing, so it needs no question.
+  // A stack is a single object, so it needs no confirmation.
   return changeAll({ verb: several.verb, changes }, { ...options, yes: options.yes || isOne });
 }
 
@@ -71,7 +71,7 @@ async function sidsOf(
   if (state === undefined || !others.every(isPattern)) return sids;
   const inState = sids.filter((sid) => services.some((service) => service.sid === sid && service.state === state));
   if (inState.length > 0) return inState;
-  throw new HoldfastError('HF_NOT_FOUND', `no resource that fits is in the state ${state}: nothing was changed`);
+  throw new HoldfastError('HF_NOT_FOUND', `no matching resource is in the state ${state}: nothing was changed`);
 }
 
 interface Named {
@@ -82,7 +82,7 @@ interface Named {
 export interface ChangeList {
   readonly verb: string;
   readonly changes: readonly Named[];
-  /** The user was told what follows, so no preview is needed. */
+  /** The user has already seen the effect, so no preview is needed. */
   readonly isKnown?: boolean;
 }
 
@@ -91,14 +91,14 @@ interface Failure {
   readonly message: string;
 }
 
-/** The end of one of the changes. It is `unchanged` if there was nothing to do. */
+/** The result of one of the changes. It is `unchanged` if there was nothing to do. */
 type Result = { readonly sid: string } & (
   | { readonly answer: ChangeAnswer }
   | { readonly unchanged: string }
   | { readonly error: Failure }
 );
 
-/** Shows what all changes lead to together, asks, and makes them. */
+/** Shows the combined effect of the changes, asks for confirmation, and makes them. */
 export async function changeAll(
   { verb, changes, isKnown = false }: ChangeList,
   options: SeveralOptions,
@@ -106,7 +106,7 @@ export async function changeAll(
   const { json, dryRun, yes } = options;
   const these = changes.length === 1 ? 'this resource' : `these ${changes.length} resources`;
   if (!dryRun && !yes && !canAsk()) {
-    const text = `nothing was changed, because there is no terminal to ask on: add --yes to ${verb.toLowerCase()} ${these}`;
+    const text = `nothing was changed, because there is no terminal to confirm on: add --yes to ${verb.toLowerCase()} ${these}`;
     throw new HoldfastError('HF_ARGUMENT', text);
   }
   const refused = dryRun || !(yes || isKnown) ? await showPreview(changes, options) : new Map<string, Failure>();
@@ -144,7 +144,7 @@ function isLike(first: Failure): (refusal: ListPreview['refusals'][number]) => b
   return ({ message }) => message === first.message;
 }
 
-/** After these errors, the next change would fail too, or nobody could tell any more what was made. */
+/** After these errors, the next change would fail too, or it would no longer be clear which changes were made. */
 const lastingErrors: ReadonlySet<ErrorCode> = new Set([
   'HF_FORBIDDEN',
   'HF_NO_QUORUM',
@@ -159,14 +159,14 @@ async function makeAll(changes: readonly Named[], options: SeveralOptions): Prom
     if (end !== null) {
       results.push({
         sid,
-        error: { code: 'HF_BUSY', message: `${sid} was not tried, because the change of ${end} failed` },
+        error: { code: 'HF_BUSY', message: `${sid} was skipped, because the change to ${end} failed` },
       });
       continue;
     }
     const result = await resultOf(sid, change, options);
     results.push(result);
     if ('error' in result && lastingErrors.has(result.error.code)) end = sid;
-    if (!options.json) await tell(result, change);
+    if (!options.json) await printResult(result, change);
   }
   return results;
 }
@@ -181,7 +181,7 @@ async function resultOf(sid: string, change: Change, options: SeveralOptions): P
   }
 }
 
-async function tell(result: Result, { done }: Change): Promise<void> {
+async function printResult(result: Result, { done }: Change): Promise<void> {
   if ('answer' in result) {
     await print(printable(done(result.sid)));
     for (const warning of result.answer.warnings) warn(warning);
@@ -192,7 +192,7 @@ function shown(result: Result): object {
   return 'answer' in result ? { ...result.answer, sid: result.sid } : result;
 }
 
-/** Says which changes were not made, and why. */
+/** Reports which changes were not made, and why. */
 function conclude(results: readonly Result[], json: boolean): ExitCode {
   const failed = results.flatMap((result) => ('error' in result ? result : []));
   const errors = failed.map(({ error }) => error);
@@ -215,7 +215,7 @@ function failureLine({ code, message }: Failure, sid = ''): string {
   return `${paintFor(output.stderr)('bad', mark)} ${printable(text)} [${code}]`;
 }
 
-/** The codes of refusals say that nothing was changed, which is not so if others were made. */
+/** The codes of refusals imply that nothing was changed, which is not true if other changes were made. */
 function codeFor(failures: readonly Failure[], doneCount: number): ExitCode {
   if (failures.some(({ code }) => code === 'HF_OUTCOME_UNKNOWN')) return exitCodes.outcomeUnknown;
   const [first] = failures;

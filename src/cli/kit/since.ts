@@ -4,8 +4,8 @@ const unitsMs = { s: 1_000, min: 60_000, m: 60_000, h: 3_600_000, d: 86_400_000,
 const help = 'write 2h, 3d, yesterday, 01:00 or "2026-12-24 01:00"';
 
 /**
- * Returns the time that a user means: an age such as `2h`, a day, a time of day, or both. All of them are local. A time of
- * day that is still to come today was yesterday.
+ * Parses a time: an age such as `2h`, a day, a time of day, or both. All of them are local. A time of day that is still
+ * to come today means yesterday.
  * @throws HF_ARGUMENT
  */
 export function parseSince(text: string, nowMs: number): number {
@@ -24,8 +24,8 @@ export function parseSince(text: string, nowMs: number): number {
     return at <= nowMs ? at : new Date(at).setDate(new Date(at).getDate() - 1);
   }
   const at = new Date(Number(year), Number(month) - 1, Number(day), ...time);
-  // JavaScript takes the 31st of February for the 2nd or 3rd of March.
+  // JavaScript rolls the 31st of February over to the 2nd or 3rd of March.
   if (isTime && year !== undefined && at.getDate() === Number(day) && at.getMonth() === Number(month) - 1)
     return at.getTime();
-  throw new HoldfastError('HF_ARGUMENT', `"${text}" is no time: ${help}`);
+  throw new HoldfastError('HF_ARGUMENT', `"${text}" is not a time: ${help}`);
 }

@@ -7,8 +7,8 @@ import { changeOptions, changing, type Finish, parseInteger, run } from '../kit/
 
 export function addMaintenance(parent: Command, finish: Finish): void {
   for (const [action, description, enabled] of [
-    ['enable', 'move all services off a node, and start no others there', true],
-    ['disable', 'let a node run services again; those that were moved off it return', false],
+    ['enable', 'evacuate a node, and start no resources there', true],
+    ['disable', 'let a node run resources again; those that were evacuated return', false],
   ] as const) {
     const declared = changing(parent, `${action} <node>`, description);
     if (enabled) withWait(declared);
@@ -18,8 +18,8 @@ export function addMaintenance(parent: Command, finish: Finish): void {
         body: { enabled },
         done: (name) =>
           enabled
-            ? `${name} enters maintenance mode: its services move away, and 'holdfast status' shows when it is empty`
-            : `${name} leaves maintenance mode`,
+            ? `${name} is entering maintenance mode: its resources move away, and 'holdfast status' shows when it is empty`
+            : `${name} is leaving maintenance mode`,
       };
       const options = changeOptions(command);
       if (wait !== true || options.dryRun) return finish(await run(command, change));
@@ -31,25 +31,35 @@ export function addMaintenance(parent: Command, finish: Finish): void {
 
 function withWait(command: Command): void {
   command
-    .option('--wait', 'wait until the node is empty, and say whether it may be switched off')
+    .option('--wait', 'wait until the node is empty, and report whether it is safe to power off')
     .addOption(
-      new Option('--wait-timeout <seconds>', 'how long --wait waits at most')
+      new Option('--wait-timeout <seconds>', 'the time limit for --wait')
         .default(3_600_000, '3600')
         .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
     );
 }
 
 export function addConfirmOff(program: Command, finish: Finish): void {
-  changing(program, 'confirm-off <node>', 'confirm that a lost node is off, so that its services can start elsewhere')
-    .option('--yes', 'I have checked that its machine is off')
+  changing(
+    program,
+    'confirm-off <node>',
+    'confirm that a lost node is powered off, so that its resources can start elsewhere',
+  )
+    .option('--yes', 'I have checked that it is powered off')
     .action(async (node: string, { yes }: { readonly yes?: boolean }, command: Command) => {
       if (yes !== true) {
         throw new HoldfastError(
           'HF_ARGUMENT',
-          `if ${node} is still running, its services will run twice and damage their data: check that its machine is off, then add --yes`,
+          `if ${node} is still running, its resources will run twice and damage their data: check that it is powered off, then add --yes`,
         );
       }
       const path = `/v1/nodes/${segment(node)}/confirm-off`;
-      finish(await run(command, { path, body: { confirmed: true }, done: (name) => `${name} is confirmed to be off` }));
+      finish(
+        await run(command, {
+          path,
+          body: { confirmed: true },
+          done: (name) => `${name} is confirmed to be powered off`,
+        }),
+      );
     });
 }

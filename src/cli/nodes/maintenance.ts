@@ -1,4 +1,4 @@
-/** `holdfast maintenance enable NODE --wait`: empties a node, and says whether it may be switched off. */
+/** `holdfast maintenance enable NODE --wait`: evacuates a node, and reports whether it is safe to power off. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
@@ -13,11 +13,11 @@ import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
 
 export interface WaitOptions extends ChangeOptions {
   readonly waitMs: number;
-  /** The pause between two looks at the cluster. */
+  /** The polling interval. */
   readonly lookMs?: number;
 }
 
-/** An agent that restarts answers again before that. */
+/** An agent restart takes less than this. */
 const silenceMs = 30_000;
 
 export async function emptyAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
@@ -31,7 +31,7 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
     const last = await settled(name, options, progress, interrupted.signal);
     const final = last.maySwitchOff === null ? unfinished(last, interrupted.signal.aborted) : last;
     if (json) await printJson(final);
-    else await tell(final);
+    else await printAnswer(final);
     if (final.maySwitchOff === true) return exitCodes.done;
     return interrupted.signal.aborted ? exitCodes.interrupted : exitCodes.failed;
   } finally {
@@ -41,18 +41,18 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
 
 interface Begun {
   readonly name: string;
-  /** They were printed. */
+  /** They have already been printed. */
   readonly warnings: readonly string[];
 }
 
-/** Begins the maintenance unless it has begun already, since the question can be asked at any time. */
+/** Enables maintenance mode unless it is already on, since the command can be repeated at any time. */
 async function begin(given: string, wanted: Change, { socket, timeoutMs, json }: WaitOptions): Promise<Begun> {
-  const message = 'interrupted: the maintenance may or may not have begun; check before you repeat the command';
+  const message = 'interrupted: maintenance mode may or may not have been enabled; check before you retry';
   try {
     const answer = await interruptibly('the commit', message, commit(new AgentClient(socket), wanted, timeoutMs));
     const name = answer.node ?? given;
     if (!json) {
-      await print(printable(`${name} enters maintenance mode: Ctrl-C ends only the wait`));
+      await print(printable(`${name} is entering maintenance mode: Ctrl-C ends only the wait`));
       for (const warning of answer.warnings) warn(warning);
     }
     return { name, warnings: answer.warnings };
@@ -62,7 +62,7 @@ async function begin(given: string, wanted: Change, { socket, timeoutMs, json }:
   }
 }
 
-/** Repeats a change that was not made because the cluster had no leader: it soon has one after the loss of a node. */
+/** Retries a change that was refused for lack of a leader. After the loss of a node, there soon is one again. */
 async function commit(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
   for (const startMs = performance.now(); ; await sleep(500)) {
     const leftMs = timeoutMs - (performance.now() - startMs);
@@ -74,7 +74,7 @@ async function commit(client: AgentClient, { path, body }: Change, timeoutMs: nu
   }
 }
 
-/** Looks at the cluster until there is an answer, the time is over or the user interrupts. */
+/** Polls the cluster until there is an answer, the timeout expires or the user interrupts. */
 async function settled(
   name: string,
   { socket, waitMs, lookMs = 1_000 }: WaitOptions,
@@ -107,42 +107,42 @@ async function settled(
 }
 
 function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {
-  const cause = isInterrupted ? 'the wait was interrupted' : 'the time is over';
-  const answer = `do not switch ${last.node} off yet, because ${last.answer}; ${cause}, but the maintenance goes on: repeat the command to wait again`;
+  const cause = isInterrupted ? 'the wait was interrupted' : 'the wait timed out';
+  const answer = `do not power off ${last.node} yet, because ${last.answer}; ${cause}, but maintenance mode stays on: repeat the command to wait again`;
   return { ...last, maySwitchOff: false, answer };
 }
 
-async function tell({ warnings, answer }: PowerOffAnswer): Promise<void> {
+async function printAnswer({ warnings, answer }: PowerOffAnswer): Promise<void> {
   for (const warning of warnings) warn(warning);
   await print(printable(answer));
 }
 
 /** Something is printed at least this often. */
 const quietMs = 30_000;
-/** Whatever ends before that, such as the wait for the next heartbeats, is not worth a line. */
+/** Anything shorter, such as the wait for the next heartbeats, is not worth a line. */
 const lastingMs = 3_000;
 
-/** 'holdfast status' names all services that stay. */
+/** 'holdfast status' names all blocked resources. */
 const maxNamed = 5;
 
-/** The line is news if its key is. */
-interface News {
+/** The line is printed only if its key is new. */
+interface Update {
   readonly key: string;
   readonly line: string;
 }
 
-/** Prints what has left the node, and what the others do. */
+/** Prints which resources have left the node, and the progress of the others. */
 class Progress {
   readonly #name: string;
   readonly #print: (line: string) => Promise<unknown>;
-  readonly #told: Set<string>;
-  #toldMs = performance.now();
+  readonly #printed: Set<string>;
+  #printedMs = performance.now();
   #there: readonly string[] = [];
   #answer = { text: '', sinceMs: 0 };
 
-  constructor(name: string, told: readonly string[], print: (line: string) => Promise<unknown>) {
+  constructor(name: string, printed: readonly string[], print: (line: string) => Promise<unknown>) {
     this.#name = name;
-    this.#told = new Set(told);
+    this.#printed = new Set(printed);
     this.#print = print;
   }
 
@@ -150,7 +150,7 @@ class Progress {
     const nowMs = performance.now();
     const left = this.#there.filter((sid) => !remaining.includes(sid));
     this.#there = remaining;
-    if (nowMs - this.#toldMs >= quietMs) this.#told.clear();
+    if (nowMs - this.#printedMs >= quietMs) this.#printed.clear();
     if (answer !== this.#answer.text) this.#answer = { text: answer, sinceMs: nowMs };
     const lines = [
       ...(left.length === 0 ? [] : [`${list(left)} ${plural(left.length, 'has', 'have')} left ${this.#name}`]),
@@ -162,23 +162,23 @@ class Progress {
     const lasts = maySwitchOff === null && nowMs - this.#answer.sinceMs >= lastingMs;
     if (lines.length === 0 && lasts) lines.push(...this.#fresh([{ key: 'answer', line: answer }]));
     for (const line of lines) await this.#print(line);
-    if (lines.length > 0) this.#toldMs = nowMs;
+    if (lines.length > 0) this.#printedMs = nowMs;
   }
 
-  #fresh(news: readonly News[]): string[] {
-    const fresh = news.filter(({ key, line }) => !this.#told.has(key) && !this.#told.has(line));
-    for (const { key } of fresh) this.#told.add(key);
+  #fresh(updates: readonly Update[]): string[] {
+    const fresh = updates.filter(({ key, line }) => !this.#printed.has(key) && !this.#printed.has(line));
+    for (const { key } of fresh) this.#printed.add(key);
     return fresh.map(({ line }) => line);
   }
 }
 
-/** Time that passes is no news. */
-function stay(service: BlockedResource, name: string): News {
+/** The key omits elapsed times, so that they do not cause new lines. */
+function stay(service: BlockedResource, name: string): Update {
   return { key: service.sid + service.reason, line: sentenceOn(service, name).text };
 }
 
-/** Returns a line for each node to which services are moving. */
-function moves(report: StatusReport, name: string): News[] {
+/** Returns a line for each node to which resources are moving. */
+function moves(report: StatusReport, name: string): Update[] {
   const byTarget = new Map<string, ServiceStatus[]>();
   for (const service of servicesOn(report, name)) {
     const { node, target } = service;

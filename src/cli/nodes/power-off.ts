@@ -1,4 +1,4 @@
-/** Answers the question whether a node may be switched off now, from the status of the cluster. */
+/** Decides from the cluster status whether a node is safe to power off now. */
 
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { mayRun, serviceStates } from '../../core/state/service-states.js';
@@ -10,33 +10,33 @@ import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 /** The command prints this with --json. */
 export interface PowerOffAnswer {
   readonly node: string;
-  /** Null as long as waiting may help. */
+  /** Null while waiting may still help. */
   readonly maySwitchOff: boolean | null;
   /** One sentence. If there is a remedy, it follows the last colon. */
   readonly answer: string;
-  /** Services that run on the node, or may run there. */
+  /** Resources that run on the node, or may run there. */
   readonly remaining: readonly string[];
   /** Those that cannot leave it, each with the reason. */
   readonly staying: readonly BlockedResource[];
-  /** Things to know before the node is switched off. */
+  /** Things to know before the node is powered off. */
   readonly warnings: readonly string[];
 }
 
 type Verdict = Pick<PowerOffAnswer, 'maySwitchOff' | 'answer'> & { readonly warnings?: readonly string[] };
 
 /**
- * @param askedWallMs the time at which the question was asked, by the clock of this machine. A node that was not heard since
- * then may be lost, and its vote must not count.
+ * @param askedWallMs when the wait began, by this host's clock. A node that has not been heard since then may be lost,
+ * and its vote must not count.
  */
 export function maySwitchOff(report: StatusReport, name: string, askedWallMs: number): PowerOffAnswer {
   const node = report.nodes.find((each) => each.name === name);
   const staying = node?.staying ?? [];
   const remaining = [...new Set([...servicesOn(report, name), ...staying].map(({ sid }) => sid))];
   const verdict = isInformed(report)
-    ? judge(report, name, node, remaining)
-    : waits(`it is not known what runs on ${name}, because ${report.local.name ?? 'this node'} has no quorum`);
+    ? checkNode(report, name, node, remaining)
+    : waits(`it is unknown what runs on ${name}, because ${report.local.name ?? 'this node'} has no quorum`);
   const unheard = verdict.maySwitchOff === true ? unheardIn(report, askedWallMs) : [];
-  const known = unheard.length === 0 ? verdict : waits(`${list(unheard)} may be lost, and has to be heard first`);
+  const known = unheard.length === 0 ? verdict : waits(`${list(unheard)} may be lost, and must send a heartbeat first`);
   return { node: name, remaining, staying, warnings: [], ...known };
 }
 
@@ -53,7 +53,7 @@ function unheardIn({ nodes, wallMs }: StatusReport, askedWallMs: number): string
 
 const statesThere: ReadonlySet<string> = new Set(serviceStates.filter(mayRun));
 
-/** Returns the services that run there, may run there, or are on their way there. */
+/** Returns the resources that run there, may run there, or are moving there. */
 export function servicesOn({ services }: StatusReport, name: string): readonly ServiceStatus[] {
   return services.filter(({ node, target, state }) => (node === name || target === name) && statesThere.has(state));
 }
@@ -66,7 +66,7 @@ function refuses(answer: string): Verdict {
   return { maySwitchOff: false, answer };
 }
 
-function judge(
+function checkNode(
   report: StatusReport,
   name: string,
   node: NodeStatus | undefined,
@@ -74,7 +74,7 @@ function judge(
 ): Verdict {
   if (node === undefined) {
     return refuses(
-      `nothing is known of ${name}, which is no longer in corosync's list of nodes: look at the machine itself`,
+      `the state of ${name} is unknown, because it is no longer in corosync's node list: check the host itself`,
     );
   }
   if (!isReported(node.staying)) return refuses(olderAgentSentence(`cannot tell whether ${name} may be powered off`));
@@ -95,64 +95,64 @@ function judge(
 
 function checkLost(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
   const { name, unprotected, takeoverInMs } = node;
-  if (remaining.length === 0) return checkQuorum(report, node, `${name} is out of reach, and no service is left on it`);
-  const risk = `${name} is out of reach, and may still run ${list(remaining)}`;
+  if (remaining.length === 0) return checkQuorum(report, node, `${name} is unreachable, and no resource is left on it`);
+  const risk = `${name} is unreachable, and may still run ${list(remaining)}`;
   if (unprotected) {
-    const remedy = `bring it back, or switch it off and run 'holdfast confirm-off ${name} --yes'`;
-    return refuses(`${risk}, which no other node takes over because no watchdog resets ${name}: ${remedy}`);
+    const remedy = `bring it back, or power it off and run 'holdfast confirm-off ${name} --yes'`;
+    return refuses(`${risk}, which cannot fail over because no watchdog resets ${name}: ${remedy}`);
   }
   if (isKept(node, report)) {
     return waits(
-      `${name} is cut off, and still runs ${list(remaining)}, which nobody can move until its network is back`,
+      `${name} is isolated, and still runs ${list(remaining)}, which cannot be moved until its network is back`,
     );
   }
   const when =
     takeoverInMs === null || node.heardOnDiskOnly ? '' : ` in ${Math.ceil(takeoverInMs / 1_000)} s at the earliest`;
-  return waits(`${risk} until other nodes take over${when}`);
+  return waits(`${risk} until the failover${when}`);
 }
 
 function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
   const { name, staying, maintenance, mode } = node;
   if (!maintenance && mode === 'active') {
-    return refuses(`do not switch ${name} off, because its maintenance was ended: begin it again`);
+    return refuses(`do not power off ${name}, because its maintenance mode was disabled: enable it again`);
   }
   const stuck = staying.filter(({ remedy }) => remedy !== undefined);
   const [first] = stuck;
   if (first !== undefined && stuck.length === remaining.length) {
-    const refusal = `do not switch ${name} off: `;
+    const refusal = `do not power off ${name}: `;
     if (stuck.length === 1) return refuses(refusal + sentenceOn(first, 'it').text);
     return refuses(`${refusal}${list(remaining)} cannot leave it: 'holdfast status' says why`);
   }
   if (remaining.length > 0)
     return waits(`${list(remaining)} ${plural(remaining.length, 'is', 'are')} still on ${name}`);
-  if (node.empty !== true) return waits(`${name} has not confirmed yet that nothing runs there`);
+  if (node.empty !== true) return waits(`${name} has not yet confirmed that nothing runs there`);
   const { otherGuests } = node;
-  if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} runs nothing any more`);
-  const verdict = checkQuorum(report, node, `${name} runs no service of the cluster any more`);
-  const others = `guests that Holdfast does not manage still run on ${name} (${otherGuests}): stop or move them first`;
+  if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} is empty`);
+  const verdict = checkQuorum(report, node, `${name} no longer runs any managed resources`);
+  const others = `unmanaged guests are still running on ${name} (${otherGuests}): stop or move them first`;
   return { ...verdict, warnings: [...(verdict.warnings ?? []), others] };
 }
 
-/** The node itself is empty. Without its vote, the others could lose their quorum, and would be reset. */
+/** The node itself is empty. Without its vote, the others could lose their quorum and self-fence. */
 function checkQuorum({ nodes, disarm }: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
-  const yes = { maySwitchOff: true, answer: `${fact}: you can switch it off now` };
+  const yes = { maySwitchOff: true, answer: `${fact}: you can power it off now` };
   const others = nodes.filter((node) => node.name !== name && node.state !== 'gone');
-  if (quorumLeft === null) return waits(`it is not known whether the others have a quorum without ${name}`);
+  if (quorumLeft === null) return waits(`it is unknown whether the other nodes have a quorum without ${name}`);
   if (quorumLeft === 'spare' || others.length === 0) return yes;
   if (quorumLeft === 'bare') {
-    const text = `until ${name} is back, the loss of one more node ends the quorum, and all services stop`;
+    const text = `until ${name} is back, the loss of one more node ends the quorum and stops all resources`;
     return { ...yes, warnings: [text] };
   }
   const inNeed = others.filter(
     ({ services, state }) => services > 0 && (state === 'online' || state === 'maintenance'),
   );
   if (inNeed.length === 0 || disarm?.phase === 'disarmed') {
-    return { ...yes, warnings: [`until ${name} is back, the other nodes have no quorum, and start no services`] };
+    return { ...yes, warnings: [`until ${name} is back, the other nodes have no quorum, and start no resources`] };
   }
   const absent = others.filter(({ state }) => state !== 'online' && state !== 'maintenance');
   const back = absent.length === 0 ? '' : `bring back ${list(absent.map((node) => node.name))}, or `;
   const names = list(inNeed.map((node) => node.name));
   return refuses(
-    `do not switch ${name} off, because ${names} would have no quorum without it, and be reset: ${back}run 'holdfast disarm' first`,
+    `do not power off ${name}, because ${names} would lose quorum and self-fence: ${back}run 'holdfast disarm' first`,
   );
 }

@@ -4,15 +4,15 @@ import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printJson } from '../kit/output.js';
 
-/** The agent answers within 60 s, whether the shutdown is prepared or not. */
+/** The agent answers within 60 s, whether or not the shutdown is prepared. */
 const shutdownAnswerMs = 90_000;
 
-/** Has the agent prepare the shutdown of this node, and returns when that is done. */
+/** Asks the agent to prepare the shutdown of this node, and returns when that is done. */
 export async function shutdown(kind: string, { socket, json }: CommonOptions): Promise<ExitCode> {
   const message = 'interrupted: this node continues to prepare its shutdown; repeat the command to wait for it';
-  await interruptibly('the services of this node to stop or move', message, prepared(new AgentClient(socket), kind));
+  await interruptibly("this node's resources to stop or move", message, prepared(new AgentClient(socket), kind));
   if (json) await printJson({ prepared: true });
-  else await print(`this node can ${kind === 'reboot' ? 'reboot' : 'power off'} now: no service runs here any more`);
+  else await print(`this node can ${kind === 'reboot' ? 'reboot' : 'power off'} now: it no longer runs any resources`);
   return exitCodes.done;
 }
 

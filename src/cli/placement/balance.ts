@@ -1,4 +1,4 @@
-/** `holdfast balance`: moves services so that the nodes have about equally much to do again. */
+/** `holdfast balance`: moves resources to even out the load of the nodes. */
 
 import type { Spread } from '../../core/explain/spreading.js';
 import { plural } from '../../core/text.js';
@@ -32,7 +32,7 @@ export async function balance(interrupts: boolean, options: SeveralOptions): Pro
   if (json) output.stderr.write(`${lines}\n`);
   else await print(lines);
   if (options.dryRun || plan.moves.length === 0) return exitCodes.done;
-  // The others of a move follow the first one, because a rule keeps them on the same node.
+  // The other resources of a move follow the first one, because a rule keeps them on the same node.
   const changes = plan.moves.flatMap(({ sids, to }) =>
     sids.slice(0, 1).map((sid) => ({ sid, change: moveTo(sid, to) })),
   );
@@ -47,7 +47,7 @@ export function renderPlan({ moves, stays, nodes }: Spread, paint: Paint): reado
   const counts = nodes.map(({ name, before, after }) => `${printable(name)} ${before} -> ${after}`);
   const reasons = [...new Set(stays.map(({ reason }) => reason))];
   return [
-    ...(moves.length > 0 ? [] : [stays.length > 0 ? 'nothing is moved' : 'no service has a reason to move']),
+    ...(moves.length > 0 ? [] : [stays.length > 0 ? 'nothing to move' : 'no resource has a reason to move']),
     ...moves.map(({ sids, from, to, isLive, reason }) => {
       const how = isLive ? 'move' : paint('notable', 'stop and start');
       return `${how} ${printable(sids.join(', '))} ${printable(from)} -> ${printable(to)} (${printable(reason)})`;
@@ -56,6 +56,6 @@ export function renderPlan({ moves, stays, nodes }: Spread, paint: Paint): reado
       const sids = stays.filter((each) => each.reason === reason).map(({ sid }) => sid);
       return `${printable(sids.join(', '))}: ${plural(sids.length, 'stays', 'stay')}, because ${printable(reason)}`;
     }),
-    ...(moves.length === 0 ? [] : [`services: ${counts.join(', ')}`]),
+    ...(moves.length === 0 ? [] : [`resources: ${counts.join(', ')}`]),
   ];
 }

@@ -1,4 +1,4 @@
-/** The commands for rules, groups and the options of the cluster. */
+/** The commands for rules, groups and cluster options. */
 
 import { type Command, Option } from 'commander';
 import type { NodePriority } from '../../core/state/cluster-state.js';
@@ -35,8 +35,8 @@ function withGroupOptions(command: Command, adds: boolean): Command {
   return command
     .addOption(nodesOption(adds))
     .addOption(flag('restricted', 'never run the resources of this group on other nodes'))
-    .addOption(flag('nofailback', 'do not move resources back when a preferred node is available again'))
-    .option('--comment <text>', 'a note for people');
+    .addOption(flag('nofailback', 'do not fail back when a preferred node is available again'))
+    .option('--comment <text>', 'a free-text comment');
 }
 
 function groupBody({ nodes, restricted, nofailback, comment }: GroupArguments): Readonly<Record<string, unknown>> {
@@ -46,23 +46,22 @@ function groupBody({ nodes, restricted, nofailback, comment }: GroupArguments): 
 export function addGroupCommands(program: Command, finish: Finish): void {
   program
     .command('groupconfig')
-    .description('show the groups of nodes')
+    .description('show the node groups')
     .action(async (_options, command) => finish(await (await import('./rules.js')).groups(common(command))));
-  withGroupOptions(changing(program, 'groupadd <group>', 'add a group of nodes'), true).action(
+  withGroupOptions(changing(program, 'groupadd <group>', 'add a node group'), true).action(
     async (name: string, given: GroupArguments, command: Command) => {
       const body = { name, ...groupBody(given) };
       finish(await run(command, { path: '/v1/groups', body, done: (group) => `added group ${group}` }));
     },
   );
-  withUnset(
-    withGroupOptions(changing(program, 'groupset <group>', 'change a group of nodes'), false),
-    'a setting',
-  ).action(async (name: string, given: GroupArguments, command: Command) => {
-    const body = { ...groupBody(given), unset: parseUnset(given) };
-    const path = `/v1/groups/${segment(name)}`;
-    finish(await run(command, { path, body, done: (group) => `changed group ${group}` }));
-  });
-  changing(program, 'groupremove <group>', 'remove a group of nodes').action(
+  withUnset(withGroupOptions(changing(program, 'groupset <group>', 'change a node group'), false), 'a setting').action(
+    async (name: string, given: GroupArguments, command: Command) => {
+      const body = { ...groupBody(given), unset: parseUnset(given) };
+      const path = `/v1/groups/${segment(name)}`;
+      finish(await run(command, { path, body, done: (group) => `changed group ${group}` }));
+    },
+  );
+  changing(program, 'groupremove <group>', 'remove a node group').action(
     async (name: string, _options, command: Command) => {
       const path = `/v1/groups/${segment(name)}/remove`;
       finish(await run(command, { path, body: {}, done: (group) => `removed group ${group}` }));
@@ -83,7 +82,7 @@ interface RuleArguments extends UnsetArguments {
 function withRuleOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--resources <sids>', 'the resources that the rule is about; may be repeated').argParser(
+      new Option('--resources <sids>', 'the resources that the rule applies to; may be repeated').argParser(
         (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
       ),
     )
@@ -96,7 +95,7 @@ function withRuleOptions(command: Command): Command {
       ).choices(['positive', 'negative']),
     )
     .addOption(flag('disable', 'keep the rule, but do not apply it'))
-    .option('--comment <text>', 'a note for people')
+    .option('--comment <text>', 'a free-text comment')
     .option('--force', 'accept the rule even if it cannot be applied, for example because it contradicts another');
 }
 
@@ -106,7 +105,7 @@ function ruleBody(given: RuleArguments): Readonly<Record<string, unknown>> {
 }
 
 export function addRuleCommands(program: Command, finish: Finish): void {
-  const rules = program.command('rules').description('show or change the rules for where resources run');
+  const rules = program.command('rules').description('show or change the placement rules');
   for (const [name, description] of [
     ['list', 'list the rules, one per line'],
     ['config', 'show the rules with all their settings'],
@@ -115,7 +114,7 @@ export function addRuleCommands(program: Command, finish: Finish): void {
       .command(`${name} [id]`)
       .description(description)
       .addOption(new Option('--type <type>', 'only rules of this type').choices(['node-affinity', 'resource-affinity']))
-      .option('--resource <sid>', 'only rules about this resource')
+      .option('--resource <sid>', 'only rules that apply to this resource')
       .action(async (id: string | undefined, filter, command: Command) => {
         finish(await (await import('./rules.js')).rules({ id, ...filter }, name === 'list', common(command)));
       });
@@ -141,23 +140,21 @@ export function addRuleCommands(program: Command, finish: Finish): void {
 }
 
 export function addOptionsCommand(program: Command, finish: Finish): void {
-  changing(
-    program,
-    'options [name=value...]',
-    'show or change the options of the cluster, named as in datacenter.cfg',
-  ).action(async (pairs: readonly string[], _options, command: Command) => {
-    const commands = await import('../cluster/options.js');
-    if (pairs.length === 0) finish(await commands.options(common(command)));
-    else {
-      const body = commands.optionChanges(parsePairs('option', pairs));
-      finish(await run(command, { path: '/v1/options', body, done: () => 'changed the cluster options' }));
-    }
-  });
+  changing(program, 'options [name=value...]', 'show or change the cluster options, named as in datacenter.cfg').action(
+    async (pairs: readonly string[], _options, command: Command) => {
+      const commands = await import('../cluster/options.js');
+      if (pairs.length === 0) finish(await commands.options(common(command)));
+      else {
+        const body = commands.optionChanges(parsePairs('option', pairs));
+        finish(await run(command, { path: '/v1/options', body, done: () => 'changed the cluster options' }));
+      }
+    },
+  );
 }
 
 export function addBalance(program: Command, finish: Finish): void {
-  severally(program, 'balance', 'spread the services over the nodes again, for instance after one has returned')
-    .option('--interrupt', 'also move services that have to be stopped for that')
+  severally(program, 'balance', 'rebalance the resources across the nodes, for example after one has returned')
+    .option('--interrupt', 'also move resources that cannot migrate live')
     .action(async ({ interrupt }: { readonly interrupt?: boolean }, command: Command) => {
       const { balance } = await import('./balance.js');
       finish(await balance(interrupt === true, severalOptions(command)));

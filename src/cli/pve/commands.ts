@@ -10,11 +10,11 @@ export function addImport(program: Command, finish: Finish): void {
   withTimeout(
     program
       .command('import <directory>')
-      .summary('import the HA configuration of Proxmox VE')
+      .summary("import Proxmox VE's HA configuration")
       .description(
-        'import the HA configuration of Proxmox VE (resources.cfg, groups.cfg, rules.cfg, datacenter.cfg) from a directory such as /etc/pve',
+        "import Proxmox VE's HA configuration (resources.cfg, groups.cfg, rules.cfg, datacenter.cfg) from a directory such as /etc/pve",
       )
-      .option('--dry-run', 'change nothing, only show what would be imported')
+      .option('--dry-run', 'only show what would be imported, and change nothing')
       .option('--partial', 'skip what cannot be imported, instead of importing nothing'),
   ).action(async (directory: string, options, command: Command) => {
     const { importDirectory } = await import('./import.js');

@@ -1,6 +1,6 @@
 /**
- * The habits of `ha-manager`. Scripts for Proxmox VE call this program by that name and expect them. Nothing here applies to
- * `holdfast`.
+ * The quirks of `ha-manager`. Scripts for Proxmox VE call this program by that name and expect them. Nothing here
+ * applies to `holdfast`.
  */
 
 import { HoldfastError } from '../../core/errors.js';
@@ -9,12 +9,12 @@ import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/repor
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printable } from '../kit/output.js';
 
-/** The types of resources that Proxmox VE has. A number stands for one of them. */
+/** The resource types that Proxmox VE has. A number stands for one of them. */
 export function isGuest(sid: string): boolean {
   return /^(vm:|ct:|\d+$)/.test(sid);
 }
 
-/** Only the type says whether a removed resource goes on running. @throws HF_ARGUMENT for a name without one */
+/** Only the type determines whether a removed resource keeps running. @throws HF_ARGUMENT for a name without one */
 export function checkTyped(sid: string): void {
   if (sid.includes(':') || isGuest(sid)) return;
   throw new HoldfastError('HF_ARGUMENT', `the name of the resource ${sidRule}, not "${sid}"`);
@@ -23,7 +23,7 @@ export function checkTyped(sid: string): void {
 /** Changes that Proxmox VE accepts although there is nothing to do. */
 const repeatable = /\/(maintenance|arm|disarm|migrate|relocate)$/;
 
-/** Returns why there is nothing to do if that is why the agent has refused the change; else null. */
+/** Returns the explanation if the agent refused the change only because there is nothing to do; otherwise null. */
 export async function nothingToDo(error: unknown, { path, body }: Change, socket: string): Promise<string | null> {
   if (!(error instanceof HoldfastError) || error.code !== 'HF_EXISTS' || !repeatable.test(path)) return null;
   if (!path.endsWith('/disarm')) return error.message;
@@ -33,7 +33,7 @@ export async function nothingToDo(error: unknown, { path, body }: Change, socket
 
 // ---- status ----
 
-/** As `ha-manager status` prints it: nothing but the state stands in the parentheses of a service. */
+/** As `ha-manager status` prints it: the parentheses of a `service` line contain no details beyond the state. */
 export function renderManagerStatus(report: StatusReport, verbose: boolean): readonly string[] {
   const { cluster, local, leader, disarm, options, wallMs, services } = report;
   const scheduling = options.scheduler === 'basic' ? '' : ` - ${options.scheduler} load CRS`;

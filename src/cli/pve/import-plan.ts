@@ -19,7 +19,7 @@ import type { PveFiles } from '../../pve/directory.js';
 import type { PveResource, RulesFile } from '../../pve/ha-files.js';
 import type { LostSection, Note } from '../../pve/sections.js';
 
-/** The present configuration of the cluster. */
+/** The current configuration of the cluster. */
 export interface PresentConfiguration {
   readonly groups: readonly Group[];
   readonly resources: readonly ShownResource[];
@@ -27,13 +27,16 @@ export interface PresentConfiguration {
   readonly options: ClusterOptions;
   readonly resourceTypes: readonly string[];
   readonly nodeNames: readonly string[];
-  /** The resources in the files that this node cannot add, each with the reason: libvirt may not know them. */
+  /**
+   * The resources in the files that this node cannot add, each with the reason, such as that libvirt does not know
+   * them.
+   */
   readonly missing: ReadonlyMap<string, string>;
 }
 
 /** One request to the agent. */
 export interface ImportStep {
-  /** The thing that the request adds, such as "group web". */
+  /** What the request adds, such as "group web". */
   readonly what: string;
   readonly file: string;
   /** 0: the whole file. */
@@ -45,7 +48,7 @@ export interface ImportStep {
 export interface ImportPlan {
   /** The groups, then the resources, then the rules, then the options. */
   readonly steps: readonly ImportStep[];
-  /** The things that the cluster has already, with the same settings. */
+  /** What the cluster already has, with the same settings. */
   readonly present: readonly string[];
   readonly notes: readonly Note[];
 }
@@ -55,9 +58,9 @@ export function planImport(files: PveFiles, present: PresentConfiguration, parti
   return new Planner(files, present).plan(partial);
 }
 
-const differs = 'it already exists with other settings: remove it, or change it by hand';
+const differs = 'it already exists with different settings: remove it, or change it by hand';
 
-/** The reason why something is not imported. */
+/** Why something is not imported. */
 interface Problem {
   readonly kind: 'refused' | 'skipped';
   readonly text: string;
@@ -73,7 +76,7 @@ class Planner {
   readonly #groups: ReadonlyMap<string, Group>;
   readonly #resources: ReadonlyMap<string, ShownResource>;
   readonly #rules: ReadonlyMap<string, Rule>;
-  /** The resources of the files. */
+  /** The resources in the files. */
   readonly #wanted: ReadonlyMap<string, PveResource>;
   /** By the name in `ImportStep.what`. */
   readonly #problems = new Map<string, Problem>();
@@ -159,8 +162,8 @@ class Planner {
     for (const { sids } of togetherSets(this.#allRules().filter(keepsTogether))) {
       const incomplete = sids.find((sid) => this.#isIncomplete(sid));
       if (incomplete === undefined) continue;
-      // What restricts one of them restricts them all.
-      const text = `it has to run on the same node as ${incomplete}, which is not imported with all its rules`;
+      // Whatever restricts one of them restricts them all.
+      const text = `it must run on the same node as ${incomplete}, which is not imported with all its rules`;
       const { kind } = this.#problems.get(incomplete) ?? refused(text);
       for (const sid of sids.filter((each) => this.#isAdded(each))) this.#problems.set(sid, { kind, text });
     }
@@ -184,7 +187,7 @@ class Planner {
     const lostGroup = group === null ? undefined : this.#lostGroups.lineAbout(group);
     if (lostGroup !== undefined) return restrictedBy(names.groups, lostGroup);
     if (group !== null && !this.#groups.has(group) && !groups.groups.some((each) => each.group.name === group)) {
-      return refused(`it is in group ${group}, which is not in the files and not in the cluster`);
+      return refused(`it is in group ${group}, which is neither in the files nor in the cluster`);
     }
     const text = missing.get(sid);
     return text === undefined ? null : { kind: 'skipped', text };
@@ -277,7 +280,7 @@ function isSame(there: ShownResource, { line, group = null, ...settings }: PveRe
   );
 }
 
-/** The rule restricts nothing, because it is about several resources and fewer than two of them exist. */
+/** The rule restricts nothing, because it relates several resources and fewer than two of them exist. */
 function isIdle({ type, resources }: Rule, exists: (sid: string) => boolean): boolean {
   return type === 'resource-affinity' && resources.filter(exists).length < 2;
 }

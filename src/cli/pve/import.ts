@@ -56,10 +56,14 @@ async function presentConfiguration(client: AgentClient, files: PveFiles): Promi
   return { ...groups, ...resources, ...rules, options, resourceTypes, nodeNames, missing };
 }
 
-/** A rehearsal ends at its first refusal. With more resources in each, those after a refusal would be sent too often. */
+/**
+ * A rehearsal ends at its first refusal. With larger batches, the resources after a refusal would be resent too often.
+ */
 const askedAtOnce = 100;
 
-/** Asks the agent which resources this node cannot add, whatever their groups and rules, and returns its reasons. */
+/**
+ * Asks the agent which resources this node cannot add, regardless of their groups and rules, and returns its reasons.
+ */
 async function missingResources(client: AgentClient, sids: readonly string[]): Promise<ReadonlyMap<string, string>> {
   const missing = new Map<string, string>();
   for (let at = 0; at < sids.length; ) {
@@ -74,13 +78,13 @@ async function missingResources(client: AgentClient, sids: readonly string[]): P
 }
 
 interface Outcome {
-  /** The things that were imported. */
+  /** What was imported. */
   readonly done: readonly string[];
   /** The error that ended the import; null if everything was imported. */
   readonly error: HoldfastError | null;
 }
 
-/** The agent may need this long to check the rules of a large cluster one after the other. */
+/** The agent may need this long to check the rules of a large cluster in sequence. */
 const rehearsalMs = 120_000;
 
 /** Asks the agent whether it would refuse one of the steps, before any is made, and prints its warnings. */
@@ -107,8 +111,8 @@ async function refusalOfAgent(client: AgentClient, steps: readonly ImportStep[])
 const nothingDone: Outcome = { done: [], error: null };
 
 /**
- * Makes the requests one after the other, and stops at the first error. The resources come last, because a resource
- * without its rules could start on a node that they forbid.
+ * Makes the requests in sequence, and stops at the first error. The resources come last, because a resource without its
+ * rules could start on a node that they forbid.
  */
 async function carryOut(client: AgentClient, steps: readonly ImportStep[], options: ImportOptions): Promise<Outcome> {
   const isResource = ({ path }: ImportStep): boolean => path === '/v1/resources';
@@ -153,15 +157,15 @@ async function printPlan({ notes, present }: ImportPlan, { partial }: ImportOpti
 function refusalOfPlan({ notes }: ImportPlan, { partial }: ImportOptions): HoldfastError | null {
   const refused = notes.filter((note) => note.kind === 'refused').length;
   if (refused === 0 || partial) return null;
-  const things = refused === 1 ? 'one thing' : `${refused} things`;
-  const message = `nothing was imported, because ${things} cannot be imported: correct the files, or add --partial to skip them`;
+  const things = refused === 1 ? 'one item' : `${refused} items`;
+  const message = `nothing was imported, because ${things} cannot be imported: fix the files, or add --partial to skip them`;
   return new HoldfastError('HF_CONFLICT', message);
 }
 
 /** @throws the error that ended the import */
 async function printOutcome(plan: ImportPlan, { done, error }: Outcome, dryRun: boolean): Promise<void> {
   const { steps, present, notes } = plan;
-  // The import goes on after a refusal only with --partial, which skips what is refused.
+  // The import continues after a refusal only with --partial, which skips what is refused.
   const left = notes.filter(({ kind }) => kind === 'skipped' || kind === 'refused').length;
   const skipped = left === 0 ? '' : `, ${left} skipped (see above)`;
   if (dryRun) {

@@ -6,10 +6,10 @@ import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { type ExitCode, exitCodes, type Paint, paintFor, printable, warn, withProgress } from '../kit/output.js';
 
-/** Limit for a check. The node may have to wait for systemd, libvirt or a disk on the network. */
+/** Timeout for a check. The node may have to wait for systemd, libvirt or network storage. */
 const checkMs = 90_000;
 
-/** Finds out which nodes can run a resource. Fails if `node` cannot, or if no node can. */
+/** Checks which nodes can run a resource. Fails if `node` cannot, or if no node can. */
 export async function check(
   request: Readonly<Record<string, unknown>>,
   node: string | undefined,
@@ -23,7 +23,7 @@ export async function check(
     const text =
       nodes.length > 1
         ? `there is no node ${node}: the nodes are ${known}`
-        : `${node} knows nothing of ${sid} yet: run this command there, or add ${sid} first`;
+        : `${node} does not know ${sid} yet: run this command there, or add ${sid} first`;
     throw new HoldfastError('HF_NOT_FOUND', text);
   }
   const paint = paintFor();
@@ -39,7 +39,7 @@ export function renderCheck(
   paint: Paint,
 ): readonly string[] {
   const verdict = canRun === null ? paint('notable', 'unknown') : canRun ? paint('good', 'yes') : paint('bad', 'no');
-  const age = isFresh || canRun === null ? '' : paint('faint', ' (as far as it has looked)');
+  const age = isFresh || canRun === null ? '' : paint('faint', ' (as of its last check)');
   return [
     `${printable(sid)} on ${printable(node)}: ${verdict}${age}`,
     ...findings.map((each) => `  ${printable(each)}`),

@@ -94,7 +94,7 @@ async function bodyOf(pairs: readonly string[], given: ResourceArguments): Promi
 export function addResourceCommands(program: Command, finish: Finish): void {
   withResourceOptions(changing(program, 'add <sid> [name=value...]', 'add a resource and start it'))
     .option('--node <node>', 'the node to start it on, if the rules allow it')
-    .addOption(flag('fix', 'fix what prevents it on this node, such as a start at boot'))
+    .addOption(flag('fix', 'fix what prevents it on this node, such as autostart at boot'))
     .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {
       const body = { sid, node: given.node, fix: given.fix, ...(await bodyOf(pairs, given)) };
       finish(await run(command, { path: '/v1/resources', body, done: (name) => `added ${name}` }));
@@ -103,12 +103,12 @@ export function addResourceCommands(program: Command, finish: Finish): void {
   if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
   withUnset(withResourceOptions(set), 'a setting or parameter').action(
     async (sid: string, rest: readonly string[], given: ResourceArguments & UnsetArguments, command: Command) => {
-      // Names of resources contain no equals sign, and stand first.
+      // Resource names contain no equals sign, and come first.
       const more = isHaManager(program) ? 0 : rest.findIndex((word) => word.includes('='));
       const names = [sid, ...rest.slice(0, more < 0 ? rest.length : more)];
       if (given.stack !== undefined && names.some((name) => stackNamed(name) !== null)) {
         const text =
-          'a stack cannot be renamed or joined to another: dissolve it with --unset stack, then name its parts from the bottom up';
+          'a stack cannot be renamed or merged with another: dissolve it with --unset stack, then name its parts from the bottom up';
         throw new HoldfastError('HF_ARGUMENT', text);
       }
       const body = { ...(await bodyOf(rest.slice(names.length - 1), given)), unset: parseUnset(given) };
@@ -126,7 +126,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
   addMoveCommands(program, finish);
 }
 
-/** As in Proxmox VE, `ha-manager remove` lets a guest go on running, and also removes it from rules. */
+/** As in Proxmox VE, `ha-manager remove` leaves a guest running, and also removes it from rules. */
 function addRemoveCommand(program: Command, finish: Finish): void {
   const isPve = isHaManager(program);
   severally(
@@ -161,14 +161,14 @@ interface RemoveArguments {
 function addCheckCommand(program: Command, finish: Finish): void {
   program
     .command('check <sid> [node]')
-    .description('find out which nodes can run a resource, before or after it is added')
-    .option('--agent <agent>', 'the resource agent of a resource that is not added yet')
+    .description('check which nodes can run a resource, before or after it is added')
+    .option('--agent <agent>', 'the resource agent of a resource that has not been added yet')
     .option('--param <name=value>', 'a parameter of that agent; may be repeated', collect)
     .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
-    .addOption(flag('fix', 'fix on this node what would harm it, such as a start at boot'))
+    .addOption(flag('fix', 'fix what would harm it on this node, such as autostart at boot'))
     .action(async (sid: string, node: string | undefined, given: ResourceArguments, command: Command) => {
       if (given.fix && node !== undefined) {
-        const text = `--fix works on this node, and cannot be combined with the name of one: leave out ${node}`;
+        const text = `--fix works on this node, and cannot be combined with a node name: omit ${node}`;
         throw new HoldfastError('HF_ARGUMENT', text);
       }
       const { agent, parameters } = await bodyOf([], given);
@@ -207,12 +207,12 @@ function addStateCommands(program: Command, finish: Finish): void {
 }
 
 function addRetryCommand(program: Command, finish: Finish): void {
-  severally(program, `retry ${sidArgument(program)}`, 'try resources in the state error again at once').action(
+  severally(program, `retry ${sidArgument(program)}`, 'retry resources in the error state now').action(
     async (sids: string | readonly string[], _options, command: Command) => {
       const changeOf = (sid: string): Change => ({
         path: resourcePath(sid, 'retry'),
         body: {},
-        done: (name) => `trying ${name} again`,
+        done: (name) => `retrying ${name}`,
         ifUnknown: `${sid} may have stayed disabled: if 'holdfast status' says so, run 'holdfast enable ${sid}'`,
       });
       finish(await runSeveral(command, { names: [sids].flat(), verb: 'Retry', changeOf, state: 'error' }));
@@ -236,13 +236,16 @@ function addStopCommand(program: Command, finish: Finish): void {
     .action(async (words: readonly string[], { within }: { readonly within?: string }, command: Command) => {
       const { names, seconds } = readStop(words, within);
       const changeOf = (sid: string): Change => stopChange(sid, seconds);
-      // A wrong time limit is refused before anything is asked.
+      // An invalid time limit is refused before any prompt.
       changeOf('');
       finish(await runSeveral(command, { names, verb: 'Stop', changeOf }));
     });
 }
 
-/** Tells the time limit from the names. A number after one name is always the limit, and after several it may be either. */
+/**
+ * Separates the time limit from the names. A number after one name is always the limit, but after several it is
+ * ambiguous.
+ */
 function readStop(
   words: readonly string[],
   within: string | undefined,
@@ -250,7 +253,7 @@ function readStop(
   const last = words.at(-1) ?? '';
   if (words.length === 1 || !/^[-+.\d]/.test(last) || last.includes(':')) return { names: words, seconds: within };
   if (words.length === 2 && within === undefined) return { names: words.slice(0, 1), seconds: last };
-  const text = `${last} may be a resource or a time limit: write vm:${last}, or --within ${last}`;
+  const text = `${last} could be a resource or a time limit: write vm:${last}, or --within ${last}`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }
 

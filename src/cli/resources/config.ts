@@ -36,7 +36,7 @@ export async function definition(sid: string | undefined, { socket, json }: Comm
   return exitCodes.done;
 }
 
-/** Leaves out settings that have their default value. */
+/** Omits settings that have their default value. */
 export function renderResource(resource: ShownResource): readonly string[] {
   const settings = Object.entries<ResourceSetting>(resourceSettings).map(([name, row]) => {
     // An older agent lacks the newer settings.

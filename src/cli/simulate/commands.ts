@@ -11,18 +11,18 @@ export function addSimulate(program: Command, finish: Finish): void {
     .command('simulate [directory]')
     .summary('simulate a cluster, with a scenario or with random faults')
     .description(
-      'simulate a cluster: run a directory made for the HA simulator of Proxmox VE, play a recording (.json) of the ' +
+      "simulate a cluster: run a scenario directory of Proxmox VE's HA simulator, replay a recording (.json) of the " +
         "simulator's page, or search for bugs with random faults",
     )
-    .option('--ui', "open the simulator's page in a browser, and keep the run in the directory, if there is one")
+    .option('--ui', "open the simulator's page in a browser, and keep the run in the directory, if one is given")
     .addOption(portOption())
     .option('--init', 'create the directory, with 3 nodes and 6 VMs as an example')
     .addOption(
-      new Option('--seed <number>', 'the seed of random events, 1 to 999999999')
+      new Option('--seed <number>', 'the random seed, 1 to 999999999')
         .default(1)
         .argParser((text) => parseInteger('--seed', text, 1, 999_999_999)),
     )
-    .option('--fuzz', 'inject random faults, and check that no service runs twice and that the cluster recovers')
+    .option('--fuzz', 'inject random faults, and check that no resource runs twice and that the cluster recovers')
     .option('--seeds <range>', 'with --fuzz: the seeds to run, such as 7 or 1-1000', '1-1000')
     .addOption(
       new Option(
@@ -35,11 +35,11 @@ export function addSimulate(program: Command, finish: Finish): void {
         .default(1)
         .argParser((text) => parseInteger('--jobs', text, 1, 64)),
     )
-    .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some have)')
-    .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some have)')
+    .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some do)')
+    .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some do)')
     .addOption(new Option('--supplies').hideHelp().implies({ health: true }))
     .option('--health', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
-    .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some have)')
+    .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some do)')
     .addOption(
       new Option('--workload <kind>', 'with --fuzz: resources compete for order, workers or memory').choices([
         'stack',
@@ -88,13 +88,13 @@ function refuseIneffective(command: Command, { fuzz, ui, init }: SimulateFlags):
   if (ineffective === undefined) return;
   const needed = ineffective.long === '--port' ? 'ui' : 'fuzz';
   const where = kind === 'directory' ? `without --${needed}` : `with --${kind}`;
-  throw new HoldfastError('HF_ARGUMENT', `${ineffective.long} has no effect ${where}: leave it out`);
+  throw new HoldfastError('HF_ARGUMENT', `${ineffective.long} has no effect ${where}: omit it`);
 }
 
 async function simulate(directory: string | undefined, options: SimulateFlags, json: boolean): Promise<ExitCode> {
   const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, health = false } = options;
   if (options.fuzz === true) {
-    if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: leave it out');
+    if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: omit it');
     const { fuzz } = await import('./fuzz.js');
     const features = {
       hasPulseDisk: disk,
@@ -116,7 +116,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
     );
   }
   if (directory === '') {
-    throw new HoldfastError('HF_ARGUMENT', 'the directory must not be empty: name one, or "." for the current one');
+    throw new HoldfastError('HF_ARGUMENT', 'the directory name must not be empty: use "." for the current directory');
   }
   const { initDirectory, isRecording, replay, simulateDirectory } = await import('./simulate.js');
   if (options.init !== true && (await isRecording(directory))) return replay(directory, json);

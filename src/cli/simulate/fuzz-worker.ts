@@ -12,7 +12,7 @@ export interface FuzzOrder {
   readonly from: number;
   readonly to: number;
   readonly mix: FuzzMix;
-  /** Shortens the schedule of the first violation. */
+  /** Shrinks the schedule of the first violation. */
   readonly shrinks: boolean;
 }
 

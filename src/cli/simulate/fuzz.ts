@@ -20,7 +20,7 @@ export interface FuzzOptions {
 
 /** Interval of the progress lines. */
 const progressMs = 2_000;
-/** Only this many violations get a shortened schedule, because that takes time. */
+/** Only this many violations get their schedule shrunk, because that takes time. */
 const shrunkFindings = 3;
 /** The search ends after this many violations. */
 const findingsLimit = 50;
@@ -105,7 +105,7 @@ function findingLines(finding: FuzzFinding): string[] {
   return [head, `  replay: ${replayCommand(finding)}`, ...shown, ...schedule.map((line) => `  ${line}`)];
 }
 
-/** Says what the seeds have tested. Without that, "no violation" means little. */
+/** Reports what the seeds have covered. Without that, "no violation" means little. */
 export function coverage(sum: FuzzSum): string {
   const reasons: Readonly<Record<string, string>> = excuses;
   const section = (title: string, counts: Counts<string>): string[] => {
@@ -117,7 +117,7 @@ export function coverage(sum: FuzzSum): string {
   };
   return [
     ...section('seeds in which a node was proved to run nothing, by proof:', sum.proofs),
-    ...section('seeds in which a rule had something to check (these are no violations):', sum.rules),
+    ...section('seeds in which a rule had something to check (these are not violations):', sum.rules),
     ...section('seeds in which an excuse prevented an alarm:', sum.excuses),
   ].join('\n');
 }
@@ -159,7 +159,7 @@ export interface Campaign {
   readonly to: number;
   readonly mix: FuzzMix;
   readonly jobs: number;
-  /** The number of findings that get a shortened schedule. */
+  /** The number of findings whose schedule is shrunk. */
   readonly shrunkFindings: number;
   /** The campaign ends after this many findings. */
   readonly findingsLimit: number;
@@ -167,7 +167,7 @@ export interface Campaign {
   readonly onProgress: (sum: FuzzSum) => void;
 }
 
-/** The number of seeds in one order, which takes some tenths of a second. */
+/** The number of seeds in one batch, which takes a few tenths of a second. */
 const chunk = 4;
 
 /** Runs all seeds in order in `jobs` threads. */
@@ -192,7 +192,7 @@ export class FuzzCampaign {
     return this.#stopped && this.#sum.seeds <= to - from;
   }
 
-  /** Ends the campaign after the orders under way. */
+  /** Ends the campaign after the batches in progress. */
   stop(): void {
     this.#stopped = true;
   }

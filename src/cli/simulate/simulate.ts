@@ -1,4 +1,4 @@
-/** `holdfast simulate`: runs scenarios and plays recordings. It never contacts a real agent. */
+/** `holdfast simulate`: runs scenarios and replays recordings. It never contacts a real agent. */
 
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -47,7 +47,7 @@ function summary({ end, services, fenced, reset, violations, unmanaged }: Scenar
     ...serviceLines(services),
     ...(configured.length === 0
       ? []
-      : ['  there was never a leader, so these services are as they were configured:', ...configured]),
+      : ['  there was never a leader, so these resources are as they were configured:', ...configured]),
     `  fenced: ${fenced.join(' ') || 'none'}; reset: ${reset.join(' ') || 'none'}`,
     ...violations.map((text) => `  violation: ${text}`),
   ].join('\n');
@@ -82,7 +82,7 @@ export async function readRecording(file: string): Promise<string> {
   return readFile(file, 'utf8').catch(refuse);
 }
 
-/** Plays a recording of the simulator's page, and prints the same log. Fails if a safety rule was violated. */
+/** Replays a recording of the simulator's page, and prints the same log. Fails if a safety rule was violated. */
 export async function replay(file: string, json: boolean): Promise<ExitCode> {
   const text = await readRecording(file);
   const log: LogEntry[] = [];
@@ -103,7 +103,7 @@ function logLine({ atMs, node, sid, text }: LogEntry): string {
   return `${seconds} s  ${[node, node === null ? null : sid, text].filter((word) => word !== null).join(' ')}`;
 }
 
-/** Creates an example of a scenario directory. */
+/** Creates an example scenario directory. */
 export async function initDirectory(directory: string, json: boolean): Promise<ExitCode> {
   const files = await createScenario(directory);
   if (json) await printJson({ directory: resolve(directory), files });

@@ -13,26 +13,26 @@ import {
 } from '../kit/command-line.js';
 import { parseSince } from '../kit/since.js';
 
-/** Only `holdfast` can show a part of the services. */
+/** Only `holdfast` can filter the resources. */
 function addStatusCommand(program: Command, finish: Finish): void {
   const isPve = isHaManager(program);
   const command = program
     .command(isPve ? 'status' : 'status [sid...]')
-    .description(isPve ? 'show the cluster, its nodes and its services' : 'show the cluster, or some of its services')
+    .description(isPve ? 'show the cluster, its nodes and its resources' : 'show the cluster, or some of its resources')
     .option('--verbose', 'also show the load of the nodes and the cluster options');
   if (!isPve) {
     command
       .addOption(
-        new Option('--node <node>', 'only the services on this node; may be repeated').argParser(
+        new Option('--node <node>', 'only resources on this node; may be repeated').argParser(
           (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
         ),
       )
       .addOption(
-        new Option('--state <state>', 'only services in this state, such as error; may be repeated').argParser(
+        new Option('--state <state>', 'only resources in this state, such as error; may be repeated').argParser(
           (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
         ),
       )
-      .addOption(new Option('--sort <order>', 'the order of the services').choices(['name', 'node', 'state']));
+      .addOption(new Option('--sort <order>', 'the sort order of the resources').choices(['name', 'node', 'state']));
   }
   command.action(async (...given: readonly unknown[]) => {
     const { status } = await import('./status.js');
@@ -46,8 +46,8 @@ export function addInformationCommands(program: Command, finish: Finish): void {
   addStatusCommand(program, finish);
   program
     .command('explain [sid]')
-    .description('explain why a service runs where it does, node by node')
-    .option('--without <node>', 'instead, show where the services of this node would start if it failed now', oneNode)
+    .description('explain why a resource runs where it does, node by node')
+    .option('--without <node>', "instead, show where this node's resources would start if it failed now", oneNode)
     .action(async (sid: string | undefined, { without }: { readonly without?: string }, command: Command) => {
       const actions = await import('./explain.js');
       if (without !== undefined) finish(await actions.explainLoss(without, sid, common(command)));
@@ -56,8 +56,8 @@ export function addInformationCommands(program: Command, finish: Finish): void {
     });
   program
     .command('incidents [id...]')
-    .description('tell what has happened since yesterday: failures with what followed, and who has changed what')
-    .addOption(since('leave out what was over before').default(dayMs, 'a day ago'))
+    .description('show what has happened since yesterday: failures with their consequences, and who changed what')
+    .addOption(since('omit what ended before this time').default(dayMs, 'a day ago'))
     .option('--ack', 'acknowledge these incidents, or all')
     .action(async (ids: readonly string[], { since: ageMs, ack }, command: Command) => {
       const { acknowledge, incidents } = await import('./incidents.js');
@@ -68,12 +68,12 @@ export function addInformationCommands(program: Command, finish: Finish): void {
     });
   program
     .command('decisions')
-    .description('list what the manager and the users have decided, with the reasons')
-    .option('--service <sid>', 'only decisions about this service')
+    .description('list the decisions of the manager and of users, with their reasons')
+    .option('--service <sid>', 'only decisions about this resource')
     .option('--node <node>', 'only decisions about this node')
-    .option('--user <user>', 'only changes that this user has made')
-    .addOption(since('only decisions since then'))
-    .addOption(since('only decisions before that', 'until'))
+    .option('--user <user>', 'only changes made by this user')
+    .addOption(since('only decisions since this time'))
+    .addOption(since('only decisions before this time', 'until'))
     .addOption(
       new Option('--limit <count>', 'the number of decisions, 1 to 1000')
         .default(30)
@@ -117,7 +117,7 @@ function since(description: string, name = 'since'): Option {
   );
 }
 
-/** Commander would silently keep the last one, and the answer would seem to hold for the loss of both. */
+/** Commander would silently keep the last one, and the answer would seem to cover the loss of both. */
 function oneNode(node: string, earlier: string | undefined): string {
   if (earlier !== undefined) throw new InvalidArgumentError('Name one node at a time.');
   return node;
@@ -138,8 +138,8 @@ export function addUi(program: Command, finish: Finish): void {
   program
     .command('ui')
     .summary('show the cluster in a browser')
-    .description('show the cluster in a browser of this computer, with its failovers on a time line')
-    .option('--allow-changes', 'let the page also change the cluster, with the rights of this command')
+    .description('show the cluster in a local browser, with its failovers on a timeline')
+    .option('--allow-changes', 'let the page change the cluster too, with the permissions of this command')
     .addOption(portOption())
     .action(async ({ allowChanges, port }, command: Command) => {
       const { serveLive } = await import('./ui.js');

@@ -24,12 +24,12 @@ export async function decisions(filter: DecisionFilter, options: CommonOptions):
   const render = (answer: Reads['/v1/decisions']) =>
     answer.decisions.toReversed().map((decision) => renderDecision(decision, paint));
   const { decisions: found, knownSinceMs } = await show(options, '/v1/decisions', render, { query });
-  if (found.length === 0) warn('no decision fits');
-  // Without a filter, nobody expects all of them.
+  if (found.length === 0) warn('no decision matches');
+  // Without a filter, the user does not expect all of them.
   if (given.length > 1 && found.length === filter.limit)
     warn(`there may be earlier ones: --limit shows more than ${filter.limit}`);
   const isCut = filter.user === undefined && filter.since !== undefined && filter.since < knownSinceMs;
-  if (isCut) warn(`before ${localTime(knownSinceMs)}, only the changes of users are known`);
+  if (isCut) warn(`before ${localTime(knownSinceMs)}, only user changes are known`);
   return exitCodes.done;
 }
 

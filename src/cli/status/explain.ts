@@ -25,7 +25,7 @@ export async function explain(sid: string, options: CommonOptions): Promise<Exit
   return exitCodes.done;
 }
 
-/** Shows what would follow from the loss of a node, for all its services or for one of them. */
+/** Shows the effect of a node's loss on all its resources, or on one of them. */
 export async function explainLoss(
   node: string,
   sid: string | undefined,
@@ -35,7 +35,7 @@ export async function explainLoss(
   const isMeant = (each: string): boolean => sid === undefined || each === sid || each.endsWith(`:${sid}`);
   const report = { ...all, resources: all.resources.filter((each) => isMeant(each.sid)) };
   if (sid !== undefined && report.resources.length === 0)
-    throw new HoldfastError('HF_NOT_FOUND', `${sid} does not run on ${all.node}: 'holdfast status' shows what does`);
+    throw new HoldfastError('HF_NOT_FOUND', `${sid} is not running on ${all.node}: 'holdfast status' shows what is`);
   await printAnswer(report, json, () => renderLoss(report, paintFor()));
   return exitCodes.done;
 }
@@ -63,17 +63,17 @@ export function renderExplanation(explanation: Explanation, paint: Paint): reado
 export function renderLoss(report: LossReport, paint: Paint): readonly string[] {
   const { node, isOutOfReach, endsQuorum, resources } = report;
   if (isOutOfReach && resources.length === 0)
-    return [`${printable(node)} is out of reach already, and nothing of it has to start elsewhere`];
+    return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
   if (endsQuorum)
     return [
       paint('bad', `if ${printable(node)} failed now, the cluster would have no quorum, and all resources would stop`),
     ];
-  if (resources.length === 0) return [`if ${printable(node)} failed now, nothing would have to start elsewhere`];
+  if (resources.length === 0) return [`if ${printable(node)} failed now, nothing would need to fail over`];
   return section(
     `if ${node} failed now:`,
     resources.map(({ sid, node: target, lacksMemory, reason }) => {
       const place = target === null ? paint('bad', 'NOWHERE') : `-> ${printable(target)}`;
-      const lack = lacksMemory ? `${paint('notable', 'TOO LITTLE MEMORY')}, ` : '';
+      const lack = lacksMemory ? `${paint('notable', 'NOT ENOUGH MEMORY')}, ` : '';
       return `${printable(sid)} ${place} (${lack}${printable(reason)})`;
     }),
   );

@@ -1,4 +1,4 @@
-/** `holdfast incidents`: tells what has happened, such as during the last night, and who has changed something. */
+/** `holdfast incidents`: shows what has happened, for example last night, and who changed what. */
 
 import { HoldfastError } from '../../core/errors.js';
 import { counted } from '../../core/text.js';
@@ -34,7 +34,7 @@ export async function incidents({ socket, json, sinceMs, ids }: IncidentsOptions
   if (missing !== undefined) {
     throw new HoldfastError(
       'HF_NOT_FOUND',
-      `there is no incident ${missing}: 'holdfast incidents --since 52w' lists all`,
+      `there is no incident ${missing}: 'holdfast incidents --since 52w' lists them all`,
     );
   }
   const paint = paintFor();
@@ -56,18 +56,18 @@ export async function acknowledge({ socket, json }: CommonOptions, ids: readonly
 
 const mostUnseen = 3;
 
-/** Returns the newest failures that nobody has acknowledged yet, for the status. */
+/** Returns the newest unacknowledged failures, for the status. */
 export function renderUnseen({ incidents }: Pick<StatusReport, 'incidents'>, paint: Paint): readonly string[] {
   const lines = incidents.slice(-mostUnseen).map(({ beganMs, endedMs, title, outcome }) => {
     const mark = paint(endedMs === null ? 'bad' : 'notable', 'INCIDENT:');
     return `${mark} ${localTime(beganMs)} ${printable([title, outcome].filter((part) => part !== null).join('; '))}`;
   });
   const rest = incidents.length - lines.length;
-  const hint = `${rest > 0 ? `${rest} more: ` : ''}'holdfast incidents' tells all, and with --ack acknowledges it`;
+  const hint = `${rest > 0 ? `${rest} more: ` : ''}run 'holdfast incidents' for details; add --ack to dismiss them`;
   return lines.length === 0 ? [] : [...lines, paint('faint', hint)];
 }
 
-/** Changes that a user makes one right after the other, by a script for instance, are one line if there are more than this. */
+/** A longer series of changes by one user, such as from a script, is collapsed into one line. */
 const mostChanges = 5;
 const pauseMs = 60_000;
 
@@ -81,7 +81,7 @@ export function renderIncidents(all: readonly Incident[], sinceMs: number, paint
   ];
 }
 
-/** Puts changes of one kind together that the same user has made one right after the other. */
+/** Groups changes of one kind that the same user made in quick succession. */
 function inSeries(all: readonly Incident[]): readonly (readonly Incident[])[] {
   const series: Incident[][] = [];
   for (const each of all) {
@@ -110,14 +110,14 @@ function renderSeries(series: readonly Incident[], paint: Paint): readonly strin
   ];
 }
 
-/** The time and what has happened, and below it what followed. */
+/** The time and the title, with the consequences below. */
 function renderLines(incident: Incident, paint: Paint): readonly string[] {
   const { id, kind, beganMs, endedMs, title, outcome, acknowledged } = incident;
   const time = paint('faint', localTime(beganMs));
   if (kind === 'change') return [`${time}  ${who(incident)}: ${printable(title)}`];
   const isOpen = endedMs === null;
   const tone = kind === 'note' ? 'faint' : isOpen ? 'bad' : acknowledged === null ? 'notable' : 'good';
-  const more = [outcome, isOpen ? 'this goes on' : null].filter((part) => part !== null);
+  const more = [outcome, isOpen ? 'ongoing' : null].filter((part) => part !== null);
   return [
     `${time}  ${paint(tone, printable(title))} ${paint('faint', `(${printable(id)})`)}`,
     ...more.map((part) => `    ${printable(part)}`),
@@ -125,10 +125,10 @@ function renderLines(incident: Incident, paint: Paint): readonly string[] {
 }
 
 function who({ by }: Incident): string {
-  return by === null ? 'somebody' : printable(`${by.user} on ${by.node}`);
+  return by === null ? 'an unknown user' : printable(`${by.user} on ${by.node}`);
 }
 
-/** All that is known about one incident. */
+/** Everything that is known about one incident. */
 export function renderIncident(incident: Incident, paint: Paint): readonly string[] {
   const { steps, acknowledged } = incident;
   return [

@@ -34,13 +34,13 @@ export function renderStatus(report: StatusReport, paint: Paint, verbose: boolea
 /** More lines than this would hide everything else. */
 const maxMissing = 10;
 
-/** Returns what needs attention: the warnings of the agent, and the services that should run and do not. */
+/** Returns what needs attention: the agent's warnings, and the resources that should be running but are not. */
 function warningLines(report: StatusReport, paint: Paint): readonly string[] {
-  // A node without quorum only has an old state, and the others may have taken over its services since.
+  // A node without quorum has only a stale state, and its resources may have failed over since.
   if (!report.cluster.quorate) {
     const remedy =
-      report.cutOff?.kind === 'no-network' ? 'no node knows more before the network is back' : 'ask another node';
-    const hint = `what runs is not known here, and the states below are the last known ones: ${remedy}`;
+      report.cutOff?.kind === 'no-network' ? 'no node knows more until the network is back' : 'ask another node';
+    const hint = `this node does not know what is running, and shows the last known states: ${remedy}`;
     return [...agentWarnings(report, paint), `${paint('bad', 'UNKNOWN:')} ${hint}`];
   }
   const { missing } = runningOf(report);
@@ -52,7 +52,7 @@ function warningLines(report: StatusReport, paint: Paint): readonly string[] {
       const word = isPassing ? paint('notable', 'NOT RUNNING YET:') : paint('bad', 'NOT RUNNING:');
       return `${word} ${printable(service.sid)} (${factsOf(service, report, paint, false)})`;
     }),
-    ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${more} more services`] : []),
+    ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${more} more resources`] : []),
   ];
 }
 
@@ -66,19 +66,19 @@ function countLine(report: StatusReport, paint: Paint): readonly string[] {
   const running = `${wanted - missing.length} of ${wanted}`;
   return wanted === 0 || !report.cluster.quorate
     ? []
-    : [`running ${missing.length === 0 ? running : paint('bad', running)} services`];
+    : [`running ${missing.length === 0 ? running : paint('bad', running)} resources`];
 }
 
-/** Shows only these services, with what needs attention in any case. */
+/** Shows only these resources, plus whatever needs attention. */
 export function renderServices(report: StatusReport, paint: Paint, verbose: boolean): readonly string[] {
   return [
     ...agentWarnings(report, paint),
     ...report.services.map((service) => serviceLine(service, report, paint, verbose)),
-    ...(report.services.length === 0 ? ['no service fits'] : countLine(report, paint)),
+    ...(report.services.length === 0 ? ['no resource matches'] : countLine(report, paint)),
   ];
 }
 
-/** Returns no line if no node has a pulse disk. */
+/** Returns no line if no node has a heartbeat disk. */
 export function heartbeatDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>, paint: Paint): readonly string[] {
   if (pulseDisk === null) return [];
   const { nodes } = pulseDisk;
@@ -86,7 +86,7 @@ export function heartbeatDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>
   const took = good.flatMap(({ tookMs }) => tookMs ?? []);
   const slowest = took.length === 0 ? '' : `, ${Math.ceil(Math.max(...took))} ms`;
   const verdict = verdictOnDisk(pulseDisk);
-  return [`pulse disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${nodes.length} nodes${slowest})`];
+  return [`heartbeat disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${nodes.length} nodes${slowest})`];
 }
 
 const diskTones = { OK: 'good', UNKNOWN: 'notable', INCOMPLETE: 'notable', USELESS: 'bad' } as const;
@@ -108,7 +108,7 @@ function leaderLine(report: StatusReport, paint: Paint): string {
   const scheduling = scheduler === 'basic' ? '' : ` - ${scheduler} load CRS`;
   if (report.leader === null) {
     const why = report.cluster.quorate
-      ? 'no view has begun with this node'
+      ? 'this node has not joined a view'
       : 'this node is not part of a quorate cluster';
     return `leader ${paint('notable', 'none')} (${why})${scheduling}`;
   }
@@ -121,7 +121,7 @@ function fencingLine(report: StatusReport, paint: Paint): string {
   if (disarm === null) {
     const without = report.nodes.filter((node) => hasNoWatchdog(node, report)).map(({ name }) => printable(name));
     if (without.length === 0) return `fencing ${paint('good', 'armed')}`;
-    return `fencing ${paint('notable', 'armed')}, but ${paint('bad', `not on ${without.join(', ')}`)} (no usable watchdog, so no new services)`;
+    return `fencing ${paint('notable', 'armed')}, but ${paint('bad', `not on ${without.join(', ')}`)} (no usable watchdog, so no new resources)`;
   }
   const { mode, phase } = disarm;
   const effect = phase === 'disarmed' ? 'no fencing, no recovery' : 'waiting for moves and recoveries to finish';
@@ -160,20 +160,20 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
   else if (node.maintenance) facts.push(paint('notable', 'maintenance requested'));
   if (!node.isWitness && node.protection !== null && node.protection !== 'protected')
     facts.push(paint('notable', node.protection));
-  // A node that is known to live hands its services over itself, or keeps them.
+  // A node that is known to be alive hands its resources over itself, or keeps them.
   if (node.takeoverInMs !== null && !node.heardOnDiskOnly)
     facts.push(
-      `takeover in ${seconds(node.takeoverInMs)} at the ${hasFenceDevice(node.name, report) ? 'latest' : 'earliest'}`,
+      `failover in ${seconds(node.takeoverInMs)} at the ${hasFenceDevice(node.name, report) ? 'latest' : 'earliest'}`,
     );
   if (node.unprotected && (node.state === 'unknown' || node.state === 'fence')) {
     const command = `'holdfast confirm-off ${printable(node.name)}'`;
-    const remedy = `start its agent, or check that its machine is off, then run ${command}`;
-    facts.push(paint('bad', `no other node takes its services over: ${remedy}`));
+    const remedy = `start its agent, or check that it is powered off, then run ${command}`;
+    facts.push(paint('bad', `its resources cannot fail over: ${remedy}`));
   }
-  if (node.power !== null) facts.push(paint('notable', `being switched ${node.power} by its fence devices`));
+  if (node.power !== null) facts.push(paint('notable', `being powered ${node.power} by its fence devices`));
   if (node.staying.length > 0)
     facts.push(paint('bad', `${list(node.staying.map(({ sid }) => printable(sid)))} cannot leave`));
-  if (report.versions?.leftOut.includes(node.name)) facts.push(paint('bad', 'left out until it is upgraded'));
+  if (report.versions?.leftOut.includes(node.name)) facts.push(paint('bad', 'excluded until it is upgraded'));
   if (node.storeOk === false) facts.push(paint('bad', 'cannot write to its disk'));
   if (verbose) facts.push(...loadOf(node));
   facts.push(...viewOf(node, report));
@@ -183,7 +183,7 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
 /** Returns the watchdog and the lease of this node. For another node, returns when this one last heard from it. */
 function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): readonly string[] {
   if (node.nodeId !== local.nodeId) {
-    if (node.heardOnDiskOnly) return ['heard over the pulse disk only'];
+    if (node.heardOnDiskOnly) return ['reachable only over the heartbeat disk'];
     return [node.lastHeardAgoMs === null ? 'not heard yet' : `heard ${seconds(node.lastHeardAgoMs)} ago`];
   }
   if (node.isWitness && watchdog.state === 'idle') return ['this node'];
@@ -194,7 +194,7 @@ function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): rea
 const gib = 1024 ** 3;
 
 function loadOf({ services, load }: NodeStatus): readonly string[] {
-  const count = services === 1 ? 'one service' : `${services} services`;
+  const count = services === 1 ? 'one resource' : `${services} resources`;
   if (load === null) return [count];
   const cpu = `cpu ${load.usedCpus.toFixed(1)} of ${load.cpus}`;
   const memory = `memory ${(load.usedMemoryBytes / gib).toFixed(1)} of ${(load.memoryBytes / gib).toFixed(1)} GiB`;
@@ -217,7 +217,7 @@ function factsOf(service: ServiceStatus, report: StatusReport, paint: Paint, ver
   if (!report.cluster.quorate) facts.push(paint('bad', 'last known'));
   else if (isOutdated(service, report)) {
     const isIsolated = report.nodes.some(({ name, heardOnDiskOnly }) => name === node && heardOnDiskOnly);
-    facts.push(paint('bad', `${facts[0]} is ${isIsolated ? 'cut off' : 'out of reach'}`));
+    facts.push(paint('bad', `${facts[0]} is ${isIsolated ? 'isolated' : 'unreachable'}`));
   }
   const isCalledBack = state === 'migrate' && order?.node === node;
   if (target !== null) facts.push(`to ${printable(target)}`);

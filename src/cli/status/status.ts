@@ -1,4 +1,4 @@
-/** `holdfast status`: shows the cluster, or only some of its services. */
+/** `holdfast status`: shows the cluster, or only some of its resources. */
 
 import { HoldfastError } from '../../core/errors.js';
 import { compareSids } from '../../core/manager/round.js';
@@ -14,7 +14,7 @@ import { renderServices, renderStatus } from './render.js';
 export const orders = ['name', 'node', 'state'] as const;
 
 export interface ServiceFilter {
-  /** Names and patterns. Empty for all services. */
+  /** Names and patterns. Empty for all resources. */
   readonly names: readonly string[];
   readonly nodes?: readonly string[];
   readonly states?: readonly string[];
@@ -42,7 +42,7 @@ export async function status(filter: ServiceFilter, options: StatusOptions): Pro
   return isExposed ? exitCodes.failed : exitCodes.done;
 }
 
-/** @throws HF_NOT_FOUND for a name that fits nothing; HF_ARGUMENT for an unknown state */
+/** @throws HF_NOT_FOUND for a name that matches nothing; HF_ARGUMENT for an unknown state */
 function chosen({ services, nodes }: StatusReport, filter: ServiceFilter): readonly ServiceStatus[] {
   const { names, nodes: on, states = serviceStates, sort } = filter;
   const known = services.map(({ sid }) => sid);
@@ -70,7 +70,7 @@ function unknown(
   return new HoldfastError(code, `there is no ${kind} "${name}": ${hint}`);
 }
 
-/** Services without a node come last. */
+/** Resources without a node come last. */
 function compared(a: ServiceStatus, b: ServiceStatus, by: (typeof orders)[number]): number {
   const byName = compareSids(a.sid, b.sid);
   if (by === 'state')

@@ -22,6 +22,6 @@ export function renderTiming(report: TimingReport, paint: Paint): readonly strin
   const table = rows.map(
     ([name, value, source]) => `${name.padEnd(nameWidth)}  ${value.padStart(valueWidth)}  ${source}`,
   );
-  const result = report.fits ? paint('good', 'These times fit together.') : paint('bad', 'Please change this:');
+  const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Please change this:');
   return [...table, '', result, ...report.problems.map((problem) => `  ${printable(problem)}`)];
 }

@@ -1,4 +1,4 @@
-/** `holdfast ui` and `holdfast simulate --ui`: what the page can ask for. */
+/** `holdfast ui` and `holdfast simulate --ui`: the requests that the page can make. */
 
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -20,20 +20,21 @@ export interface UiOptions {
   readonly port: number;
 }
 
-/** Serves the page until somebody presses Ctrl-C. */
+/** Serves the page until Ctrl-C. */
 async function serve(
   { json, port }: UiOptions,
-  told: string,
+  intro: string,
   options: Pick<PageServerOptions, 'kind' | 'maxBodyBytes' | 'answer'>,
 ): Promise<ExitCode> {
   let links = 0;
   const onLink = (link: string): void => {
     const isFirst = ++links === 1;
     if (json) void printJson({ link });
-    else void print(isFirst ? `${told}\n\n  ${link}\n` : `That link was used. For another browser:\n\n  ${link}\n`);
+    else
+      void print(isFirst ? `${intro}\n\n  ${link}\n` : `That link has been used. For another browser:\n\n  ${link}\n`);
   };
   const server = await PageServer.start({ ...options, html: await readPage(), port, onLink });
-  if (!json) output.stderr.write(`${paintFor(output.stderr)('faint', 'Press Ctrl-C to end.')}\n`);
+  if (!json) output.stderr.write(`${paintFor(output.stderr)('faint', 'Press Ctrl-C to quit.')}\n`);
   await new Promise<void>((resolve) => {
     process.once('SIGINT', () => resolve()).once('SIGTERM', () => resolve());
   });
@@ -49,21 +50,21 @@ export interface LiveOptions extends UiOptions {
 }
 
 /**
- * The changes that the page may ask for. Those that shut down a node, suspend the fencing or declare a machine off are
- * left out, because one wrong click could stop services, or let them run twice.
+ * The changes that the page may request. Those that shut down a node, suspend fencing or confirm that a node is off are
+ * excluded, because one wrong click could stop resources, or let them run twice.
  */
 const changePaths = /^\/v1\/(resources|rules|groups|options|nodes\/[^/]+\/maintenance)(\/|$)/;
 const maxChangeBytes = 131_072;
 const changeMs = 30_000;
-/** A resource agent that does not describe itself is ended after 15 s. */
+/** A resource agent that does not describe itself is killed after 15 s. */
 const describeMs = 20_000;
-/** Browsers that ask at the same time get the same answer, so that the agent has little to do for them. */
+/** Browsers that ask at the same time share one answer, to keep the load on the agent low. */
 const freshMs = 500;
 const mostAnswers = 64;
 
 export async function serveLive({ socket, allowChanges, ...options }: LiveOptions): Promise<ExitCode> {
   const agent = new AgentClient(socket);
-  // Without an agent, or with one that reports less than the page needs, the command should end at once.
+  // Without an agent, or with one that reports less than the page needs, the command should fail immediately.
   if (!isReported((await agent.get('/v1/status')).incidents)) throw unsupportedByAgent();
   const known = new Map<string, { readonly atMs: number; readonly answer: Promise<object> }>();
   const get = (path: Exclude<keyof Reads, '/metrics'>, place: Place = {}): Promise<object> => {
@@ -77,34 +78,34 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
     known.set(question, { atMs: nowMs, answer });
     return answer;
   };
-  const look = async (query: URLSearchParams): Promise<unknown> => {
+  const readCluster = async (query: URLSearchParams): Promise<unknown> => {
     const sid = query.get('explain');
     const [status, rules, groups, history, explanation, configuration] = await Promise.all([
       get('/v1/status'),
       get('/v1/rules'),
       get('/v1/groups'),
       get('/v1/history', { query: `after=${segment(query.get('after') ?? '0')}` }),
-      // The service may have been removed.
+      // The resource may have been removed.
       sid === null ? null : get('/v1/resources/{sid}/explanation', { name: sid }).catch(() => null),
       sid === null ? null : settings(sid).catch(() => null),
     ]);
     return { status, ...rules, ...groups, history, explanation, configuration };
   };
-  /** Values of parameters may be passwords. Whoever changes nothing does not need them. */
+  /** Parameter values may be passwords, and a read-only page does not need them. */
   const settings = async (name: string): Promise<ShownResource> => {
     const found = (await get('/v1/resources/{sid}', { name })) as ShownResource;
     return allowChanges ? found : withoutValues(found);
   };
   const refuseReaders = (): void => {
     if (allowChanges) return;
-    const message = "this page only shows the cluster: start 'holdfast ui' with --allow-changes to change it";
+    const message = "this page is read-only: start 'holdfast ui' with --allow-changes to change the cluster";
     throw new HoldfastError('HF_FORBIDDEN', message);
   };
   const change = (body: unknown): Promise<unknown> => {
     refuseReaders();
     const { path, change: changed, isPreview } = (body ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof path !== 'string' || !changePaths.test(path) || path.includes('..')) {
-      throw new HoldfastError('HF_FORBIDDEN', 'the page may not ask for this: use the command line');
+      throw new HoldfastError('HF_FORBIDDEN', 'the page is not allowed to request this: use the command line');
     }
     if (isPreview === true) return agent.preview(path, changed, changeMs);
     known.clear();
@@ -113,7 +114,7 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
   const retry = (body: unknown): Promise<unknown> => {
     refuseReaders();
     const { sid } = (body ?? {}) as { readonly sid?: unknown };
-    if (typeof sid !== 'string') throw new HoldfastError('HF_ARGUMENT', 'the page has named no service: reload it');
+    if (typeof sid !== 'string') throw new HoldfastError('HF_ARGUMENT', 'the page did not name a resource: reload it');
     return agent.change(resourcePath(sid, 'retry'), {}, changeMs);
   };
   const acknowledge = (body: unknown): Promise<unknown> => {
@@ -127,12 +128,12 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
   };
   return serve(
     options,
-    `The page shows this cluster${allowChanges ? ', and can change it' : ". To change it, too, add '--allow-changes'"}:`,
+    `The page shows this cluster${allowChanges ? ', and can change it' : ". To change it too, add '--allow-changes'"}:`,
     {
       kind: allowChanges ? 'live' : 'live read-only',
       maxBodyBytes: maxChangeBytes,
       answer: async ({ method, path, query, body }) => {
-        if (path === '/cluster' && method === 'GET') return look(query);
+        if (path === '/cluster' && method === 'GET') return readCluster(query);
         if (path === '/change' && method === 'POST') return change(body);
         if (path === '/retry' && method === 'POST') return retry(body);
         if (path === '/incidents' && method === 'GET')
@@ -147,7 +148,7 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
 
 // ---- the simulator ----
 
-/** Serves the simulator. If `directory` is given, the run is kept there, and goes on the next time. */
+/** Serves the simulator. If `directory` is given, the run is kept there, and resumes the next time. */
 export async function serveSimulator(directory: string | null, options: UiOptions): Promise<ExitCode> {
   const file = directory === null ? null : join(directory, 'run.json');
   if (directory !== null) {
@@ -157,7 +158,7 @@ export async function serveSimulator(directory: string | null, options: UiOption
   }
   if (file !== null) await readRun(file);
   let saved = Promise.resolve();
-  /** The browser that has opened the run last keeps it. An older one would overwrite it. */
+  /** The browser that opened the run last owns it. An older one would overwrite it. */
   let owner = 0;
   const answer = async ({ method, path, body }: PageRequest): Promise<unknown> => {
     if (path !== '/run') throw unknown();
@@ -169,7 +170,7 @@ export async function serveSimulator(directory: string | null, options: UiOption
     const text = String(sent.recording);
     parseRecording(text);
     if (sent.owner !== owner) {
-      throw new HoldfastError('HF_CONFLICT', 'this run is no longer kept, because another browser has opened it');
+      throw new HoldfastError('HF_CONFLICT', 'this run is no longer saved, because another browser has opened it');
     }
     if (file === null) return {};
     saved = saved
@@ -181,7 +182,7 @@ export async function serveSimulator(directory: string | null, options: UiOption
     await saved;
     return {};
   };
-  const kept = directory === null ? '' : ` Your run is kept in ${directory}.`;
+  const kept = directory === null ? '' : ` Your run is saved in ${directory}.`;
   return serve(options, `The simulator is ready.${kept} Open it:`, {
     kind: 'simulator',
     maxBodyBytes: longestRecording,
@@ -189,7 +190,9 @@ export async function serveSimulator(directory: string | null, options: UiOption
   });
 }
 
-/** Returns the recording of an earlier run; null if there is none. @throws HF_ARGUMENT if the file is no recording */
+/**
+ * Returns the recording of an earlier run; null if there is none. @throws HF_ARGUMENT if the file is not a recording
+ */
 async function readRun(file: string): Promise<string | null> {
   if (!existsSync(file)) return null;
   const text = await readRecording(file);
@@ -203,5 +206,5 @@ async function readRun(file: string): Promise<string | null> {
 }
 
 function unknown(): HoldfastError {
-  return new HoldfastError('HF_NOT_FOUND', 'the page has asked for something that does not exist: reload it');
+  return new HoldfastError('HF_NOT_FOUND', 'the page requested something that does not exist: reload it');
 }

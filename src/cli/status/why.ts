@@ -1,4 +1,4 @@
-/** `holdfast why`: tells why this machine was reset. */
+/** `holdfast why`: explains why this node was reset. */
 
 import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -37,9 +37,9 @@ export interface WhyOptions {
 }
 
 const noReset = 'no reset of this node is known';
-const notKnown = 'it is not known whether this node was reset, because its history cannot be read';
+const notKnown = 'it is unknown whether this node was reset, because its history cannot be read';
 const acknowledgeMs = 30_000;
-/** Pause between questions to an agent that is still reading the logs. */
+/** The polling interval while the agent is still reading the logs. */
 const pollMs = 500;
 
 export async function why({ json, all, ...where }: WhyOptions): Promise<ExitCode> {
@@ -69,7 +69,9 @@ function socketOf({ socket, config }: Pick<WhyOptions, 'socket' | 'config'>): st
   return socket ?? settingsFrom(config).config.socket;
 }
 
-/** Returns the defaults if the usual configuration has a fault, or if it is closed to a user who may ask the agent. */
+/**
+ * Returns the defaults if the usual configuration is invalid, or unreadable for a user who may still query the agent.
+ */
 function settingsFrom(named: string | undefined): UsableConfig {
   return named === undefined ? loadConfigOrDefaults(named) : { config: loadConfig(named), problem: null };
 }
@@ -91,7 +93,7 @@ async function reportFrom(socket: string, config: string | undefined): Promise<R
   }
 }
 
-/** Examines the machine as the agent would, and leaves it to the agent to store the result. */
+/** Examines the node as the agent would, but leaves it to the agent to store the result. */
 async function reportFromFiles(config: string | undefined): Promise<ResetsReport> {
   const { config: used, problem: fault } = settingsFrom(config);
   if (fault !== null) warn(fault.text);
@@ -101,7 +103,7 @@ async function reportFromFiles(config: string | undefined): Promise<ResetsReport
   try {
     known = await files.loadHistory();
   } catch (error) {
-    problem = `earlier resets are not known: ${(error as Error).message}`;
+    problem = `earlier resets cannot be read: ${(error as Error).message}`;
   }
   const uptimeS = Number.parseFloat(readFileSync('/proc/uptime', 'utf8'));
   const boot = {

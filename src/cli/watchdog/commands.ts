@@ -14,24 +14,24 @@ export function addWatchdogList(watchdog: Command, finish: Finish): void {
 
 export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
   withConfig(watchdog.command('validate'))
-    .summary('let a watchdog RESET THIS MACHINE, to test it')
+    .summary('let a watchdog RESET THIS NODE, to test it')
     .description(
-      'let a watchdog RESET THIS MACHINE, to prove that it works and to measure how long it takes; run the command again after the reset to see the result',
+      'let a watchdog RESET THIS NODE, to prove that it works and to measure how long it takes; run the command again after the reset to see the result',
     )
     .addArgument(
       new Argument('[device]', 'such as /dev/watchdog0 (default: the one that the agent uses)').argParser((text) =>
         parseName('the device', text),
       ),
     )
-    .option('--yes', 'do not ask whether this machine may be reset')
+    .option('--yes', 'do not ask before this node is reset')
     .addOption(
       new Option('--result', 'only show the result of the last validation').conflicts(['yes', 'again', 'timeout']),
     )
-    .option('--again', 'reset the machine again, although it has just booted after a validation')
+    .option('--again', 'reset the node again, although it has just booted after a validation')
     .addOption(
       new Option(
         '--timeout <seconds>',
-        'the watchdog timeout to test, 5 to 60; some devices need twice as long to reset the machine',
+        'the watchdog timeout to test, 5 to 60; some devices take twice as long to reset the node',
       )
         .default(10)
         .argParser((text) => parseInteger('--timeout', text, 5, 60)),

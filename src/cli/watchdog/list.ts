@@ -1,4 +1,4 @@
-/** `holdfast watchdog list`: shows the watchdogs of this machine. It opens none, because opening one can arm it. */
+/** `holdfast watchdog list`: shows this node's watchdogs. It opens none, because opening one can arm it. */
 
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -43,7 +43,7 @@ async function canReadRecords(stateDir: string): Promise<boolean> {
   }
 }
 
-/** Reports a file in the place of a directory that the records need. */
+/** Reports a file where the records need a directory. */
 async function misplacedFile(stateDir: string): Promise<readonly string[]> {
   for (const path of [stateDir, join(stateDir, 'watchdog')]) {
     const there = await stat(path).catch(() => null);
@@ -68,7 +68,7 @@ async function unfinishedRun(stateDir: string): Promise<readonly string[]> {
 async function describeRun([begin]: readonly Step[], path: string): Promise<string> {
   if (begin?.step !== 'begin') return damagedRun(path).message;
   if (await isUnderWay(begin, readBootId(), '/'))
-    return `${begin.device} is being validated (pid ${begin.pid}) and will reset this machine`;
+    return `${begin.device} is being validated (pid ${begin.pid}) and will reset this node`;
   const remedy = "start the agent, or run 'holdfast watchdog validate --result'";
   if (begin.bootId === readBootId())
     return `a validation of ${begin.device} ended without a reset and has no verdict yet: ${remedy}`;
@@ -82,7 +82,7 @@ export async function choiceOf(
   root = '/',
 ): Promise<AgentChoice> {
   if (configured.kind === 'emulated') {
-    const reason = `the emulator ${configured.emulator} is configured instead of a device of this machine`;
+    const reason = `the emulator ${configured.emulator} is configured instead of a real device`;
     return { device: null, reason, protection: 'UNPROTECTED (emulated)', problem: null, holder: null };
   }
   const { device, reason } =
@@ -133,13 +133,13 @@ const marginMs = 5_000;
 
 interface Leftover {
   readonly timeoutS: number;
-  /** A file that was written when the validation ended or later; null if the end is not known. */
+  /** A file that was written when the validation ended or later; null if the end is unknown. */
   readonly writtenAtEnd: string | null;
 }
 
 /**
- * Warns of watchdogs that a validation in this boot may have left armed, with nothing that pets them: one sentence for
- * each. A killed validation closes its device without the magic close, which pets it one last time.
+ * Warns of each watchdog that a validation in this boot may have left armed, with nothing petting it. A killed
+ * validation closes its device without the magic close, which pets it one last time.
  * @param root prefix of /proc, for tests
  */
 export async function leftArmed(
@@ -170,7 +170,7 @@ function leftByRun(
   const [begin] = steps;
   if (begin?.step !== 'begin' || begin.device !== device || begin.bootId !== bootId) return null;
   const measured = steps.find((step) => step.step === 'measured');
-  // From this step on the file is written until the validation ends. Before it, the time of the last pet is not known.
+  // From this step on, the file is written until the validation ends. Before it, the time of the last pet is unknown.
   const isAfterPets = steps.some(({ step }) => step === 'last-pet-due');
   return { timeoutS: measured?.timeoutS ?? begin.timeoutAskedS, writtenAtEnd: isAfterPets ? runPath : null };
 }
@@ -187,7 +187,7 @@ function leftByVerdict(
   return { timeoutS: last.timeoutS ?? last.timeoutAskedS, writtenAtEnd };
 }
 
-/** Returns null if the watchdog is not armed, another program holds it, or it would have reset the machine by now. */
+/** Returns null if the watchdog is not armed, another program holds it, or it would have reset the node by now. */
 async function warningOf(
   { device, inSysfs, active, holder }: KnownWatchdog,
   { timeoutS, writtenAtEnd }: Leftover,
@@ -198,7 +198,7 @@ async function warningOf(
   if (untilMs !== null && untilMs < Date.now()) return null;
   const armed = inSysfs ? 'is still armed' : 'may still be armed (its driver does not say)';
   const until = untilMs === null ? '' : `, until ${localTime(untilMs)}`;
-  return `${device} ${armed} after a validation that was ended, and nothing pets it: do not start anything here, because it may reset this machine at any moment${until}`;
+  return `${device} ${armed} after an interrupted validation, and nothing pets it: do not start anything here, because it may reset this node at any moment${until}`;
 }
 
 async function writtenMs(path: string): Promise<number | null> {

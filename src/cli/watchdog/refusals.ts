@@ -1,4 +1,4 @@
-/** Checks whether a watchdog may be validated now. No service may run here, and the record must survive the reset. */
+/** Checks whether a watchdog may be validated now. No resource may run here, and the record must survive the reset. */
 
 import { access } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
@@ -12,7 +12,7 @@ import type { StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
 
 function howToEmpty(node: string): string {
-  return `'holdfast maintenance enable ${node}' moves services to other nodes, and 'holdfast disable SID' stops those that cannot move`;
+  return `'holdfast maintenance enable ${node}' moves resources to other nodes, and 'holdfast disable SID' stops those that cannot move`;
 }
 
 /** Returns why the device cannot be validated, or null. */
@@ -26,10 +26,10 @@ export function refusalOfDevice(watchdog: KnownWatchdog): string | null {
 /** Returns why the record of the validation would not survive the reset, or null if it does. */
 export async function refusalOfDirectory(stateDir: string): Promise<string | null> {
   if (!(await isVolatile(stateDir))) return null;
-  return `the reset would delete the record of the validation, because ${stateDir} is in memory: configure a stateDir on a disk`;
+  return `the reset would erase the validation record, because ${stateDir} is in memory: configure a stateDir on a disk`;
 }
 
-/** Returns why services may run here according to the agent, or null if none do. */
+/** Returns why resources may be running here according to the agent, or null if none are. */
 export function refusalOfAgent({ local, services, nodes, watchdog }: StatusReport): string | null {
   const here = services.filter(({ node, target, state }) => state !== 'stopped' && [node, target].includes(local.name));
   const remedy = howToEmpty(local.name ?? 'NODE');
@@ -37,32 +37,32 @@ export function refusalOfAgent({ local, services, nodes, watchdog }: StatusRepor
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own !== undefined && (own.services > 0 || own.lrm === 'active')) return runsHere([], remedy);
   if (watchdog.state === 'idle' || watchdog.state === 'refused') return null;
-  return `the agent has ${watchdog.device} open (${watchdog.state}), and closes it when no service runs here: ${remedy}`;
+  return `the agent has ${watchdog.device} open (${watchdog.state}), and closes it when no resource runs here: ${remedy}`;
 }
 
 /**
- * Returns why the cluster may start a service here before the reset, or null if it may not. A cluster without quorum
- * starts nothing, and could not begin a maintenance. With quorum, only maintenance keeps services away.
+ * Returns why the cluster may start a resource here before the reset, or null if it may not. A cluster without quorum
+ * starts nothing, and could not enable maintenance mode. With quorum, only maintenance mode keeps resources away.
  */
 export function refusalOfCluster({ cluster, local, nodes }: StatusReport): string | null {
   if (!cluster.connected || !cluster.quorate) return null;
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own === undefined)
-    return 'this node is about to join the cluster, which may then start services on it: try again in a minute';
+    return 'this node is about to join the cluster, which may then start resources on it: try again in a minute';
   if (own.maintenance) return null;
-  return `the cluster may start services on this node before the reset: run 'holdfast maintenance enable ${own.name}' first`;
+  return `the cluster may start resources on this node before the reset: run 'holdfast maintenance enable ${own.name}' first`;
 }
 
 function runsHere(services: readonly { readonly sid: string }[], remedy: string): string {
   const sids = [...new Set(services.map(({ sid }) => sid))];
-  const what = sids.length > 0 ? sids.slice(0, 5).join(', ') : 'services';
-  return `${what} may run on this node, and the validation would reset it: ${remedy}`;
+  const what = sids.length > 0 ? sids.slice(0, 5).join(', ') : 'resources';
+  return `${what} may be running on this node, which the validation would reset: ${remedy}`;
 }
 
-/** Only the agent can stop or move services. Without the agent, only a reboot makes sure that none run. */
-const withoutAgent = `start holdfastd and wait for quorum, then ${howToEmpty('NODE')}; or reboot this machine and validate before holdfastd starts`;
+/** Only the agent can stop or move resources. Without the agent, only a reboot makes sure that none run. */
+const withoutAgent = `start holdfastd and wait for quorum, then ${howToEmpty('NODE')}; or reboot this node and validate before holdfastd starts`;
 
-/** Returns why services may run here while the agent is down, or null if none are assigned to this boot. */
+/** Returns why resources may be running here while the agent is down, or null if none are assigned to this boot. */
 export function refusalOfStore(states: readonly ClusterState[], bootId: string): string | null {
   const here = states
     .flatMap(({ services }) => Object.values(services))
@@ -70,7 +70,7 @@ export function refusalOfStore(states: readonly ClusterState[], bootId: string):
   return here.length === 0 ? null : runsHere(here, withoutAgent);
 }
 
-/** @throws HF_CONFLICT if services run here, or may run here */
+/** @throws HF_CONFLICT if resources are running here, or may be */
 export async function refuseIfInUse(socket: string, stateDir: string, bootId: string): Promise<void> {
   const report = await agentReport(socket);
   const stored = report === null || report.local.name === null;
@@ -79,7 +79,7 @@ export async function refuseIfInUse(socket: string, stateDir: string, bootId: st
   if (later !== null) throw new HoldfastError('HF_CONFLICT', later);
 }
 
-/** Returns null if no agent runs. @throws HF_CONFLICT if one may run but does not answer */
+/** Returns null if no agent is running. @throws HF_CONFLICT if one may be running but does not answer */
 async function agentReport(socket: string): Promise<StatusReport | null> {
   try {
     return await new AgentClient(socket).get('/v1/status');
@@ -87,7 +87,7 @@ async function agentReport(socket: string): Promise<StatusReport | null> {
     if (!(error instanceof HoldfastError) || error.code !== 'HF_UNREACHABLE') throw error;
     const { code = '' } = (error.cause ?? {}) as NodeJS.ErrnoException;
     if (['ENOENT', 'ECONNREFUSED'].includes(code)) return null;
-    const message = `services may run here: ${error.message}; or restart the agent, then validate`;
+    const message = `resources may be running here: ${error.message}; or restart the agent, then validate`;
     throw new HoldfastError('HF_CONFLICT', message, { cause: error });
   }
 }
@@ -101,7 +101,7 @@ async function storedStates(stateDir: string): Promise<readonly ClusterState[]> 
   const loaded = there ? await new FileStore(stateDir).load() : ({ outcome: 'empty' } as const);
   if (loaded.outcome === 'empty') return [];
   if (loaded.outcome === 'damaged') {
-    const message = `services may run here, because the agent is down and its stored state is damaged (${loaded.detail}): start the agent`;
+    const message = `resources may be running here, because the agent is down and its stored state is damaged (${loaded.detail}): start the agent`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const { record } = loaded;

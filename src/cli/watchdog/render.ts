@@ -9,7 +9,7 @@ import { type Paint, printable } from '../kit/output.js';
 
 export interface WatchdogList extends Board {
   readonly watchdogs: readonly KnownWatchdog[];
-  /** The watchdog that the agent uses; null if the records of validations cannot be read. */
+  /** The watchdog that the agent uses; null if the validation records cannot be read. */
   readonly choice: AgentChoice | null;
   readonly notes: readonly string[];
 }
@@ -19,7 +19,7 @@ export interface AgentChoice {
   readonly device: string | null;
   readonly reason: string;
   readonly protection: StatusReport['protection'];
-  /** The reason why the agent does not trust this device, and the remedy; else null. */
+  /** Why the agent does not trust this device, and the remedy; otherwise null. */
   readonly problem: string | null;
   /** The end of `problem` that says what to do. Absent if it is not marked. */
   readonly remedy?: string | undefined;
@@ -43,19 +43,19 @@ function boardOf(board: string): string {
 }
 
 function choiceLine(choice: WatchdogList['choice'], paint: Paint): string {
-  if (choice === null) return paint('notable', 'the choice of the agent is not known: run this as root');
+  if (choice === null) return paint('notable', "the agent's choice is unknown: run this as root");
   const { device, reason } = choice;
   if (device === null) return `${paint('bad', 'the agent uses no watchdog')}: ${printable(reason)}`;
   const problems = [choice.problem, choice.holder].filter((problem) => problem !== null);
   if (problems.length === 0) return `the agent uses ${printable(device)}: ${printable(reason)}`;
   const would = paint('bad', `the agent would use ${printable(device)}`);
-  return `${would} (${printable(reason)}), but it starts no services, because ${printable(problems.join('; '))}`;
+  return `${would} (${printable(reason)}), but it starts no resources, because ${printable(problems.join('; '))}`;
 }
 
-/** @param isRead the records of validations could be read */
+/** @param isRead the validation records could be read */
 function renderWatchdog(watchdog: KnownWatchdog, isRead: boolean, paint: Paint): readonly string[] {
   const kind =
-    watchdog.kind === 'hardware' ? '' : ` (${paint('notable', 'not hardware')}: it cannot reset a kernel that hangs)`;
+    watchdog.kind === 'hardware' ? '' : ` (${paint('notable', 'not hardware')}: it cannot reset a hung kernel)`;
   const driver = watchdog.driver === null ? 'driver unknown' : `driver ${printable(watchdog.driver)}`;
   return section(watchdog.device, [
     `${printable(watchdog.identity)}, ${driver}${kind}`,
@@ -69,7 +69,7 @@ function renderWatchdog(watchdog: KnownWatchdog, isRead: boolean, paint: Paint):
 function stateOf(watchdog: KnownWatchdog): string {
   if (!watchdog.inSysfs) {
     const timeout = watchdog.timeoutS > 0 ? `, timeout ${watchdog.timeoutS} s` : '';
-    return `not in sysfs${timeout}: its state is not known, because opening it would arm it`;
+    return `not in sysfs${timeout}: its state is unknown, because opening it would arm it`;
   }
   const { minTimeoutS, maxTimeoutS, timeLeftS } = watchdog;
   const left = timeLeftS === null ? '' : `, ${timeLeftS} s left`;
@@ -93,11 +93,11 @@ function recordOf({ validation, foreign, damagedRecord, hasNewerRecord }: KnownW
     return `${paint('bad', 'its record is damaged')} (${printable(damagedRecord)}): validate it again`;
   if (validation !== null) return verdictLine(validation, paint);
   if (foreign === null)
-    return paint('notable', "never validated: 'holdfast watchdog validate' tests it, and resets this machine");
+    return paint('notable', "never validated: 'holdfast watchdog validate' tests it by resetting this node");
   return invalidLine(foreign.validation, foreign.why, paint);
 }
 
-/** Returns a verdict with all measurements. @param why the reason why the verdict is no longer valid, or null */
+/** Returns a verdict with all measurements. @param why why the verdict is no longer valid, or null */
 export function renderValidation(validation: Validation, why: string | null, paint: Paint): readonly string[] {
   const { pets, rounding, timeLeftS } = validation;
   const rounded = rounding.filter(({ askedS, setS }) => askedS !== setS);
@@ -119,7 +119,7 @@ function invalidLine({ sentence }: Validation, why: string, paint: Paint): strin
 }
 
 const verdictWords: Readonly<Record<Validation['verdict'], string>> = {
-  resets: 'resets this machine',
+  resets: 'resets this node',
   'did-not-reset': 'DID NOT RESET',
   unfinished: 'no verdict',
 };

@@ -1,6 +1,6 @@
 /**
- * `holdfast watchdog validate`: lets a watchdog reset this machine, to prove that it works. After the reset, the agent
- * or the same command derives the verdict from the record of the run.
+ * `holdfast watchdog validate`: lets a watchdog reset this node, to prove that it works. After the reset, the agent or
+ * the same command derives the verdict from the record of the run.
  */
 
 import { spawn } from 'node:child_process';
@@ -49,11 +49,11 @@ export interface ValidateOptions {
   readonly socket: string | null;
   /** The agent's configuration file, if the user named one. */
   readonly config: string | undefined;
-  /** Resets the machine without asking. */
+  /** Resets the node without asking. */
   readonly yes: boolean;
   /** Only shows the last verdict. */
   readonly result: boolean;
-  /** Resets the machine even if this boot already follows a validation. */
+  /** Resets the node even if this boot already follows a validation. */
   readonly again: boolean;
   readonly timeoutS: number;
 }
@@ -79,13 +79,13 @@ async function begin(device: string | undefined, config: Config, options: Valida
   const { known } = await find(device ?? (watchdog.kind === 'kernel' ? watchdog.device : 'auto'), stateDir);
   const seen = options.again ? null : verdictOfBoot(known, bootId);
   if (seen !== null) return showVerdict(seen, stateDir, options.json);
-  // Services are checked first. A user who only reads that the agent holds the device might stop the agent while they
+  // Resources are checked first. A user who only reads that the agent holds the device might stop the agent while they
   // run.
   await refuseIfInUse(socket, stateDir, bootId);
   await refuseUnusable(known, stateDir);
   const timeoutS = timeoutWithinLimits(options.timeoutS, known);
   if (!options.yes) await confirm(known, timeoutS, { input: process.stdin, output: process.stderr });
-  // The answer may have taken hours, so everything is checked again.
+  // The confirmation may have taken hours, so everything is checked again.
   const now = await find(known.device, stateDir);
   await refuseIfInUse(socket, stateDir, bootId);
   await refuseUnusable(now.known, stateDir);
@@ -101,7 +101,10 @@ interface Found {
 async function find(configured: string, stateDir: string): Promise<Found> {
   const { known, board } = await findConfiguredWatchdog(configured, stateDir);
   if (known === null)
-    throw new HoldfastError('HF_NOT_FOUND', `there is no watchdog ${configured}: 'holdfast watchdog list' shows all`);
+    throw new HoldfastError(
+      'HF_NOT_FOUND',
+      `there is no watchdog ${configured}: 'holdfast watchdog list' shows them all`,
+    );
   return { known, board };
 }
 
@@ -114,7 +117,7 @@ async function refuseUnusable(known: KnownWatchdog, stateDir: string): Promise<v
 /** Returns the verdict of the validation that caused this boot, if the agent has already derived it. */
 export function verdictOfBoot({ validation }: KnownWatchdog, bootId: string): Validation | null {
   if (validation?.bootAfter !== bootId) return null;
-  warn('this machine has booted after this validation: add --again to validate it once more');
+  warn('this boot followed this validation: add --again to repeat it');
   return validation;
 }
 
@@ -123,22 +126,22 @@ export interface Terminal {
   readonly output: NodeJS.WritableStream;
 }
 
-/** @throws HF_ARGUMENT unless the name of this machine was typed */
+/** @throws HF_ARGUMENT unless the host name was typed */
 export async function confirm(
   { device, identity, nowayout }: KnownWatchdog,
   timeoutS: number,
   { input, output }: Terminal,
 ): Promise<void> {
   if (input.isTTY !== true)
-    throw new HoldfastError('HF_ARGUMENT', 'the validation resets this machine: add --yes if it may be reset now');
+    throw new HoldfastError('HF_ARGUMENT', 'the validation resets this node: add --yes to confirm');
   const terminal = createInterface({ input, output });
   const question = [
-    `${device} (${printable(identity)}) will RESET THIS MACHINE (${hostname()}), without a shutdown,`,
+    `${device} (${printable(identity)}) will RESET THIS NODE (${hostname()}), without a shutdown,`,
     `${timeoutS} s or ${2 * timeoutS} s after the last pet, which follows in a few seconds.`,
     ...(nowayout ? ['Its driver has nowayout set: once it is open, nothing can prevent the reset.'] : []),
-    'Type the name of this machine to continue: ',
+    'Type the name of this node to continue: ',
   ].join('\n');
-  // Ctrl-C and Ctrl-D reject the question. At the end of a pipe it never settles.
+  // Ctrl-C and Ctrl-D reject the prompt. At the end of a pipe it never settles.
   const closed = once(terminal, 'close').then(() => '');
   const answer = await Promise.race([terminal.question(question).catch(() => ''), closed]);
   terminal.close();
@@ -169,7 +172,7 @@ export function timeoutWithinLimits(timeoutS: number, { device, minTimeoutS, max
   );
 }
 
-/** Runs the validation. Returns only if the machine was not reset. */
+/** Runs the validation. Returns only if the node was not reset. */
 async function run(begin: Begin, known: KnownWatchdog, stateDir: string, options: ValidateOptions): Promise<ExitCode> {
   const files = new ValidationFiles(stateDir);
   const file = await files.begin(begin);
@@ -219,7 +222,7 @@ async function drive(begin: Begin, known: KnownWatchdog, { file, signals, path }
 }
 
 /**
- * Writes all caches to the disks, since the reset would lose them. Returns early if `isWanted` returns true.
+ * Flushes all caches to disk, since the reset would lose them. Returns early if `isWanted` returns true.
  * @param program replaces `sync` in tests
  * @throws HF_STORE
  */
@@ -231,24 +234,24 @@ export async function flushDisks(isWanted: () => boolean, program = 'sync'): Pro
     ended = message;
   });
   flushing.on('exit', (code, signal) => {
-    ended = code === 0 ? '' : `it ended with ${code ?? signal}`;
+    ended = code === 0 ? '' : `it exited with ${code ?? signal}`;
   });
   while (ended === null && !isWanted()) await sleep(20);
   flushing.unref();
-  // Ctrl-C can still end `sync` before it has left this process group. That is not an error.
+  // Ctrl-C can still kill `sync` before it has left this process group. That is not an error.
   if (ended !== null && ended !== '' && !isWanted())
     throw new HoldfastError(
       'HF_STORE',
-      `cannot write the caches to the disks (${program}: ${ended}): check the file systems`,
+      `cannot flush the caches to disk (${program}: ${ended}): check the file systems`,
     );
 }
 
-/** Keeps other processes from delaying the signs of life in the record. */
+/** Keeps other processes from delaying the timestamps in the record. */
 function raisePriority(): void {
   try {
     setPriority(constants.priority.PRIORITY_HIGHEST);
   } catch {
-    // Some containers do not allow it. The signs of life may then come late.
+    // Some containers do not allow it. The timestamps may then be late.
   }
 }
 
@@ -259,7 +262,7 @@ class Signals {
     SIGINT: () => this.#want({ reason: 'ended by Ctrl-C (SIGINT)', final: false }),
     SIGTERM: () => this.#want({ reason: 'ended by SIGTERM, as by a shutdown', final: true }),
     SIGQUIT: () => this.#want({ reason: 'ended by SIGQUIT', final: false }),
-    // A stopped process would leave no signs of life, like a machine that was reset.
+    // A stopped process would write no timestamps, just like a node that was reset.
     SIGTSTP: () => this.#want({ reason: 'ended by Ctrl-Z (SIGTSTP)', final: false }),
     SIGHUP: () => undefined,
   } as const;
@@ -292,12 +295,12 @@ async function showLast(device: string | undefined, stateDir: string, options: V
   if (last !== undefined) return showVerdict(last, stateDir, options.json);
   const never =
     device === undefined
-      ? "no watchdog of this machine was ever validated: run 'holdfast watchdog validate'"
-      : `${device} was never validated: run 'holdfast watchdog validate ${device}'`;
+      ? "no watchdog of this node has been validated: run 'holdfast watchdog validate'"
+      : `${device} has never been validated: run 'holdfast watchdog validate ${device}'`;
   throw new HoldfastError('HF_NOT_FOUND', never);
 }
 
-/** Shows the verdict of an earlier run that had none yet, instead of beginning another run. */
+/** Shows the verdict of an earlier run that had none yet, instead of starting another run. */
 async function showEarlier(completion: Completion, stateDir: string, options: ValidateOptions): Promise<ExitCode> {
   if (!options.result && completion.outcome !== 'under-way')
     warn(
@@ -328,7 +331,7 @@ async function showVerdict(validation: Validation, stateDir: string, json: boole
 /** Returns why a verdict is no longer valid, or null if it is. */
 async function mismatchNow(validation: Validation, stateDir: string): Promise<string | null> {
   const { watchdogs, board } = await knownWatchdogs(stateDir);
-  // If the driver is not loaded, only the machine can be compared.
+  // If the driver is not loaded, only the host can be compared.
   const now = watchdogs.find(({ device }) => device === validation.device) ?? validation;
   return mismatch(validation, { ...now, ...board });
 }

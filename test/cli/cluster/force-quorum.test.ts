@@ -19,7 +19,7 @@ t.teardown(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** @param answer what is typed at the terminal; null: there is none */
+/** @param answer what is typed at the terminal; null if there is no terminal */
 function forceQuorum(answer: string | null, ...args: string[]) {
   terminal.input = Object.assign(Readable.from([`${answer}\n`]), { isTTY: answer !== null });
   return runHoldfast(['--socket', socketPath, 'force-quorum', ...args]);

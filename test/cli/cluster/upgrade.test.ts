@@ -32,11 +32,11 @@ t.teardown(async () => {
 });
 const holdfast = (...args: string[]) => runHoldfast(['--socket', socket, ...args]);
 
-t.test('a node that is left out is named, and the exit status says so', async (t) => {
+t.test('an excluded node is named, and the exit status reflects it', async (t) => {
   t.match(await holdfast('upgrade'), { exitCode: 0, stdout: /node1: 0\.1\.0, protocol 2\n/ });
   control.versions = { ...finished, leftOut: ['node1'] };
-  t.match(await holdfast('upgrade'), { exitCode: 1, stdout: /node1: .*LEFT OUT/ });
-  t.match(await holdfast('status'), { stdout: /lrm node1 \(.*left out until it is upgraded/ });
+  t.match(await holdfast('upgrade'), { exitCode: 1, stdout: /node1: .*EXCLUDED/ });
+  t.match(await holdfast('status'), { stdout: /lrm node1 \(.*excluded until it is upgraded/ });
   const { stdout } = await holdfast('upgrade', 'status', '--json');
   t.match(JSON.parse(stdout), { cluster: 3, leftOut: ['node1'], nodes: [{ name: 'node1', protocol: 2 }] });
 });
@@ -50,7 +50,7 @@ t.test('finishing an upgrade leaves unreachable nodes behind only with --force',
   ]);
 });
 
-t.test('the operator is told whether a downgrade is possible, and for how long', async (t) => {
+t.test('the output says whether a downgrade is possible, and for how long', async (t) => {
   const pending = { ...finished, cluster: 2, downgradeTo: 'Holdfast 0.1.0' };
   t.match(upgradeSentence(finished), /no downgrade/);
   t.match(upgradeSentence(pending), /downgraded to Holdfast 0\.1\.0, until an hour after the last node/);

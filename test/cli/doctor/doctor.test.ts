@@ -110,7 +110,7 @@ const file = (of: Partial<Facts['files'][number]>): Partial<Facts> => ({
   files: [{ path: '/f', userId: 0, mode: 0o644, isSecret: false, ...of }],
 });
 
-/** Returns all findings but those that are good. */
+/** Returns all findings except the good ones. */
 const found = (of: Partial<Facts>): readonly Finding[] =>
   diagnose({ ...healthy, ...of }).filter(({ level }) => level !== 'good');
 
@@ -123,25 +123,25 @@ t.test('a healthy node has one good line for each check', async (t) => {
   );
   t.match(findings.find(({ check }) => check === 'links')?.text, /2 links/);
   t.equal(exitCodeFor(findings), 0);
-  t.equal(renderFindings(findings, plain)[0], 'no problem was found');
+  t.equal(renderFindings(findings, plain)[0], 'no problems found');
 });
 
-t.test('nothing is said about a pulse disk or fence devices where there are none', async (t) => {
+t.test('nothing is reported about a heartbeat disk or fence devices where there are none', async (t) => {
   const findings = diagnose({ ...healthy, status: { ...status, pulseDisk: null, fenceDevices: [] } });
   t.notOk(findings.some(({ check }) => ['disk', 'fence-devices'].includes(check)));
 });
 
-t.test('what cannot be confirmed is not called good', async (t) => {
+t.test('what cannot be confirmed is not reported as good', async (t) => {
   const unknown = { ...pulseDisk, nodes: [disk, { ...disk, node: 'node2', state: 'unknown' }] } as const;
   const cases: readonly (readonly [Partial<Facts>, string, RegExp])[] = [
-    [{ status: { ...status, pulseDisk: unknown } }, 'disk', /^not known, because no node confirms that it hears node2/],
-    [{ neighbours: 'Local node ID 1, transport knet' }, 'links', /^not known, because corosync does not reach 1 of/],
-    [{ sleepModes: null }, 'sleep', /^not known, because systemd-logind/],
+    [{ status: { ...status, pulseDisk: unknown } }, 'disk', /^unknown, because no node confirms that it hears node2/],
+    [{ neighbours: 'Local node ID 1, transport knet' }, 'links', /^unknown, because corosync cannot reach 1 of/],
+    [{ sleepModes: null }, 'sleep', /^unknown, because systemd-logind/],
   ];
   for (const [facts, check, text] of cases) t.match(found(facts), [{ check, level: 'note', text }]);
 });
 
-t.test('only a refusal by logind rules out a kind of sleep', async (t) => {
+t.test('only a refusal by logind rules out a sleep mode', async (t) => {
   const modes = (answers: Readonly<Record<string, string | null>>) =>
     allowedSleepModes(async (...args) => {
       const answer = answers[args.at(-1) ?? ''];
@@ -153,27 +153,27 @@ t.test('only a refusal by logind rules out a kind of sleep', async (t) => {
   t.strictSame(await modes({ CanSuspend: null, CanHybridSleep: 's "yes"' }), ['hybrid-sleep']);
 });
 
-/** What is wrong, and the only finding that must follow: its check, level, text and remedy. */
-const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['level'], RegExp, RegExp])[] = [
+/** Each fault, and the only finding that must follow: its check, level, text and remedy. */
+const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level'], RegExp, RegExp])[] = [
   ['no unit', { unitState: '' }, 'boot', 'warning', /there is no holdfast\.service/, /^run 'systemctl enable/],
   [
-    'a service that does not run',
+    'a resource that is not running',
     withServices({ state: 'error', running: false, detail: 'login failed with s3cret' }),
     'services',
     'problem',
-    /^ocf:web should run and does not \(error on node1\)$/,
+    /^ocf:web should be running, but is not \(error on node1\)$/,
     /^run 'holdfast explain ocf:web'$/,
   ],
   [
-    'a service that starts',
+    'a resource that starts',
     withServices({ running: false, detail: 'starting' }),
     'services',
     'warning',
-    /^ocf:web should run and does not \(started on node1\)$/,
+    /^ocf:web should be running, but is not \(started on node1\)$/,
     /^run 'holdfast explain/,
   ],
   [
-    'a pulse disk behind a link of corosync',
+    'a heartbeat disk behind a link of corosync',
     { diskProblems: [problem('/mnt/ha does not help', 'connect it otherwise')] },
     'disk',
     'warning',
@@ -194,7 +194,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     'fence-devices',
     'note',
     /^corosync and the fence device node3\/1 seem to share a network/,
-    /^connect the devices to another switch/,
+    /^connect the devices to a different switch/,
   ],
   [
     'a node that can sleep',
@@ -251,7 +251,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     { corosyncConf: parseConf('nodelist {\n node {\n ring0_addr: 127.0.0.1\n }\n}') },
     'corosync',
     'problem',
-    /^this machine is in no cluster$/,
+    /^this host is not in a cluster$/,
     /^run 'holdfast cluster create'/,
   ],
   [
@@ -275,7 +275,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     { corosyncConf: parseConf(confText.replaceAll(/crypto_.*/g, '')) },
     'encryption',
     'warning',
-    /anybody/,
+    /anyone/,
     /crypto_hash to sha256/,
   ],
   ['a missing node', withNodes(node(1), node(2, { mode: null })), 'nodes', 'warning', /^node2 is missing$/, /^run/],
@@ -292,7 +292,7 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     withNodes(node(1), node(2, { version: '0.2.0' }), node(3, { version: null })),
     'versions',
     'warning',
-    /0\.1\.0 on node1; 0\.2\.0 on node2; an unknown one on node3/,
+    /0\.1\.0 on node1; 0\.2\.0 on node2; an unknown version on node3/,
     /^upgrade/,
   ],
   [
@@ -324,13 +324,20 @@ const troubles: readonly (readonly [string, Partial<Facts>, string, Finding['lev
     /in memory$/,
     /disk/,
   ],
-  ['a file of another user', file({ userId: 5 }), 'permissions', 'problem', /^\/f belongs/, /^run 'chown root \/f'/],
+  [
+    'a file of another user',
+    file({ userId: 5 }),
+    'permissions',
+    'problem',
+    /^\/f is not owned by root/,
+    /^run 'chown root \/f'/,
+  ],
   ['a writable file', file({ mode: 0o664 }), 'permissions', 'problem', /can change \/f/, /^run 'chmod go-w \/f'/],
   ['a readable key', file({ isSecret: true }), 'permissions', 'problem', /can read \/f/, /^run 'chmod go= \/f'/],
   ['a clock that runs free', { isClockSynchronized: false }, 'clock', 'warning', /not synchronized/, /set-ntp/],
 ];
 
-for (const [name, facts, check, level, text, remedy] of troubles) {
+for (const [name, facts, check, level, text, remedy] of faults) {
   t.test(`finding: ${name}`, async (t) => {
     const findings = found(facts);
     t.match(findings, [{ check, level, text, remedy }]);
@@ -339,7 +346,7 @@ for (const [name, facts, check, level, text, remedy] of troubles) {
   });
 }
 
-t.test('warnings of the agent are passed on under their check, with the remedy apart', async (t) => {
+t.test("the agent's warnings are listed under their check, with the remedy separate", async (t) => {
   const times = { kappa: 1, minTimeoutS: 1, maxTimeoutS: 0, tokenMs: 30_000, consensusMs: 36_000 } as const;
   const [late = problem('')] = deriveBudget({ fenceBoundMs: 60_000, ...times }).problems;
   const findings = found(warned({ about: 'times', level: 'warning', ...late }));
@@ -352,7 +359,7 @@ t.test('warnings of the agent are passed on under their check, with the remedy a
 t.test('a note leaves the check good', async (t) => {
   const findings = diagnose({
     ...healthy,
-    ...warned({ about: 'watchdog', level: 'note', ...problem('this is a virtual machine', 'never pause it') }),
+    ...warned({ about: 'watchdog', level: 'note', ...problem('this is a VM', 'never pause it') }),
   });
   t.match(
     findings.filter(({ check }) => check === 'watchdog'),
@@ -361,11 +368,11 @@ t.test('a note leaves the check good', async (t) => {
   t.equal(exitCodeFor(findings), 0);
 });
 
-t.test('without the agent, the rest is checked, and the watchdog is judged as the agent would', async (t) => {
+t.test('without the agent, the rest is checked, and the watchdog is assessed as the agent would', async (t) => {
   const off = { status: null, agentProblems: [problem('no agent', 'start it')] };
   const findings = diagnose({ ...healthy, ...off });
   t.match(findings[0], { check: 'agent', level: 'problem', text: 'no agent', remedy: 'start it' });
-  const unknown = findings.filter(({ text }) => text === 'not known, because the agent does not answer');
+  const unknown = findings.filter(({ text }) => text === 'unknown, because the agent does not answer');
   t.same(
     unknown.map(({ check }) => check),
     ['times', 'resets', 'quorum', 'nodes', 'versions', 'services', 'moves', 'store', 'notifications'],
@@ -384,13 +391,13 @@ t.test('without the agent, the rest is checked, and the watchdog is judged as th
   t.match(found({ ...off, neighbours: null, corosyncConf: null })[1], { check: 'corosync', text: /no configuration/ });
 });
 
-t.test('an agent that does not reach corosync knows little, and nothing of that is called good', async (t) => {
+t.test('an agent that cannot reach corosync knows little, and none of that is reported as good', async (t) => {
   const cut = {
     ...status,
     cluster: { ...status.cluster, connected: false },
     nodes: [node(1), node(2, { mode: null })],
   };
-  const unknown = found({ status: cut }).filter(({ text }) => /does not reach corosync/.test(text));
+  const unknown = found({ status: cut }).filter(({ text }) => /cannot reach corosync/.test(text));
   t.same(
     unknown.map(({ check }) => check),
     ['times', 'quorum', 'nodes', 'versions', 'services', 'moves'],
@@ -421,10 +428,10 @@ t.test('the command', needsRoot, async (t) => {
   await server.listen();
   t.teardown(() => server.close());
   const findings = JSON.parse((await runHoldfast([...args, '--json'])).stdout) as readonly Finding[];
-  t.match(findings[0], { check: 'agent', level: 'good', text: 'holdfastd 0.1.0 runs', remedy: null });
+  t.match(findings[0], { check: 'agent', level: 'good', text: 'holdfastd 0.1.0 is running', remedy: null });
 });
 
-t.test('a witness is not asked for a watchdog, whether its agent answers or not', async (t) => {
+t.test('a witness needs no watchdog, whether or not its agent answers', async (t) => {
   const without = {
     ...choice,
     device: null,

@@ -29,7 +29,7 @@ const device: FenceDeviceStatus = {
   failures: [],
 };
 
-/** A cluster in which the validation of node2 takes some looks, and ends as `verdict` says. */
+/** A cluster in which the validation of node2 takes a few polls, and ends as `verdict` says. */
 class Cluster extends FakeAgentControl {
   verdict: Pick<FenceDeviceStatus, 'state' | 'problem'> = { state: 'validated', problem: null };
   devices: readonly FenceDeviceStatus[] = [device];
@@ -93,20 +93,20 @@ async function captured(run: () => Promise<number>) {
 
 const options = { socket, json: false, yes: true, timeoutMs: 5_000, lookMs: 5 };
 
-t.test('validate empties the node, follows the cluster, and ends the maintenance', async (t) => {
+t.test('validate evacuates the node, follows the cluster, and ends the maintenance', async (t) => {
   const { exitCode, text } = await captured(() => validateFence('node2', options));
   t.equal(exitCode, 0);
   t.strictSame(control.asked, ['maintenance true', '/v1/nodes/{node}/fence-validation', 'maintenance false']);
   t.strictSame(text.trim().split('\n'), [
-    'node2 is emptied: its services move to other nodes',
-    'node2 is being switched off by its fence devices of level 1',
-    'node2 is being switched on again: this takes as long as it needs to boot',
-    'node2 takes services again',
-    'node2/1 is validated: it has switched off node2, and no other node',
+    'node2 is being evacuated: its resources move to other nodes',
+    'node2 is being powered off by its fence devices of level 1',
+    'node2 is being powered on again: waiting for it to boot',
+    'node2 accepts resources again',
+    'node2/1 is validated: it powered off node2, and no other node',
   ]);
 });
 
-t.test('validate says what a device did wrong', async (t) => {
+t.test('validate reports what a device did wrong', async (t) => {
   control.devices = [device];
   control.verdict = { state: 'doubted', problem: 'node3 vanished when they switched off node2' };
   const { exitCode, text } = await captured(() => validateFence('node2', options));
@@ -132,7 +132,7 @@ t.test('list shows what is wrong, and no secret', async (t) => {
   t.equal(
     text,
     [
-      'node2/1 (level 1, fence_ipmilan ip=192.0.2.32 password=(secret)): validated, but does not work now',
+      'node2/1 (level 1, fence_ipmilan ip=192.0.2.32 password=(secret)): validated, but currently not working',
       '  node1: it does not answer: check its address',
       '',
     ].join('\n'),
@@ -141,7 +141,7 @@ t.test('list shows what is wrong, and no secret', async (t) => {
   t.match((await captured(() => listFenceDevices({ socket, json: false }))).text, /^there are no fence devices: /);
 });
 
-t.test('each status says which nodes have a device that would help', async (t) => {
+t.test('every status shows which nodes have a usable device', async (t) => {
   const { nodes } = control.status();
   const plain = (_tone: string, text: string): string => text;
   const fenceDevices = [{ ...device, state: 'validated' } as const];

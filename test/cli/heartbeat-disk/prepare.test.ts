@@ -18,7 +18,7 @@ const corosync = t.testdir({
 });
 const run = (path: string, json = false) => withOutput(() => prepareDisk(path, json, corosync));
 
-/** Writes into a file or device at this place, past the cache of the kernel. */
+/** Writes into a file or device at this offset, bypassing the page cache. */
 function put(path: string, data: Uint8Array, at: number): void {
   const args = [`of=${path}`, `seek=${at}`, 'oflag=seek_bytes', 'conv=notrunc,fsync', 'status=none'];
   execFileSync('dd', args, { input: data });
@@ -32,7 +32,7 @@ t.test('a directory gets a file, once for each cluster', needsRoot, async (t) =>
     exitCode: 0,
     stderr: `warning: ${warning}\n`,
     stdout: [
-      `the pulse disk ${path} is prepared for the cluster office`,
+      `the heartbeat disk ${path} is prepared for the cluster office`,
       'to use it, do this on all nodes',
       `\tadd this line to /etc/holdfast/holdfast.conf: heartbeatDisk = "${path}"`,
       '\trun this: systemctl restart holdfast',
@@ -57,9 +57,10 @@ t.test('a directory gets a file, once for each cluster', needsRoot, async (t) =>
   });
 });
 
-t.test('a place that holdfast-disk does not see is refused', needsRoot, async (t) => {
+t.test('a path that holdfast-disk cannot see is refused', needsRoot, async (t) => {
   const path = diskDirectory(t);
-  const message = /^the pulse disk \/var\/tmp\/\S+ is below \/var\/tmp, where holdfast-disk only sees files of its own/;
+  const message =
+    /^the heartbeat disk \/var\/tmp\/\S+ is below \/var\/tmp, where holdfast-disk only sees files of its own/;
   await t.rejects(run(path), { code: 'HF_CONFLICT', message });
   t.strictSame(readdirSync(path), []);
   const config = join(path, 'holdfast.conf');
@@ -71,19 +72,19 @@ t.test('a place that holdfast-disk does not see is refused', needsRoot, async (t
   t.match(check('/tmpfs/ha'), { status: 0, stderr: '' });
 });
 
-t.test('a directory may have the file of an attempt that was killed', needsRoot, async (t) => {
+t.test('a directory may contain the file of an attempt that was killed', needsRoot, async (t) => {
   const path = diskDirectory(t, '/var/lib');
   const file = join(path, 'holdfast-office.pulses');
   writeFileSync(file, Buffer.alloc(4_096));
   await t.rejects(run(path), {
     code: 'HF_CONFLICT',
-    message: `the pulse disk ${path} has an unfinished file: delete ${file}, and repeat this`,
+    message: `the heartbeat disk ${path} has an unfinished file: delete ${file}, and repeat this`,
   });
   writeFileSync(file, Buffer.alloc(diskBytes));
   t.match(await run(path), { exitCode: 0, stdout: /is prepared for/ });
 });
 
-t.test('a file is used only if it has the right size and nothing in it', needsRoot, async (t) => {
+t.test('a file is used only if it has the right size and is all zero', needsRoot, async (t) => {
   const directory = diskDirectory(t, '/var/lib');
   const file = (name: string, bytes: number): string => {
     writeFileSync(join(directory, name), Buffer.alloc(bytes));
@@ -99,7 +100,7 @@ t.test('a file is used only if it has the right size and nothing in it', needsRo
   }
   await t.rejects(run(file('long', diskBytes + 1)), { code: 'HF_CONFLICT', message: /not one of exactly 4 MiB: / });
   await t.rejects(run('/dev/null'), { code: 'HF_CONFLICT', message: /neither a block device nor a file/ });
-  await t.rejects(run(join(directory, 'none')), { code: 'HF_NOT_FOUND', message: /^there is no .*: name a block/ });
+  await t.rejects(run(join(directory, 'none')), { code: 'HF_NOT_FOUND', message: /^.* does not exist: name a block/ });
 });
 
 /** Returns a block device of 64 MiB that is all zero. */
@@ -111,13 +112,13 @@ function loopDevice(t: Test): string {
   return device;
 }
 
-t.test('an empty device is used, unless anybody else uses it', needsLoop, async (t) => {
+t.test('an empty device is used, unless it is already in use', needsLoop, async (t) => {
   const device = loopDevice(t);
   const holder = openSync(device, constants.O_RDWR | constants.O_EXCL);
   await t.rejects(run(device), { code: 'HF_CONFLICT', message: /is in use, by a mount, LVM, RAID or multipath: / });
   closeSync(holder);
   t.match(await run(device), { exitCode: 0, stdout: /is prepared for/ });
-  t.match(await run(device), { exitCode: 0, stdout: /is prepared already/ });
+  t.match(await run(device), { exitCode: 0, stdout: /is already prepared/ });
   const other = loopDevice(t);
   partition(other);
   t.match(await run(`${other}p1`), { exitCode: 0, stdout: /is prepared for/ }, 'an empty partition');
@@ -154,7 +155,7 @@ t.test('a device with data of any kind is left alone', needsLoop, async (t) => {
   }
 });
 
-/** Writes a table with one Linux partition of 32 MiB, and tells the kernel of it. */
+/** Writes a table with one Linux partition of 32 MiB, and registers it with the kernel. */
 function partition(device: string): void {
   const table = Buffer.alloc(512);
   table.writeUInt8(0x83, 446 + 4);
@@ -166,7 +167,7 @@ function partition(device: string): void {
   execFileSync('partx', ['--update', device]);
 }
 
-t.test('an RBD image with exclusive-lock is refused, and doctor is told of it', needsRoot, async (t) => {
+t.test('an RBD image with exclusive-lock is refused, and doctor reports it', needsRoot, async (t) => {
   const rootWith = (features: string) => {
     const image = { pool: 'ha', name: 'pulses', features };
     const block = { rbd0: t.fixture('symlink', '../../devices/rbd/0/block/rbd0') };
@@ -183,7 +184,7 @@ t.test('an RBD image with exclusive-lock is refused, and doctor is told of it', 
   t.strictSame(await storageProblems(path, [], join(roots, 'shared')), []);
 });
 
-t.test('wrong arguments are refused at once', async (t) => {
+t.test('invalid arguments are refused immediately', async (t) => {
   t.match(await runHoldfast(['disk', 'prepare', '']), { exitCode: 2, stderr: /the path must not be empty/ });
   t.match(await runHoldfast(['disk', 'prepare']), { exitCode: 2, stderr: /missing required argument 'path'/ });
 });

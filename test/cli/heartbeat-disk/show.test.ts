@@ -21,19 +21,19 @@ const unknown: NodeHeartbeatDisk = { ...ok, node: 'node3', state: 'unknown' };
 const disk = (...nodes: readonly NodeHeartbeatDisk[]): HeartbeatDiskStatus => ({ isReachedByMajority: true, nodes });
 const free = { id: 'nas:/ha', path: '/mnt/ha', missingOn: [], against: [] };
 
-t.test('the status has one line about the pulse disk, and none without one', async (t) => {
+t.test('the status has one line about the heartbeat disk, and none without one', async (t) => {
   const lines = (pulseDisk: HeartbeatDiskStatus | null) =>
-    renderStatus({ ...healthyReport, pulseDisk }, plain, false).filter((line) => line.includes('pulse disk'));
+    renderStatus({ ...healthyReport, pulseDisk }, plain, false).filter((line) => line.includes('heartbeat disk'));
   t.strictSame(lines(null), []);
-  t.strictSame(lines(disk(ok, ok, { ...ok, tookMs: 0.3 })), ['pulse disk OK (3 of 3 nodes, 2 ms)']);
-  t.strictSame(lines(disk(ok, ok, failed)), ['pulse disk INCOMPLETE (2 of 3 nodes, 2 ms)']);
-  t.strictSame(lines(disk(ok, ok, unknown)), ['pulse disk UNKNOWN (2 of 3 nodes, 2 ms)']);
+  t.strictSame(lines(disk(ok, ok, { ...ok, tookMs: 0.3 })), ['heartbeat disk OK (3 of 3 nodes, 2 ms)']);
+  t.strictSame(lines(disk(ok, ok, failed)), ['heartbeat disk INCOMPLETE (2 of 3 nodes, 2 ms)']);
+  t.strictSame(lines(disk(ok, ok, unknown)), ['heartbeat disk UNKNOWN (2 of 3 nodes, 2 ms)']);
   t.strictSame(lines({ nodes: [ok, failed, failed], isReachedByMajority: false }), [
-    'pulse disk USELESS (1 of 3 nodes, 2 ms)',
+    'heartbeat disk USELESS (1 of 3 nodes, 2 ms)',
   ]);
 });
 
-t.test('the list names the next commands for the first storage that suits', async (t) => {
+t.test('the list names the next commands for the first suitable storage', async (t) => {
   const problems = ['/mnt/slow does not answer: check the storage'];
   const candidates = [
     { ...free, id: 'nas:/slow', path: '/mnt/slow', problems, writeMs: null },
@@ -49,14 +49,14 @@ t.test('the list names the next commands for the first storage that suits', asyn
     },
   ];
   t.strictSame(renderDisks({ pulseDisk: null, candidates }, plain), [
-    'no node has a pulse disk',
-    'storage that all nodes have',
+    'no node has a heartbeat disk',
+    'storage that all nodes share',
     '\t/mnt/slow (nas:/slow)',
     '\t\tWARNING: /mnt/slow does not answer: check the storage',
     '\t/mnt/ha (nas:/ha, a write takes 3 ms)',
-    'storage that cannot be the pulse disk now',
+    'storage that is currently unsuitable as the heartbeat disk',
     '\t/dev/x: it has partitions; it is missing on node3',
-    'to use the first one that suits, run this on one node: holdfast disk prepare /mnt/ha',
+    'to use the first suitable one, run this on one node: holdfast disk prepare /mnt/ha',
   ]);
 });
 
@@ -77,9 +77,9 @@ t.test('holdfast disk', async (t) => {
     rmSync(directory, { recursive: true });
   });
   const ask = (...args: readonly string[]) => run(['--socket', socketPath, 'disk', ...args]);
-  t.match(await ask(), { exitCode: 0, stdout: /^no node has a pulse disk\nno storage was found that suits/ });
+  t.match(await ask(), { exitCode: 0, stdout: /^no node has a heartbeat disk\nno suitable storage was found/ });
 
-  // The directory is on a disk of this machine, and can be written to.
+  // The directory is on a local disk, and is writable.
   control.knownDisks = { pulseDisk: disk(ok, failed), candidates: [{ ...free, path: directory }] };
   const { exitCode, stdout } = await ask('list', '--json');
   const report = JSON.parse(stdout) as DiskReport & { readonly candidates: readonly { readonly writeMs: number }[] };

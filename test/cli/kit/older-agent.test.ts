@@ -1,4 +1,4 @@
-/** The command line with the agents of the releases. `answers.jsonl` has what their own status servers answered. */
+/** The command line against the released agents. `answers.jsonl` has what their own status servers answered. */
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -51,7 +51,7 @@ async function agentOf(t: Test, release: string, { bodies = {}, version }: Varia
 const answered: Readonly<Record<string, RegExp>> = {
   status: /service vm:1 \(node1, started\)/,
   'status --verbose': /option max_workers=4/,
-  'status vm:1': /running 1 of 1 services/,
+  'status vm:1': /running 1 of 1 resources/,
   decisions: /vm:1 was added/,
   'check vm:1': /vm:1 on node1: yes/,
   config: /^vm:1\n\tstate started\nvm:2/,
@@ -109,7 +109,7 @@ t.test('what an older agent lacks ends in one line that says to restart it', asy
   for (const line of [...newRoutes, ...newFields]) t.equal((await later.run(line)).exitCode, 0, line);
 });
 
-t.test('what an older agent does not report is left out, and not shown as empty or as a default', async (t) => {
+t.test('what an older agent does not report is omitted, and not shown as empty or as a default', async (t) => {
   const { run } = await agentOf(t, '380e5c8');
   const jsonOf = async (line: string) => JSON.parse((await run(`--json ${line}`)).stdout);
   const status = await jsonOf('status');
@@ -137,7 +137,7 @@ t.test('an answer that the command cannot use is a bug only if the agent is not 
   t.notOk(isOlderVersion('100.0.0'));
 });
 
-t.test('the agent announces its version, also in an error', async (t) => {
+t.test('the agent announces its version, even in an error', async (t) => {
   const socketPath = await socketFor(t);
   const server = createStatusServer({
     socketPath,

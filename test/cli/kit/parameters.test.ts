@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { readParameters } from '../../../src/cli/kit/parameters.js';
 
-t.test('a value comes from a file as it stands there, without the last line end', async (t) => {
+t.test('a value is read from a file verbatim, without the final line ending', async (t) => {
   const files = {
     secret: 'p=ss @wörd \n',
     windows: '\uFEFFsecret\r\n',
@@ -32,11 +32,11 @@ t.test('a file without a usable value is refused, and its content is not shown',
   const cases: readonly (readonly [string, RegExp])[] = [
     ['password', /must be written NAME=FILE$/],
     ['password=', /must be written NAME=FILE$/],
-    [`password=${path}/none`, /password cannot be read from .*none: the system says ENOENT; check the name/],
-    [`password=${path}`, /the system says EISDIR/],
+    [`password=${path}/none`, /password cannot be read from .*none: the system reports ENOENT; check the file's name/],
+    [`password=${path}`, /the system reports EISDIR/],
     [`password=${path}/empty`, /it is empty; for an empty value, write password=$/],
-    [`password=${path}/long`, /it has more than 4096 bytes/],
-    ['password=/dev/zero', /it has more than 4096 bytes/],
+    [`password=${path}/long`, /it is longer than 4096 bytes/],
+    ['password=/dev/zero', /it is longer than 4096 bytes/],
     [`password=${path}/latin`, /it is not UTF-8 text/],
   ];
   for (const [pair, message] of cases) {

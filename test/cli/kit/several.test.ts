@@ -1,4 +1,4 @@
-/** Commands for several resources, and the parts of `status` that choose among many. */
+/** Commands for several resources, and the filters of `status`. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ t.teardown(async () => {
 
 const [plain] = healthyReport.services;
 const service = (sid: string, changes: Partial<ServiceStatus> = {}): ServiceStatus => {
-  if (plain === undefined) throw new Error('the report has no service');
+  if (plain === undefined) throw new Error('the report has no resource');
   return { ...plain, sid, ...changes };
 };
 const broken = { state: 'error', running: false, detail: 'it does not start' };
@@ -49,7 +49,7 @@ t.beforeEach(() => {
   terminal.input = process.stdin;
 });
 
-/** Answers the next question as somebody at a terminal would. */
+/** Answers the next prompt as a user at a terminal would. */
 function answer(text: string): void {
   const input = Object.assign(new PassThrough(), { isTTY: true });
   input.end(text);
@@ -59,7 +59,7 @@ function answer(text: string): void {
 const stopped = (): string[] =>
   control.mutations.flatMap((each) => (each.path === '/v1/resources/{sid}/stop' ? each.name : []));
 
-t.test('several names and patterns mean the resources that fit them, each once', async (t) => {
+t.test('several names and patterns select the matching resources, each once', async (t) => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ['ocf:app*', ['ocf:app1', 'ocf:app2', 'ocf:app10']],
     ['app?', ['ocf:app1', 'ocf:app2']],
@@ -75,18 +75,18 @@ t.test('several names and patterns mean the resources that fit them, each once',
   }
 });
 
-t.test('a name or pattern that fits nothing or too much changes nothing', async (t) => {
+t.test('a name or pattern that matches nothing or too much changes nothing', async (t) => {
   const cases: readonly (readonly [string, number, RegExp])[] = [
-    ['stop ocf:ap*x', 1, /no resource fits "ocf:ap\*x"/],
-    ['stop app1*1', 1, /no resource fits "app1\*1"/],
-    ['stop ocf:abp*', 1, /no resource fits "ocf:abp\*": did you mean ocf:app1\?/],
+    ['stop ocf:ap*x', 1, /no resource matches "ocf:ap\*x"/],
+    ['stop app1*1', 1, /no resource matches "app1\*1"/],
+    ['stop ocf:abp*', 1, /no resource matches "ocf:abp\*": did you mean ocf:app1\?/],
     ['stop ocf:app1 ap2', 1, /there is no resource ap2: did you mean ocf:app2\?/],
-    ['stop app1 db', 2, /db may mean ocf:db or unit:db: use the full name/],
-    ['stop app1 app2 30', 2, /30 may be a resource or a time limit: write vm:30, or --within 30/],
+    ['stop app1 db', 2, /db could mean ocf:db or unit:db: use the full name/],
+    ['stop app1 app2 30', 2, /30 could be a resource or a time limit: write vm:30, or --within 30/],
     ['stop app* soon', 1, /there is no resource soon/],
     ['stop app* 1x', 2, /the time limit must be an integer/],
-    ['stop a/*', 2, /"a\/\*" is no name of a resource/],
-    ['stop app*', 2, /there is no terminal to ask on: add --yes to stop these 3 resources/],
+    ['stop a/*', 2, /"a\/\*" is not a resource name/],
+    ['stop app*', 2, /there is no terminal to confirm on: add --yes to stop these 3 resources/],
   ];
   for (const [typed, exitCode, stderr] of cases) {
     t.match(await run(typed.split(' ')), { exitCode, stdout: '', stderr }, typed);
@@ -115,7 +115,7 @@ t.test('the last words of a command keep their meaning', async (t) => {
   ]);
 });
 
-t.test('one preview and one question come before several changes', async (t) => {
+t.test('one preview and one confirmation precede several changes', async (t) => {
   answer('y\n');
   const made = await run(['stop', 'ocf:app*']);
   t.match(made, {
@@ -154,7 +154,7 @@ t.test('a refusal says which changes were made and which were not', async (t) =>
   t.match(await run(['stop', 'app2', 'app2', '--yes']), { exitCode: 3 }, 'nothing was changed');
 });
 
-t.test('a reason that is the same for all is said once', async (t) => {
+t.test('a reason that is the same for all is printed once', async (t) => {
   for (const sid of ['ocf:app1', 'ocf:app2'])
     control.refused.set(sid, new HoldfastError('HF_NOT_FOUND', 'there is no node node9'));
   const { exitCode, stderr } = await run(['migrate', 'app?', 'node9', '--yes']);
@@ -169,12 +169,12 @@ t.test('after an unknown outcome nothing more is tried', async (t) => {
   const { exitCode, stderr } = await run(['retry', 'app1', 'app2', '--yes']);
   t.equal(exitCode, 4);
   t.match(stderr, /it may have been made; ocf:app1 may have stayed disabled: if .*, run 'holdfast enable ocf:app1'/);
-  t.match(stderr, /ocf:app2 was not tried, because the change of ocf:app1 failed/);
+  t.match(stderr, /ocf:app2 was skipped, because the change to ocf:app1 failed/);
   t.match(stderr, /^unclear: it may .*\n1 of 2 changes was not made, and 1 may have been made\n$/s);
   t.equal(control.mutations.length, 1);
 });
 
-t.test('a resource for which there is nothing to do is no failure', async (t) => {
+t.test('a resource for which there is nothing to do is not a failure', async (t) => {
   control.refused.set('ocf:app1', new HoldfastError('HF_EXISTS', 'ocf:app1 is already on node2: nothing was changed'));
   const moved = await run(['migrate', 'app?', 'node2', '--yes']);
   t.match(moved, {
@@ -184,15 +184,15 @@ t.test('a resource for which there is nothing to do is no failure', async (t) =>
   });
 });
 
-t.test('a pattern of retry means what is in error', async (t) => {
-  t.match(await run(['retry', '*', '--yes']), { exitCode: 0, stdout: 'trying ocf:app2 again\n' });
+t.test('a pattern for retry matches only resources in error', async (t) => {
+  t.match(await run(['retry', '*', '--yes']), { exitCode: 0, stdout: 'retrying ocf:app2\n' });
   t.match(await run(['retry', 'unit:*', '--yes']), {
     exitCode: 1,
-    stderr: /no resource that fits is in the state error/,
+    stderr: /no matching resource is in the state error/,
   });
 });
 
-t.test('status can choose and sort services', async (t) => {
+t.test('status can filter and sort resources', async (t) => {
   const sidsOf = (text: string): string[] => [...text.matchAll(/^service (\S+)/gm)].map(([, sid = '']) => sid);
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ['ocf:app*', ['ocf:app1', 'ocf:app2', 'ocf:app10']],
@@ -213,19 +213,19 @@ t.test('status can choose and sort services', async (t) => {
       sids,
     );
   }
-  t.match(await run(['status', 'ocf:xyz*']), { exitCode: 1, stderr: /no resource fits/ });
+  t.match(await run(['status', 'ocf:xyz*']), { exitCode: 1, stderr: /no resource matches/ });
   t.match(await run(['status', '--node', 'nod2']), { exitCode: 1, stderr: /no node "nod2": did you mean node2\?/ });
 });
 
-t.test('a service that should run and does not stands before the nodes', async (t) => {
+t.test('a resource that should be running but is not is listed above the nodes', async (t) => {
   const { stdout } = await run(['status']);
   t.match(
     stdout,
-    /^NOT RUNNING: ocf:app2 \(node1, error, .*it does not start\)\nquorum.*\nrunning 3 of 4 services\nlrm /s,
+    /^NOT RUNNING: ocf:app2 \(node1, error, .*it does not start\)\nquorum.*\nrunning 3 of 4 resources\nlrm /s,
   );
 });
 
-t.test('balance says what moves, what stays and why, and asks', async (t) => {
+t.test('balance shows what moves, what stays and why, and asks for confirmation', async (t) => {
   const move = { from: 'node1', to: 'node2', isLive: true, reason: 'node1 has 4 services, and node2 0' };
   control.plan = {
     moves: [{ ...move, sids: ['ocf:app2', 'ocf:app10'] }],
@@ -240,7 +240,7 @@ t.test('balance says what moves, what stays and why, and asks', async (t) => {
     dry.stdout,
     `move ocf:app2, ocf:app10 node1 -> node2 (node1 has 4 services, and node2 0)
 unit:db: stays, because it would have to be stopped for that
-services: node1 4 -> 2, node2 0 -> 2
+resources: node1 4 -> 2, node2 0 -> 2
 nothing was changed (dry run)
 `,
   );
@@ -251,10 +251,10 @@ nothing was changed (dry run)
   t.match(control.mutations, [{ path: '/v1/resources/{sid}/migrate', name: 'ocf:app2', body: { node: 'node2' } }]);
   t.equal(control.mutations.length, 1, 'a rule takes the other one along');
   control.plan = { moves: [], stays: [], nodes: [] };
-  t.match(await run(['balance']), { exitCode: 0, stdout: 'no service has a reason to move\n' });
+  t.match(await run(['balance']), { exitCode: 0, stdout: 'no resource has a reason to move\n' });
 });
 
-t.test('a stack is changed from the top without a question, and shown from the bottom', async (t) => {
+t.test('a stack is changed from the top without a confirmation, and shown from the bottom', async (t) => {
   const levels: Readonly<Record<string, number>> = { 'ocf:app10': 0, 'ocf:app1': 1 };
   const stacked = services.map((each) => {
     const level = levels[each.sid];

@@ -14,7 +14,7 @@ import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-wait-'));
 const socketPath = join(directory, 'holdfast.sock');
 
-/** Its status is the next of these reports each time, and then the last one again and again. */
+/** Its status is each of these reports in turn, and then stays at the last one. */
 class ChangingAgent extends FakeAgentControl {
   statuses: StatusReport[] = [];
 
@@ -37,7 +37,7 @@ t.teardown(async () => {
 
 const [node1] = healthyReport.nodes;
 const [web] = healthyReport.services;
-if (node1 === undefined || web === undefined) throw new Error('the report lacks a node or a service');
+if (node1 === undefined || web === undefined) throw new Error('the report lacks a node or a resource');
 const maintained: NodeStatus = {
   ...{ ...node1, name: 'node2', services: 0 },
   ...{ state: 'maintenance', maintenance: true, mode: 'maintenance', empty: true, quorumLeft: 'spare' },
@@ -71,13 +71,13 @@ async function ask(reports: readonly StatusReport[], more: { readonly json?: boo
   }
 }
 
-t.test('it tells what moves and what has left, and then that the node may be switched off', async (t) => {
+t.test('it shows what is moving and what has left, and then that the node is safe to power off', async (t) => {
   t.same(await ask([moving, moving, empty]), {
     exitCode: 0,
     stdout: [
-      'node2 enters maintenance mode: Ctrl-C ends only the wait',
+      'node2 is entering maintenance mode: Ctrl-C ends only the wait',
       'ocf:web is moving to node1 (40 %)',
-      'node2 runs nothing any more: you can switch it off now',
+      'node2 is empty: you can power it off now',
       '',
     ].join('\n'),
     stderr: '',
@@ -87,11 +87,11 @@ t.test('it tells what moves and what has left, and then that the node may be swi
 
 t.test('it ends early if something cannot leave, but not because of a single report', async (t) => {
   t.match(await ask([stuck, empty]), { exitCode: 0 });
-  const end = /\ndo not switch node2 off: ocf:db cannot leave it, because rule r allows only node2: change the rule\n$/;
+  const end = /\ndo not power off node2: ocf:db cannot leave it, because rule r allows only node2: change the rule\n$/;
   t.match(await ask([stuck]), { exitCode: 1, stdout: end });
 });
 
-t.test('a node that is in maintenance already gets an answer, as one JSON value', async (t) => {
+t.test('a node that is already in maintenance gets an answer, as one JSON value', async (t) => {
   control.refusal = new HoldfastError('HF_EXISTS', 'node2 is already in maintenance: nothing was changed');
   t.teardown(() => {
     control.refusal = null;
@@ -102,7 +102,7 @@ t.test('a node that is in maintenance already gets an answer, as one JSON value'
   await t.rejects(ask([empty]), { code: 'HF_NOT_FOUND' });
 });
 
-t.test('a change that was refused for want of a leader is repeated', async (t) => {
+t.test('a change that was refused for lack of a leader is retried', async (t) => {
   control.refusal = new HoldfastError('HF_NO_QUORUM', 'nothing was changed: the leader is not ready, try again');
   setTimeout(() => {
     control.refusal = null;
@@ -110,9 +110,9 @@ t.test('a change that was refused for want of a leader is repeated', async (t) =
   t.match(await ask([empty]), { exitCode: 0 });
 });
 
-t.test('when the time is over or the user interrupts, the answer is no, and the maintenance stays', async (t) => {
+t.test('on a timeout or an interrupt, the answer is no, and maintenance mode stays on', async (t) => {
   const late =
-    /\ndo not switch node2 off yet, because ocf:web is still on node2; the time is over, but the maintenance /;
+    /\ndo not power off node2 yet, because ocf:web is still on node2; the wait timed out, but maintenance mode /;
   t.match(await ask([moving], { waitMs: 50 }), { exitCode: 1, stdout: late });
   const before = control.mutations.length;
   const listeners = process.listenerCount('SIGINT');
@@ -128,7 +128,7 @@ t.test('the command has the options', async (t) => {
   const asked = ['--socket', socketPath, 'maintenance', 'enable', 'node2', '--wait'];
   t.match(await runHoldfast([...asked, '--wait-timeout', '5']), {
     exitCode: 0,
-    stdout: /you can switch it off now\n$/,
+    stdout: /you can power it off now\n$/,
   });
   t.match(await runHoldfast([...asked, '--wait-timeout', '0']), { exitCode: 2, stderr: /must be an integer from 1/ });
   t.match(await runHoldfast([...asked, '--dry-run']), { exitCode: 0, stdout: /nothing was changed \(dry run\)/ });

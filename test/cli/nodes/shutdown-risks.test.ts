@@ -6,7 +6,7 @@ import t from 'tap';
 import { output } from '../../../src/cli/kit/output.js';
 import { telling } from '../../../src/cli/nodes/shutdown-risks.js';
 
-t.test('while a shutdown is prepared, each warning about the quorum is printed once', async (t) => {
+t.test('while a shutdown is prepared, each quorum warning is printed once', async (t) => {
   // A path in a socket address has at most 107 bytes.
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
@@ -17,7 +17,7 @@ t.test('while a shutdown is prepared, each warning about the quorum is printed o
   });
   let asked = 0;
   const warnings = [
-    { about: 'quorum', text: 'this node is not switched off yet' },
+    { about: 'quorum', text: 'this node is not powered off yet' },
     { about: 'watchdog', text: 'something else' },
   ];
   const server = createServer((_request, response) => {
@@ -33,7 +33,7 @@ t.test('while a shutdown is prepared, each warning about the quorum is printed o
   t.teardown(() => Object.assign(output.stderr, { write }));
   Object.assign(output.stderr, { write: (text: string) => printed.push(text) });
   t.equal(await telling({ socket }, shutdown, 1), 7);
-  t.match(printed, [/this node is not switched off yet/]);
+  t.match(printed, [/this node is not powered off yet/]);
   t.equal(printed.length, 1);
   await t.rejects(telling({ socket }, Promise.reject(new Error('refused')), 1), { message: 'refused' });
 });

@@ -13,7 +13,7 @@ import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-pve-'));
 const socketPath = join(directory, 'holdfast.sock');
 
-/** The manager ignores a resource some moments after it was asked to. */
+/** The manager ignores a resource shortly after it was asked to. */
 class IgnoringControl extends FakeAgentControl {
   looks = 0;
   override explain(sid: string): Explanation {
@@ -35,12 +35,12 @@ t.teardown(async () => {
 
 const run = (...words: string[]) => runHoldfast(words, 'ha-manager');
 
-t.test('remove lets guests go on running, and takes them out of their rules', async (t) => {
+t.test('remove leaves guests running, and removes them from their rules', async (t) => {
   for (const sid of ['vm:100', 'ct:101', '102']) {
     await run('add', sid);
     const before = control.mutations.length;
     control.looks = 0;
-    t.match(await run('remove', sid), { exitCode: 0, stdout: /^removed .*, which goes on as it is\n$/, stderr: '' });
+    t.match(await run('remove', sid), { exitCode: 0, stdout: /^removed .*, without stopping it\n$/, stderr: '' });
     const [ignore, remove, ...others] = control.mutations.slice(before);
     t.match(ignore, { path: '/v1/resources/{sid}', name: sid, body: { state: 'ignored' } });
     t.same([remove, others], [{ path: '/v1/resources/{sid}/remove', name: sid, body: { purge: true } }, []]);
@@ -60,11 +60,11 @@ t.test('remove stops a resource if asked to, and where Proxmox VE has no such re
   }
 });
 
-t.test('holdfast remove lets a resource go on running only if asked to', async (t) => {
+t.test('holdfast remove leaves a resource running only if asked to', async (t) => {
   await run('add', 'unit:web.service');
   control.looks = 0;
   const removed = await runHoldfast(['remove', 'unit:web.service', '--keep-running']);
-  t.match(removed, { exitCode: 0, stdout: 'removed unit:web.service, which goes on as it is\n' });
+  t.match(removed, { exitCode: 0, stdout: 'removed unit:web.service, without stopping it\n' });
   t.same(control.mutations.at(-1), {
     path: '/v1/resources/{sid}/remove',
     name: 'unit:web.service',
@@ -76,11 +76,11 @@ t.test('a resource that the manager does not let go of is not removed', async (t
   await run('add', 'vm:100');
   control.looks = Number.NEGATIVE_INFINITY;
   const { exitCode, stderr } = await run('remove', 'vm:100', '--timeout', '1');
-  t.match([exitCode, stderr], [3, /vm:100 is not removed yet, because it is still in the state started: repeat/]);
+  t.match([exitCode, stderr], [3, /vm:100 has not been removed yet, because it is still in the state started: repeat/]);
   t.equal(control.mutations.at(-1)?.path, '/v1/resources/{sid}');
 });
 
-t.test('what is already so is no error', async (t) => {
+t.test('a change with nothing to do is not an error', async (t) => {
   control.refusal = new HoldfastError('HF_EXISTS', 'it is so already: nothing was changed');
   for (const words of [
     ['crm-command', 'node-maintenance', 'enable', 'node1'],
@@ -98,7 +98,7 @@ t.test('what is already so is no error', async (t) => {
   control.refusal = null;
 });
 
-t.test('commands take one resource, and ask nothing', async (t) => {
+t.test('commands take one resource, and never prompt', async (t) => {
   await run('add', 'vm:web');
   const before = control.mutations.length;
   for (const typed of [
@@ -112,13 +112,13 @@ t.test('commands take one resource, and ask nothing', async (t) => {
   }
   t.match(await run('balance'), { exitCode: 2, stderr: /unknown command 'balance'/ });
   t.match(await run('enable', 'vm:*'), { exitCode: 2, stderr: /must be written TYPE:NAME/ });
-  t.match(await run('remove', 'web'), { exitCode: 2, stderr: /must be written TYPE:NAME/ }, 'it may be a machine');
+  t.match(await run('remove', 'web'), { exitCode: 2, stderr: /must be written TYPE:NAME/ }, 'it may be a VM');
   t.equal(control.mutations.length, before);
   control.looks = 0;
   await run('remove', 'vm:web');
 });
 
-t.test('status has the form that scripts read', async (t) => {
+t.test('status has the format that scripts parse', async (t) => {
   const [web] = healthyReport.services;
   if (web === undefined) throw new Error('no service');
   const services = [

@@ -49,7 +49,7 @@ function imported({ steps }: ImportPlan): string[] {
 const threeVms = 'vm: 1\n\nvm: 2\n\nvm: 3\n';
 const strictRule = 'node-affinity: keep\n\tresources vm:1\n\tnodes n1\n\tstrict 1\n';
 
-t.test('a guest that this node does not have does not keep out the others', async (t) => {
+t.test('a guest that this node does not have does not block the others', async (t) => {
   const missing = new Map([['vm:1', 'it is not here']]);
   const importedWith = (rules: string, resources = threeVms) => {
     const result = plan({ resources, rules, groups: 'group: web\n\tnodes n1\n' }, { ...emptyCluster, missing }, false);
@@ -74,7 +74,7 @@ t.test('a guest that this node does not have does not keep out the others', asyn
   );
 });
 
-t.test('a rule that cannot be read takes its resources with it', async (t) => {
+t.test('an unreadable rule excludes its resources too', async (t) => {
   t.same(imported(plan({ resources: threeVms, rules: strictRule })), ['vm:1', 'vm:2', 'vm:3']);
   const others = ['vm:2', 'vm:3'];
   const cases: readonly (readonly [string, string, readonly string[]])[] = [
@@ -111,7 +111,7 @@ t.test('a rule that cannot be read takes its resources with it', async (t) => {
   }
 });
 
-t.test('a group that cannot be read takes its resources with it', async (t) => {
+t.test('an unreadable group excludes its resources too', async (t) => {
   const resources = 'vm: 1\n\tgroup web\n\nvm: 2\n';
   const group = 'group: web\n\tnodes n1\n\trestricted 1\n';
   t.same(imported(plan({ resources, groups: group })), ['vm:1', 'vm:2']);
@@ -152,11 +152,11 @@ t.test('a rule of the same name in the cluster does not replace the one in the f
   t.same(imported(result), ['vm:2', 'vm:3']);
   t.match(result.notes, [
     { file: 'resources.cfg', line: 1, text: 'vm:1: rules.cfg:1 may restrict where it runs, and is not imported' },
-    { file: 'rules.cfg', line: 1, text: /^rule keep: it already exists with other settings: / },
+    { file: 'rules.cfg', line: 1, text: /^rule keep: it already exists with different settings: / },
   ]);
 });
 
-t.test('rules that contradict each other take their resources with them', async (t) => {
+t.test('contradictory rules exclude their resources too', async (t) => {
   const rules = `${strictRule}\n${strictRule.replace('keep', 'other').replace('n1', 'n2')}`;
   const result = plan({ resources: threeVms, rules });
   t.same(imported(result), ['vm:2', 'vm:3']);
@@ -185,7 +185,7 @@ t.test('a rule stays although some of its resources are left out', async (t) => 
 
 // ---- random files ----
 
-/** Damages one line so that it can be noticed. The number chooses the line and the place in it. */
+/** Damages one line in a detectable way. The number chooses the line and the position in it. */
 const damages: readonly ((lines: string[], at: number, place: number) => void)[] = [
   (lines, at, place) => {
     const line = lines[at] ?? '';

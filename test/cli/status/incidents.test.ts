@@ -14,7 +14,7 @@ const reset: Incident = {
   beganMs: began,
   endedMs: began + 90_000,
   title: 'node2 was reset: it had no quorum',
-  outcome: '17 services run again on node1 and node3 after 62 s',
+  outcome: '17 resources were running again on node1 and node3 after 62 s',
   steps: [{ atMs: began, text: 'node2 was lost' }],
   node: 'node2',
   resources: ['vm:1'],
@@ -33,17 +33,17 @@ const change = (seconds: number, title = `vm:${seconds} was added`): Incident =>
   by: { user: 'alice as root', node: 'node1' },
 });
 
-t.test('a night in some lines', async (t) => {
+t.test('a night in a few lines', async (t) => {
   const open = { ...reset, endedMs: null, outcome: null };
   const seen = { ...reset, acknowledged: { user: 'bob', node: 'node3', atMs: began } };
   t.strictSame(renderIncidents([reset, change(100, 'rule r was removed')], 0, plain), [
     `${localTime(began)}  node2 was reset: it had no quorum (23)`,
-    '    17 services run again on node1 and node3 after 62 s',
+    '    17 resources were running again on node1 and node3 after 62 s',
     `${localTime(began + 100_000)}  alice as root on node1: rule r was removed`,
     "one failure is not acknowledged: run 'holdfast incidents --ack'",
   ]);
-  t.match(renderIncidents([open], 0, plain), [/./, '    this goes on', /./]);
-  t.equal(renderIncidents([seen], 0, plain).length, 2, 'nobody is asked again');
+  t.match(renderIncidents([open], 0, plain), [/./, '    ongoing', /./]);
+  t.equal(renderIncidents([seen], 0, plain).length, 2, 'the hint is not repeated');
   t.strictSame(renderIncidents([], began, plain), [`nothing has happened since ${localTime(began)}`]);
   t.match(renderIncident(seen, plain), [/./, /./, /node2 was lost$/, /acknowledged by bob on node3, /]);
 });
@@ -57,10 +57,10 @@ t.test('hundreds of changes by a script are one line', async (t) => {
     /alice as root on node1 made 300 changes, from "vm:0 was added" to "vm:299 was added"$/,
     "    'holdfast decisions --user alice --limit 1000' lists them",
     /node2 was reset/,
-    /17 services/,
+    /17 resources/,
     /not acknowledged/,
   ]);
-  t.equal(renderIncidents([change(0), change(59), change(200)], 0, plain).length, 3, 'a few are told one by one');
+  t.equal(renderIncidents([change(0), change(59), change(200)], 0, plain).length, 3, 'a few are listed one by one');
 });
 
 t.test('the command', async (t) => {
@@ -80,7 +80,7 @@ t.test('the command', async (t) => {
   t.match(await run(), { exitCode: 0, stdout: /node2 was reset.*alice/s });
   t.match(await run('23'), { exitCode: 0, stdout: /node2 was lost\n$/ });
   t.match(await run('99'), { exitCode: 1, stderr: /there is no incident 99/ });
-  t.match(await run('--since', 'soon'), { exitCode: 2, stderr: /"soon" is no time/ });
+  t.match(await run('--since', 'soon'), { exitCode: 2, stderr: /"soon" is not a time/ });
   t.strictSame(JSON.parse((await run('--json')).stdout), { incidents: [reset, change(5)] });
   t.match(await run('--ack'), { exitCode: 0, stdout: 'acknowledged 2 incidents\n' });
   t.equal(control.user, 'uid 0');

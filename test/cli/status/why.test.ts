@@ -37,7 +37,7 @@ function why(args: readonly string[], socket: string | null = socketPath): Promi
 const shutdown: ResetReport = {
   ...selfFenced,
   cause: 'shutdown',
-  summary: 'the machine was shut down or rebooted normally',
+  summary: 'the node was shut down or rebooted cleanly',
 };
 const none = { exitCode: 0, stdout: 'no reset of this node is known\n', stderr: '' };
 
@@ -60,7 +60,7 @@ last lines of the journal before the reset:
   2026-11-22 20:00:01 UTC cron: a line
 `,
   );
-  t.match((await why(['--all'])).stdout, /^2026-11-22 20:00:00 UTC {2}the node fenced .*\n2026.* normally\n$/);
+  t.match((await why(['--all'])).stdout, /^2026-11-22 20:00:00 UTC {2}the node fenced .*\n2026.* cleanly\n$/);
   t.strictSame(JSON.parse((await why(['--json'])).stdout).resets, [selfFenced]);
   t.strictSame(JSON.parse((await why(['--all', '--json'])).stdout).resets, [selfFenced, shutdown]);
 });
@@ -71,12 +71,12 @@ t.test('it waits while the agent examines the last reset', async (t) => {
 });
 
 t.test('a history that was lost', async (t) => {
-  control.resetsProblem = 'earlier resets are not known: the file is damaged';
+  control.resetsProblem = 'earlier resets cannot be read: the file is damaged';
   t.match(await why([]), { exitCode: 0, stdout: /^the node fenced itself/ });
-  const stderr = /^warning: earlier resets are not known: the file is damaged\n$/;
+  const stderr = /^warning: earlier resets cannot be read: the file is damaged\n$/;
   t.match(await why(['--all']), { exitCode: 1, stdout: /the node fenced itself/, stderr });
   control.knownResets = [];
-  t.match(await why([]), { exitCode: 1, stdout: /^it is not known whether this node was reset/ });
+  t.match(await why([]), { exitCode: 1, stdout: /^it is unknown whether this node was reset/ });
   control.resetsProblem = null;
 });
 
@@ -91,7 +91,7 @@ t.test('the socket comes from the configuration, unless another one is named', a
   t.match(await why(['--config', join(directory, 'none.toml')], null), { exitCode: 1, stderr: /HF_CONFIG/ });
 });
 
-t.test('only those who may change the cluster can acknowledge resets and read the log', async (t) => {
+t.test('only privileged users can acknowledge resets and read the log', async (t) => {
   control.knownResets = [selfFenced, selfFenced];
   uid = 4_711;
   t.match(await why(['--ack']), { exitCode: 6, stderr: /only root and members of the admin group/ });

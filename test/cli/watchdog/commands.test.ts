@@ -57,22 +57,22 @@ const idle: StatusReport = {
   nodes: healthyReport.nodes.map((node) => ({ ...node, services: 0, lrm: 'idle' as const, maintenance: true })),
 };
 
-/** A state with one service, assigned to the given boots. */
+/** A state with one resource, assigned to the given boots. */
 function stateWith(service: { readonly bootId: string | null; readonly targetBootId: string | null }): ClusterState {
   const state = emptyState();
   Object.assign(state.services, { 'ocf:web': { sid: 'ocf:web', ...service } });
   return state;
 }
 
-t.test('a node is not reset while services may run there', (t) => {
+t.test('a node is not reset while resources may run there', (t) => {
   t.equal(refusalOfAgent(idle), null);
   const [web] = healthyReport.services;
-  if (web === undefined) throw new Error('a service is needed');
+  if (web === undefined) throw new Error('a resource is needed');
   for (const state of ['started', 'request_start', 'freeze', 'ignored', 'error', 'fence']) {
     const refusal = refusalOfAgent({ ...idle, services: [{ ...web, state, node: 'node1' }] });
     t.match(
       refusal,
-      /^ocf:web may run on this node, and the validation would reset it: 'holdfast maintenance enable node1' .*'holdfast disable SID' stops/,
+      /^ocf:web may be running on this node, which the validation would reset: 'holdfast maintenance enable node1' .*'holdfast disable SID' stops/,
       state,
     );
   }
@@ -84,11 +84,11 @@ t.test('a node is not reset while services may run there', (t) => {
   t.equal(refusalOfAgent({ ...idle, services: [{ ...web, state: 'stopped', node: 'node1', target: null }] }), null);
   for (const own of [{ services: 1 }, { lrm: 'active' as const }]) {
     const nodes = idle.nodes.map((node) => (node.nodeId === 1 ? { ...node, ...own } : node));
-    t.match(refusalOfAgent({ ...idle, nodes }), /^services may run on this node/);
+    t.match(refusalOfAgent({ ...idle, nodes }), /^resources may be running on this node/);
   }
   t.match(
     refusalOfAgent({ ...idle, local: { ...idle.local, name: null } }),
-    /may run/,
+    /may be running/,
     'the agent does not know the name of its node',
   );
   t.match(
@@ -99,10 +99,10 @@ t.test('a node is not reset while services may run there', (t) => {
   t.end();
 });
 
-t.test('with quorum, only maintenance keeps services off the node', (t) => {
+t.test('with quorum, only maintenance mode keeps resources off the node', (t) => {
   t.equal(refusalOfCluster(idle), null);
   const open = { ...idle, nodes: idle.nodes.map((node) => ({ ...node, maintenance: node.nodeId !== 1 })) };
-  t.match(refusalOfCluster(open), /may start services on this node .*'holdfast maintenance enable node1'/);
+  t.match(refusalOfCluster(open), /may start resources on this node .*'holdfast maintenance enable node1'/);
   for (const lone of [{ connected: false }, { quorate: false }]) {
     t.equal(
       refusalOfCluster({ ...open, cluster: { ...open.cluster, ...lone } }),
@@ -123,13 +123,16 @@ t.test('without the agent, its stored state shows what was started in this boot'
   );
   t.match(
     refusalOfStore([stateWith({ bootId: 'now', targetBootId: null })], 'now'),
-    /^ocf:web may run .*: start holdfastd and wait for quorum, .*; or reboot this machine/,
+    /^ocf:web may be running .*: start holdfastd and wait for quorum, .*; or reboot this node/,
   );
-  t.match(refusalOfStore([emptyState(), stateWith({ bootId: 'x', targetBootId: 'now' })], 'now'), /^ocf:web may run/);
+  t.match(
+    refusalOfStore([emptyState(), stateWith({ bootId: 'x', targetBootId: 'now' })], 'now'),
+    /^ocf:web may be running/,
+  );
   t.end();
 });
 
-t.test('the agent decides, and its stored state while the agent is down', async (t) => {
+t.test('the agent decides, or its stored state while it is down', async (t) => {
   const socket = join(directory, 'socket');
   const stateDir = join(directory, 'state');
   const conflict = { code: 'HF_CONFLICT' };
@@ -151,7 +154,10 @@ t.test('the agent decides, and its stored state while the agent is down', async 
   control.report = { ...idle, nodes: idle.nodes.map((node) => ({ ...node, maintenance: false })) };
   await t.rejects(refuseIfInUse(socket, stateDir, 'now'), { ...conflict, message: /maintenance enable node1/ });
   control.report = healthyReport;
-  await t.rejects(refuseIfInUse(socket, stateDir, 'now'), { ...conflict, message: /ocf:web may run on this node/ });
+  await t.rejects(refuseIfInUse(socket, stateDir, 'now'), {
+    ...conflict,
+    message: /ocf:web may be running on this node/,
+  });
   control.report = { ...idle, local: { ...idle.local, name: null } };
   await t.rejects(
     refuseIfInUse(socket, stateDir, 'now'),
@@ -166,12 +172,16 @@ t.test('a start in the stored log counts even if its commit is not known', async
     const stateDir = join(directory, `store-${isKnown}`);
     await storeService(stateDir, 'now', isKnown);
     const name = isKnown ? 'committed' : 'perhaps committed';
-    await t.rejects(refuseIfInUse(socket, stateDir, 'now'), { code: 'HF_CONFLICT', message: /^ocf:web may run/ }, name);
+    await t.rejects(
+      refuseIfInUse(socket, stateDir, 'now'),
+      { code: 'HF_CONFLICT', message: /^ocf:web may be running/ },
+      name,
+    );
     await t.resolves(refuseIfInUse(socket, stateDir, 'a later boot'));
   }
 });
 
-t.test('a device in use, or one that cannot reset the machine, is refused', async (t) => {
+t.test('a device in use, or one that cannot reset the node, is refused', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
   const known = async () => (await knownWatchdogs('/nowhere', root.root)).watchdogs.map(refusalOfDevice);
@@ -237,7 +247,7 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   t.match(await found(), { device: '/dev/watchdog1', insteadOf: null });
 });
 
-t.test('the list tells why the agent would not use the chosen watchdog', async (t) => {
+t.test('the list shows why the agent would not use the chosen watchdog', async (t) => {
   const root = fakeRoot(t);
   root.core(1, i6300esb, 'i6300esb');
   const said = async (device: string, allowUnvalidated: boolean) => {
@@ -248,7 +258,7 @@ t.test('the list tells why the agent would not use the chosen watchdog', async (
   for (const device of ['auto', '/dev/watchdog1']) {
     t.match(
       await said(device, false),
-      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no services, because \/dev\/watchdog1 was never seen to reset this machine: run 'holdfast watchdog validate \/dev\/watchdog1'/,
+      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no resources, because \/dev\/watchdog1 was never seen to reset this machine: run 'holdfast watchdog validate \/dev\/watchdog1'/,
     );
     t.match(await said(device, true), /^the agent uses \/dev\/watchdog1: (hardware; not validated yet|named in the c)/);
   }
@@ -272,10 +282,7 @@ t.test('the list tells why the agent would not use the chosen watchdog', async (
   rmSync(join(root.root, 'proc/7'), { recursive: true });
   const all = await knownWatchdogs('/nowhere', root.root);
   const unread = renderWatchdogs({ ...all, ...all.board, choice: null }, plain).join('\n');
-  t.match(
-    unread,
-    /\n\tits validations can be read only by root\nthe choice of the agent is not known: run this as root$/,
-  );
+  t.match(unread, /\n\tits validations can be read only by root\nthe agent's choice is unknown: run this as root$/);
   t.notMatch(unread, /never validated/);
 });
 
@@ -326,9 +333,9 @@ t.test('the printed list, and a printed verdict', async (t) => {
   );
   t.match(
     text,
-    /resets this machine, after 10\.1 s ± 0\.3 s with a timeout of 10 s, kappa 1 \(validated 2026-11-2\d \d\d:\d0:00 /,
+    /resets this node, after 10\.1 s ± 0\.3 s with a timeout of 10 s, kappa 1 \(validated 2026-11-2\d \d\d:\d0:00 /,
   );
-  t.match(text, /Software Watchdog, driver softdog \(not hardware: it cannot reset a kernel that hangs\)/);
+  t.match(text, /Software Watchdog, driver softdog \(not hardware: it cannot reset a hung kernel\)/);
   t.match(text, /open by pid 12 \(watchdogd\)/);
   t.match(text, /a verdict that is no longer valid \(it was done with the driver i6300esb\)/);
   t.match(text, /the agent uses \/dev\/watchdog0: hardware; validated; preferred to \/dev\/watchdog1$/);
@@ -353,7 +360,7 @@ t.test('list and validate', async (t) => {
   t.match(await holdfast('list'), {
     exitCode: 0,
     stdout:
-      /the agent would use \/dev\/watchdog-none \(named in the configuration\), but it starts no services, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
+      /the agent would use \/dev\/watchdog-none \(named in the configuration\), but it starts no resources, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
   });
   const list = JSON.parse((await holdfast('list', '--json')).stdout);
   const choice = { device: '/dev/watchdog-none', problem: /there is no/ };
@@ -368,10 +375,10 @@ t.test('list and validate', async (t) => {
   });
   t.match(await holdfast('validate', '--result'), {
     exitCode: 1,
-    stderr: /no watchdog of this machine was ever validated: run 'holdfast watchdog validate' /,
+    stderr: /no watchdog of this node has been validated: run 'holdfast watchdog validate' /,
   });
   t.match(await holdfast('validate', '--help'), {
-    stdout: /RESET THIS MACHINE/,
+    stdout: /RESET THIS NODE/,
   });
 });
 
@@ -384,13 +391,13 @@ t.test('contradictory and empty arguments are refused', async (t) => {
   }
   t.match(await holdfast('validate', ''), {
     exitCode: 2,
-    stderr: /the device must not be empty: give a name, or leave/,
+    stderr: /the device must not be empty: give a name, or omit/,
   });
   const socket = ['--socket', join(directory, 'no-agent')];
   for (const command of ['list', 'validate']) {
     t.match(await runHoldfast([...socket, 'watchdog', command, '--config', '']), {
       exitCode: 2,
-      stderr: /--config must not be empty: give a name, or leave it out/,
+      stderr: /--config must not be empty: give a name, or omit it/,
     });
   }
 });
@@ -453,7 +460,7 @@ t.test('damaged and misplaced records are reported', async (t) => {
   rmSync(folder, { recursive: true });
   symlinkSync('watchdog', folder);
   const { stdout } = await holdfast('list');
-  t.match(stdout, /cli\/watchdog: ELOOP: [\s\S]*\nthe choice of the agent is not known/m);
+  t.match(stdout, /cli\/watchdog: ELOOP: [\s\S]*\nthe agent's choice is unknown/m);
   t.equal(stdout.match(/cannot read/g)?.length, 1);
   rmSync(folder);
   writeFileSync(folder, '');
@@ -477,15 +484,15 @@ t.test('--result shows the last verdict, of all devices or of one', async (t) =>
   write('watchdog98', { when: '2026-11-22T11:00:00.000Z', verdict: 'did-not-reset', kappa: null });
   write('watchdog99', { when: '2026-11-22T10:30:00.000Z' });
   const last = await holdfast('validate', '--result', '--json');
-  t.equal(last.exitCode, 1, 'it does not reset the machine');
+  t.equal(last.exitCode, 1, 'it does not reset the node');
   t.match(JSON.parse(last.stdout), { device: '/dev/watchdog98', verdict: 'did-not-reset', mismatch: null });
   t.match(await holdfast('validate', '--result', '/dev/watchdog97'), {
     exitCode: 0,
-    stdout: /^\/dev\/watchdog97 .*\n\tresets this machine/,
+    stdout: /^\/dev\/watchdog97 .*\n\tresets this node/,
   });
   t.match(await holdfast('validate', '--result', '/dev/watchdog-none'), {
     exitCode: 1,
-    stderr: /\/dev\/watchdog-none was never validated: run 'holdfast watchdog validate \/dev\/watchdog-none'/,
+    stderr: /\/dev\/watchdog-none has never been validated: run 'holdfast watchdog validate \/dev\/watchdog-none'/,
   });
   write('watchdog96', { when: '2026-11-22T12:00:00.000Z', board: 'another board' });
   const foreign = await holdfast('validate', '--result');
@@ -494,7 +501,7 @@ t.test('--result shows the last verdict, of all devices or of one', async (t) =>
     foreign.stdout,
     /^\/dev\/watchdog96 .*\n\ta verdict that is no longer valid \(it was done with the board anoth/,
   );
-  t.notMatch(foreign.stdout, /resets this machine/);
+  t.notMatch(foreign.stdout, /resets this node/);
   const { stdout } = await holdfast('validate', '--result', '--json');
   t.match(JSON.parse(stdout), { verdict: 'resets', mismatch: /with the board another board/ });
   writeFileSync(join(folder, 'watchdog95.json'), '{');
@@ -508,7 +515,7 @@ t.test('--result shows the last verdict, of all devices or of one', async (t) =>
   t.match(await holdfast('validate', '--result', '/dev/watchdog97'), { exitCode: 0 }, 'another device is not affected');
 });
 
-t.test('repeating the command after the reset does not reset the machine again', async (t) => {
+t.test('repeating the command after the reset does not reset the node again', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
   root.write('state/watchdog/watchdog0.json', JSON.stringify(validation));
@@ -547,13 +554,13 @@ t.test('a record in memory is refused', async (t) => {
   t.equal(await refusalOfDirectory(fileURLToPath(new URL('.', import.meta.url))), null);
 });
 
-t.test('the caches are written to the disks, unless the operator interrupts', async (t) => {
+t.test('the caches are flushed to disk, unless the operator interrupts', async (t) => {
   await flushDisks(() => false, 'true');
   await flushDisks(() => true, 'cat');
   const store = { code: 'HF_STORE' };
   await t.rejects(
     flushDisks(() => false, 'false'),
-    { ...store, message: /cannot write the caches to the disks \(false: / },
+    { ...store, message: /cannot flush the caches to disk \(false: / },
   );
   await t.rejects(
     flushDisks(() => false, '/nowhere/sync'),
@@ -568,7 +575,7 @@ t.test('the caches are written to the disks, unless the operator interrupts', as
   await t.resolves(flushDisks(isGone, program), 'being ended by the same Ctrl-C is not a failure');
 });
 
-t.test('only the name of this machine confirms the reset', async (t) => {
+t.test('only the name of this node confirms the reset', async (t) => {
   const root = fakeRoot(t);
   root.core(0, i6300esb, 'i6300esb');
   const [known] = (await knownWatchdogs('/nowhere', root.root)).watchdogs;
@@ -588,7 +595,7 @@ t.test('only the name of this machine confirms the reset', async (t) => {
   t.match(await answer(`${hostname()}\n`, false), /add --yes/);
 });
 
-t.test('the question names the device, and warns of nowayout', async (t) => {
+t.test('the prompt names the device, and warns of nowayout', async (t) => {
   const root = fakeRoot(t);
   root.core(0, { ...i6300esb, identity: 'evil\u001b[31m' }, 'i6300esb');
   root.core(1, { ...i6300esb, nowayout: '1' }, 'i6300esb');
@@ -600,15 +607,15 @@ t.test('the question names the device, and warns of nowayout', async (t) => {
     return String(output.read());
   });
   const [harmless, final] = await Promise.all(questions);
-  t.match(harmless, /^\/dev\/watchdog0 \(evil\\x1b\[31m\) will RESET THIS MACHINE/);
+  t.match(harmless, /^\/dev\/watchdog0 \(evil\\x1b\[31m\) will RESET THIS NODE/);
   t.notMatch(harmless, /nowayout/);
   t.match(
     final,
-    /^\/dev\/watchdog1 .*\n60 s or 120 s after the last pet.*\nIts driver has nowayout set: .*\nType the name of this machine to continue: $/,
+    /^\/dev\/watchdog1 .*\n60 s or 120 s after the last pet.*\nIts driver has nowayout set: .*\nType the name of this node to continue: $/,
   );
 });
 
-t.test('what cannot be written has the remedy of its cause', async (t) => {
+t.test('a write error has the remedy for its cause', async (t) => {
   const folder = join(directory, 'full', 'watchdog');
   mkdirSync(folder, { recursive: true });
   symlinkSync('/dev/full', join(folder, 'watchdog0.json.new'));
@@ -624,7 +631,7 @@ t.test('what cannot be written has the remedy of its cause', async (t) => {
   });
 });
 
-t.test('a watchdog that cannot be stopped and did not reset is not said to be about to', async (t) => {
+t.test('a watchdog that cannot be stopped and did not reset is not reported as about to', async (t) => {
   const { said, end } = await new World({ kappa: Number.POSITIVE_INFINITY, nowayout: true }).validate();
   t.equal(end, 'outlived');
   t.match(said.join('\n'), /nowayout set: the watchdog is still counting and may yet reset this machine/);

@@ -14,7 +14,7 @@ const patient = ['--timeout', '60'] as const;
 /** Starts a validation at a terminal, and confirms it. */
 async function confirmed(node: ValidatedNode): Promise<Command> {
   const command = node.atTerminal('watchdog', 'validate', ...patient);
-  await command.says(/Type the name of this machine to continue: /);
+  await command.says(/Type the name of this node to continue: /);
   command.type(`${hostname()}\n`);
   return command;
 }
@@ -24,10 +24,10 @@ async function isDisarmed(t: Test, { machine }: ValidatedNode): Promise<void> {
   t.ok(machine.alive);
 }
 
-t.test('Ctrl-C at the question', needsRoot, async (t) => {
+t.test('Ctrl-C at the prompt', needsRoot, async (t) => {
   const node = await ValidatedNode.start(t);
   const command = node.atTerminal('watchdog', 'validate');
-  await command.says(/Type the name of this machine to continue: /);
+  await command.says(/Type the name of this node to continue: /);
   command.type(keys['Ctrl-C']);
   t.equal(await command.ended, 2);
   t.match(command.text, /not confirmed: nothing was done/);
@@ -120,10 +120,10 @@ t.test('a killed validation leaves its watchdog armed, and every command warns o
   command.child.kill('SIGKILL');
   await command.ended;
   const counts =
-    /\/dev\/watchdog1 is still armed .*may reset this machine at any moment, until 20[\d-]+ [\d:]+ (UTC|[+-]\d\d:\d\d)/;
+    /\/dev\/watchdog1 is still armed .*may reset this node at any moment, until 20[\d-]+ [\d:]+ (UTC|[+-]\d\d:\d\d)/;
   for (const [args, exitCode] of [
     [['list'], 0],
-    // Writes the verdict, from which the next command knows of the watchdog.
+    // Writes the verdict, from which the next command learns of the watchdog.
     [['validate', '--result'], 1],
     [['list'], 0],
     // It asks for confirmation, and gets no answer.

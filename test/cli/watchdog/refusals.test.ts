@@ -1,4 +1,4 @@
-/** `holdfast watchdog validate` checks whether it may reset the machine, before it asks the operator and again after. */
+/** `holdfast watchdog validate` checks whether it may reset the node, both before and after it prompts the operator. */
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -12,7 +12,7 @@ import { needsRoot } from '../../fixtures/needs-root.js';
 import { idleReport, ValidatedNode } from '../../fixtures/watchdog/validated-node.js';
 import { softdog } from '../../fixtures/watchdog/watchdog-trees.js';
 
-const question = /Type the name of this machine to continue: /;
+const question = /Type the name of this node to continue: /;
 const unmaintained = {
   ...idleReport,
   nodes: idleReport.nodes.map((node) => ({ ...node, maintenance: false })),
@@ -28,7 +28,7 @@ t.test('the socket of the agent comes from the configuration, unless the user na
   await node.startAgent(elsewhere, other);
   const configured = node.holdfast('watchdog', 'validate', '--yes');
   t.equal(await configured.ended, 3);
-  t.match(configured.text, /ocf:web may run on this node/);
+  t.match(configured.text, /ocf:web may be running on this node/);
   const named = node.holdfast('--socket', elsewhere, 'watchdog', 'validate', '--yes');
   t.equal(await named.ended, 3);
   t.match(named.text, /maintenance enable node1/);
@@ -39,19 +39,19 @@ t.test('the socket of the agent comes from the configuration, unless the user na
   t.ok(node.untouched);
 });
 
-t.test('a forbidden validation is refused before the question', needsRoot, async (t) => {
+t.test('a forbidden validation is refused before the prompt', needsRoot, async (t) => {
   const node = await ValidatedNode.start(t);
   node.control.report = healthyReport;
   await node.startAgent();
   const command = node.atTerminal('watchdog', 'validate');
-  await command.says(/ may run on this node|Type the name/);
+  await command.says(/ may be running on this node|Type the name/);
   t.notMatch(command.text, question);
-  t.match(command.text, /ocf:web may run on this node/);
+  t.match(command.text, /ocf:web may be running on this node/);
   t.equal(await command.ended, 3);
   t.ok(node.untouched);
 });
 
-t.test('while services run, the user is not told to stop the agent that holds the device', needsRoot, async (t) => {
+t.test('while resources run, the user is not told to stop the agent that holds the device', needsRoot, async (t) => {
   const node = await ValidatedNode.start(t);
   const agent = await node.holder('/usr/bin/holdfastd');
   const alone = node.holdfast('watchdog', 'validate', '--yes');
@@ -64,7 +64,7 @@ t.test('while services run, the user is not told to stop the agent that holds th
   await node.startAgent();
   const command = node.holdfast('watchdog', 'validate', '--yes');
   t.equal(await command.ended, 3);
-  t.match(command.text, /ocf:web may run on this node/);
+  t.match(command.text, /ocf:web may be running on this node/);
   t.notMatch(command.text, /held by/);
   t.ok(node.untouched);
 });
@@ -82,19 +82,19 @@ const noAgent = async () => undefined;
 
 const changes: readonly Change[] = [
   {
-    name: 'a service was started',
+    name: 'a resource was started',
     before: agentRuns,
     during: async (node) => {
       node.control.report = { ...idleReport, services: healthyReport.services };
     },
-    says: /ocf:web may run on this node/,
+    says: /ocf:web may be running on this node/,
     exitCode: 3,
   },
   {
-    name: 'the agent was started, started a service, and died',
+    name: 'the agent was started, started a resource, and died',
     before: noAgent,
     during: ({ stateDir }) => storeService(stateDir, readBootId(), true),
-    says: /ocf:web may run on this node/,
+    says: /ocf:web may be running on this node/,
     exitCode: 3,
   },
   {
@@ -113,7 +113,7 @@ const changes: readonly Change[] = [
   },
 ];
 
-t.test('a change before the answer to the question is noticed', needsRoot, async (t) => {
+t.test('a change while the prompt is open is noticed', needsRoot, async (t) => {
   for (const { name, before, during, says, exitCode } of changes) {
     t.test(name, async (t) => {
       const node = await ValidatedNode.start(t);
@@ -129,14 +129,14 @@ t.test('a change before the answer to the question is noticed', needsRoot, async
   }
 });
 
-t.test('the device in the question is validated, even if a better one has appeared', needsRoot, async (t) => {
+t.test('the device named in the prompt is validated, even if a better one has appeared', needsRoot, async (t) => {
   const node = await ValidatedNode.start(t);
   node.configure('auto');
   node.root.watchdog('watchdog1', softdog);
   node.holdFlush();
   const command = node.atTerminal('watchdog', 'validate');
   await command.says(question);
-  t.match(command.text, /\/dev\/watchdog1 \(Software Watchdog\) will RESET THIS MACHINE/);
+  t.match(command.text, /\/dev\/watchdog1 \(Software Watchdog\) will RESET THIS NODE/);
   node.root.core(2, { ...softdog, identity: 'a better one' }, 'better');
   command.type(`${hostname()}\n`);
   await command.says(/validating /);
@@ -169,14 +169,14 @@ t.test('after a validation the same boot is not reset again without --again', ne
   const told = node.holdfast('watchdog', 'validate', '--yes');
   t.equal(await told.ended, 0);
   t.match(told.text, /it reset this machine/);
-  t.match(told.text, /this machine has booted after this validation: add --again/);
+  t.match(told.text, /this boot followed this validation: add --again/);
   const again = node.holdfast('watchdog', 'validate', '--yes', '--again');
   t.equal(await again.ended, 3, '--again does not override other refusals');
-  t.match(again.text, /ocf:web may run on this node/);
+  t.match(again.text, /ocf:web may be running on this node/);
   t.equal(node.machine.events('open').length, 0);
 });
 
-t.test('--again also counts if no verdict on the last validation was given yet', needsRoot, async (t) => {
+t.test('--again also counts if the last validation has no verdict yet', needsRoot, async (t) => {
   const node = await ValidatedNode.start(t);
   const begin: Begin = {
     ...{ step: 'begin', run: '0123456789abcdef', device: node.device, driver: 'i6300esb', kind: 'hardware' },
@@ -188,7 +188,7 @@ t.test('--again also counts if no verdict on the last validation was given yet',
   await node.startAgent();
   const again = node.holdfast('watchdog', 'validate', '--yes', '--again');
   t.equal(await again.ended, 3);
-  t.match(again.text, /ocf:web may run on this node/, 'it tried to begin another one');
+  t.match(again.text, /ocf:web may be running on this node/, 'it tried to begin another one');
   t.match(await node.files.results(), [{ verdict: 'unfinished' }], 'the last one has its verdict');
 });
 

@@ -1,4 +1,7 @@
-/** An agent that does not answer may still run services. It is known to be down only if no process listens on its socket. */
+/**
+ * An agent that does not answer may still run resources. It is known to be down only if no process listens on its
+ * socket.
+ */
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,13 +30,13 @@ const answers: Readonly<Record<string, (socket: Socket) => void>> = {
   'speaks another language': (socket) => socket.end('HTTP/1.0 200 OK\r\n\r\nhello'),
 };
 
-t.test('a process that listens but does not answer may be an agent with services', { jobs: 3 }, async (t) => {
+t.test('a process that listens but does not answer may be an agent with resources', { jobs: 3 }, async (t) => {
   for (const [name, answer] of Object.entries(answers))
     t.test(name, async (t) => {
       const directory = await listening(t, answer);
       await t.rejects(refuseIfInUse(join(directory, 'socket'), directory, 'now'), {
         code: 'HF_CONFLICT',
-        message: /^services may run here: cannot reach holdfastd on .*; or restart the agent, then validate$/,
+        message: /^resources may be running here: cannot reach holdfastd on .*; or restart the agent, then validate$/,
       });
     });
 });
