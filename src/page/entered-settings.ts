@@ -1,4 +1,4 @@
-/** Turns what a person has entered about a resource into a change. Fields that nobody has touched are never part of it. */
+/** Turns what the user has entered for a resource into a change. Untouched fields are never part of it. */
 
 import type { ResourceOptions } from '../control/changes/bodies.js';
 import type { ShownResource } from '../control/control.js';
@@ -41,7 +41,7 @@ export interface EnteredChange {
 }
 
 /**
- * An empty setting has its default again, and an empty parameter is removed.
+ * An empty setting is reset to its default, and an empty parameter is removed.
  * @param before null for a new resource
  * @throws HF_ARGUMENT
  */
@@ -51,7 +51,7 @@ export function changeFrom({ settings, parameters }: Entered, before: ShownResou
   for (const [name, row] of settingRows) {
     const text = settings.get(name)?.trim();
     if (text === undefined || text === shownSetting(name, before)) continue;
-    // No group is the only value that a request cannot have.
+    // "No group" is the only value that a request cannot express.
     if (text === '' && row.default === null) unset.push(name);
     else options[name] = text === '' ? row.default : valueFrom(row, text);
   }

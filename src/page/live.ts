@@ -39,7 +39,7 @@ export interface LiveState {
   readonly configuration: ShownResource | null;
 }
 
-/** @param silence says since when there is no newer state, and why; null if this one is new */
+/** @param silence since when there has been no newer state, and why; null if this one is current */
 export function liveView(
   { status, rules, groups, events, explanation, configuration }: LiveState,
   silence: Silence | null = null,
@@ -50,9 +50,9 @@ export function liveView(
   const { spans, marks, starts } = historyOf(events, nodes, nowMs);
   const isDisarmed = status.disarm !== null;
   const problems = status.warnings.filter(({ level }) => level === 'problem').length;
-  const told = { isLive: true, silence, isDisarmed, problems, nowMs, leader, nodes, services, spans, marks, starts };
+  const facts = { isLive: true, silence, isDisarmed, problems, nowMs, leader, nodes, services, spans, marks, starts };
   return {
-    ...told,
+    ...facts,
     shared: null,
     votes: { present: cluster.votes, expected: cluster.expectedVotes },
     log: events.slice(-mostEntries).map(logEntry),
@@ -65,7 +65,7 @@ export function liveView(
     groups: groups.map((group) => ({ name: group.name, text: groupText(group) })),
     shutdownPolicy: status.options.shutdownPolicy,
     types: status.resourceTypes,
-    story: storyOf(told),
+    story: storyOf(facts),
     explanation,
     configuration,
   };
@@ -87,7 +87,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     state: stateOf(node, status),
     isUnreachable: (node.state === 'unknown' || node.state === 'fence') && isolationOf(node, status) === null,
     phase,
-    // Only its own agent knows the lease of a node.
+    // Only a node's own agent knows its lease.
     lease: isOwn && held && phase !== 'idle' && phase !== 'proved' ? { leftMs: remainingMs, lengthMs: leaseMs } : null,
     takeoverInMs: phase === 'lost' ? takeoverInMs : null,
     works: null,
@@ -104,7 +104,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
   };
 }
 
-/** A node that is cut off knows more about itself than its log does. */
+/** An isolated node knows more about itself than its log does. */
 const isolationPhases: Readonly<Record<IsolationStatus['kind'], Phase>> = {
   'no-network': 'apart',
   empty: 'idle',
@@ -114,7 +114,7 @@ const isolationPhases: Readonly<Record<IsolationStatus['kind'], Phase>> = {
   withdrawn: 'proved',
 };
 
-/** This node only knows of another one that it lives, and what the options let it do. */
+/** About another node, this one only knows that it is alive, and what the options let it do. */
 function isolationOf(node: NodeStatus, status: StatusReport): IsolationStatus | null {
   if (node.nodeId === status.local.nodeId) return status.cutOff;
   const isLost = node.state === 'unknown' || node.state === 'fence';
@@ -150,9 +150,9 @@ function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPh
 const states: Readonly<Record<NodeStatus['state'], string>> = {
   online: 'Online',
   maintenance: 'In maintenance',
-  unknown: 'Out of reach',
-  released: 'Has left',
-  fence: 'Out of reach',
+  unknown: 'Unreachable',
+  released: 'Left the cluster',
+  fence: 'Unreachable',
   fenced: 'Fenced',
   gone: 'Removed',
 };
@@ -170,21 +170,21 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   const cutOff = isolationOf(node, status);
   if (cutOff !== null) return isolationStates[cutOff.kind];
   if (isHere(node) && !status.cluster.quorate && name !== status.local.name) {
-    return lastHeardAgoMs === null ? 'Not heard' : `Not heard for ${Math.round(lastHeardAgoMs / 1_000)} s`;
+    return lastHeardAgoMs === null ? 'No heartbeat' : `No heartbeat for ${Math.round(lastHeardAgoMs / 1_000)} s`;
   }
   const words = [states[state]];
   if (node.isWitness) words.push('witness');
-  if (node.power !== null) words.push(`being switched ${node.power}`);
-  if (staying.length > 0) words.push('does not get empty');
-  else if (maintenance && empty && quorumLeft !== 'none' && status.disarm === null) words.push('can be switched off');
-  if (isHere(node) && name === status.leader) words.push('leads');
+  if (node.power !== null) words.push(`being powered ${node.power}`);
+  if (staying.length > 0) words.push('cannot be evacuated');
+  else if (maintenance && empty && quorumLeft !== 'none' && status.disarm === null) words.push('safe to power off');
+  if (isHere(node) && name === status.leader) words.push('leader');
   if (isHere(node) && isExposed(node)) words.push('UNPROTECTED');
   return words.join(', ');
 }
 
 function serviceView(service: ServiceStatus): ServiceView {
   const { sid, state, requested, group, node, running, target, order, detail, waitsFor } = service;
-  // It may still run on a node that is out of reach.
+  // It may still run on an unreachable node.
   const runsOn = running || state === 'fence' ? node : null;
   const shown = { sid, requested, node, runsOn, detail, waitsFor, group, isBroken: false };
   return { ...shown, state: state as ServiceView['state'], target: target ?? order?.node ?? null };
@@ -202,7 +202,9 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
   const marks: Mark[] = [];
   const starts: Start[] = [];
   const present = new Map<number, OpenSpan>();
-  /** The node that each service is assigned to. `proved`: it was taken over, from a node that was proved to run nothing. */
+  /**
+   * The node that each resource is assigned to. `proved`: it failed over from a node that was proved to run nothing.
+   */
   const places = new Map<string, { readonly nodeId: number; readonly proved: OpenSpan | null }>();
   const fromMs = events[0]?.wallMs ?? nowMs;
   const begin = (nodeId: number, phase: Span['phase'] | null, atMs: number, cause: string): void => {
@@ -215,7 +217,7 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
     spans.push(span);
     present.set(nodeId, span);
   };
-  // Before its first event, a node was in the state that this event has ended. Without any, it was as it is now.
+  // Before its first event, a node was in the state that this event ended. Without any event, it was as it is now.
   for (const { nodeId, phase } of nodes) {
     const first = events.find(({ detail }) => detail.nodeId === nodeId && changeOf(detail) !== undefined);
     const then = first === undefined ? phase : before[String(first.detail.command)];
@@ -227,7 +229,7 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
       const text = command === 'node-power' ? markOf(detail.phase) : null;
       if (text !== null) marks.push({ nodeId, atMs: wallMs, text });
       const change = changeOf(detail);
-      // A node that is lost before it says that it runs nothing was cut off.
+      // A node that is lost before it reports that it runs nothing was isolated.
       const isIsolated = command === 'node-released' && present.get(nodeId)?.phase === 'lost';
       if (change !== undefined) begin(nodeId, change[0], wallMs, isIsolated ? withdrawn : change[1]);
     }
@@ -242,12 +244,12 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
     starts.push({ sid, atMs: wallMs, nodeId: place.nodeId, fromId, provedMs });
     places.set(sid, { ...place, proved: null });
   }
-  // The present state is certain, whatever the events say.
+  // The current state is certain, whatever the events say.
   for (const { nodeId, phase } of nodes) begin(nodeId, phase === 'idle' ? null : phase, nowMs, '');
   return { spans, marks, starts };
 }
 
-/** The phase that each command has ended. */
+/** The phase that each command ends. */
 const before: Readonly<Record<string, Span['phase']>> = {
   'node-state': 'held',
   'node-fenced': 'lost',
@@ -263,7 +265,7 @@ const causes: Readonly<Record<Proof, string>> = {
   withdrawal: provedOff,
 };
 
-/** Returns the phase that a command of the log begins for its node, and the cause in a few words. */
+/** Returns the phase that a command of the log starts for its node, and the cause in a few words. */
 function changeOf({
   command,
   state,

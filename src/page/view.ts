@@ -7,19 +7,22 @@ import type { IsolationStatus, StatusReport, Warning } from '../status/report.js
 
 /** Entries of the log that the page keeps. */
 export const mostEntries = 500;
-/** Healthy nodes miss some renewals while corosync forms a new ring. So nothing is shown for so long. */
+/** Healthy nodes miss some renewals while corosync forms a new ring, so a shorter delay is not shown. */
 export const lateMs = 4_000;
 
 /** Times are milliseconds since the page's clock began. That of a live cluster began in 1970. */
 export interface View {
-  /** A live cluster is seen by one of its agents, which does not know everything. The page can break nothing there. */
+  /**
+   * A live cluster is seen through one of its agents, which does not know everything. The page cannot break anything
+   * there.
+   */
   readonly isLive: boolean;
   readonly nowMs: number;
-  /** Null while the view is of the present. Otherwise, nobody answers any more, and everything here is old. */
+  /** Null while the view is current. Otherwise the agent no longer answers, and everything here is stale. */
   readonly silence: Silence | null;
-  /** Failures that nobody has acknowledged yet, oldest first. The simulator has none. */
+  /** Unacknowledged failures, oldest first. The simulator has none. */
   readonly incidents: StatusReport['incidents'];
-  /** The name of the node that leads; null if there is none. */
+  /** The name of the leader; null if there is none. */
   readonly leader: string | null;
   readonly votes: { readonly present: number; readonly expected: number };
   readonly nodes: readonly NodeView[];
@@ -40,9 +43,9 @@ export interface View {
   /** The types of resources that can be added. */
   readonly types: readonly string[];
   readonly story: Story;
-  /** Answers the page's question about a service. */
+  /** The explanation for the resource that the page asked about. */
   readonly explanation: Explanation | null;
-  /** The settings of that service. */
+  /** The settings of that resource. */
   readonly configuration: ShownResource | null;
 }
 
@@ -53,15 +56,16 @@ export interface Silence {
 }
 
 /**
- * A node's life as the others have to see it. `held`: its lease is renewed. `apart`: it is, but only over the pulse disk.
- * `ending`: it is not, and the node stops its services or resets itself before it is over. `lost`: the node is off, or in a live cluster out of reach, but the others cannot be sure yet that it runs
- * nothing. `proved`: they can. `idle`: it has no lease, because it runs nothing.
+ * A node's life as the others have to see it. `held`: its lease is renewed. `apart`: it is, but only over the heartbeat
+ * disk. `ending`: it is not, and the node stops its resources or self-fences before it expires. `lost`: the node is
+ * off, or in a live cluster unreachable, but the others cannot be sure yet that it runs nothing. `proved`: they can.
+ * `idle`: it has no lease, because it runs nothing.
  */
 export type Phase = 'idle' | 'held' | 'apart' | 'ending' | 'lost' | 'proved';
 
 /**
- * The work of a node's fence devices on its machine. `soon`: they switch it off if nobody hears it for some seconds. `off`: they
- * switch it off now. `fails`: they should, and do not answer. `on`: they switch it on again.
+ * What a node's fence devices are doing. `soon`: they power it off if it stays silent for a few seconds. `off`: they
+ * are powering it off. `fails`: they should, but do not answer. `on`: they are powering it on again.
  */
 export type PowerPhase = 'soon' | 'off' | 'fails' | 'on';
 
@@ -71,13 +75,13 @@ export type Part = 'power' | 'network' | 'corosync' | 'agent' | 'watchdog' | 'di
 export interface NodeView {
   readonly nodeId: number;
   readonly name: string;
-  /** In words, such as `Online, leads`. */
+  /** In words, such as `Online, leader`. */
   readonly state: string;
   /** In a live cluster: the manager does not hear it, and has not fenced it yet. */
   readonly isUnreachable?: boolean;
   readonly phase: Phase;
   readonly lease: { readonly leftMs: number; readonly lengthMs: number } | null;
-  /** Milliseconds until the others may take over its services; null if they need not, or cannot tell. */
+  /** Milliseconds until its resources may fail over; null if they need not, or if that is unknown. */
   readonly takeoverInMs: number | null;
   /** Null in a live cluster, which cannot be broken here. */
   readonly works: Readonly<Record<Part, boolean>> | null;
@@ -86,18 +90,18 @@ export interface NodeView {
   /** Its fence device. Null if there is none, and in a live cluster. */
   readonly bmc: 'works' | 'silent' | null;
   readonly switching: PowerPhase | null;
-  /** In a live cluster, only its own agent knows this of a node. */
+  /** In a live cluster, only a node's own agent knows this. */
   readonly cutOff: IsolationStatus | null;
   readonly maintenance: boolean;
-  /** The services that cannot leave the node, although it is to become empty. The reason is a clause. */
+  /** The resources that cannot leave the node, although it is being evacuated. The reason is a clause. */
   readonly staying: readonly { readonly sid: string; readonly reason: string }[];
-  /** It is here, and nothing would reset it if it were lost. */
+  /** It is a member, but nothing would reset it if it were lost. */
   readonly isExposed: boolean;
-  /** No watchdog resets it if it is lost, so its services cannot start elsewhere. */
+  /** No watchdog resets it if it is lost, so its resources cannot start elsewhere. */
   readonly isUnprotected: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
-  /** The links to the other nodes, each direction by itself. */
+  /** The links to the other nodes, each direction separately. */
   readonly links: readonly {
     readonly to: string;
     readonly toId: number;
@@ -112,7 +116,7 @@ export interface ServiceView {
   readonly requested: string;
   /** The node that it is assigned to. */
   readonly node: string | null;
-  /** The node on which it truly runs. */
+  /** The node on which it actually runs. */
   readonly runsOn: string | null;
   /** The node to which it moves, or is about to. */
   readonly target: string | null;
@@ -121,7 +125,7 @@ export interface ServiceView {
   /** Adds to the state, for instance why it failed. */
   readonly detail: string | null;
   readonly group: string | null;
-  /** The person at the page has made it unable to start. */
+  /** The user has made it unable to start. */
   readonly isBroken: boolean;
 }
 
@@ -145,7 +149,7 @@ export interface Mark {
   readonly text: string;
 }
 
-/** A service has started on a node, after the node that had it was lost. */
+/** A resource has started on a node, after its previous node was lost. */
 export interface Start {
   readonly sid: string;
   readonly atMs: number;
@@ -156,7 +160,7 @@ export interface Start {
 }
 
 export interface LogEntry {
-  /** Grows by one with each entry. */
+  /** Increases by one with each entry. */
   readonly number: number;
   readonly atMs: number;
   readonly level: 'info' | 'warn' | 'error';
@@ -166,12 +170,12 @@ export interface LogEntry {
   readonly text: string;
 }
 
-/** A service that should run, and does not, is missing. */
+/** A resource is missing if it should be running but is not. */
 export function isMissing({ requested, runsOn, state }: ServiceView): boolean {
   return requested === 'started' && (runsOn === null || state === 'error');
 }
 
-/** A sentence that says what happens in the cluster and what comes next. */
+/** A sentence that says what is happening in the cluster and what comes next. */
 export interface Story {
   readonly headline: string;
   /** The reason; empty if there is nothing to add. */
@@ -181,7 +185,7 @@ export interface Story {
 }
 
 export type Offer = { readonly lead: string; readonly text: string } & (
-  | /** It breaks or mends this part of the node. */ { readonly part: Part; readonly nodeId: number }
-  /** It mends the links between all nodes. */
+  | /** It breaks or repairs this part of the node. */ { readonly part: Part; readonly nodeId: number }
+  /** It repairs the links between all nodes. */
   | { readonly part: 'switch' }
 );

@@ -1,4 +1,4 @@
-/** The simulator's page in a real browser: everything that people do with it, once. */
+/** The simulator's page in a real browser: everything that users do with it, once. */
 
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -10,14 +10,14 @@ import { button, listener, node, opened } from '../fixtures/page/simulator-page.
 
 const holdfast = join(root, 'dist/bundle/bin/holdfast.js');
 
-const servicesOn = (page: Page, name: string) => page.getByRole('list', { name: `Services on ${name}` }).textContent();
+const servicesOn = (page: Page, name: string) => page.getByRole('list', { name: `Resources on ${name}` }).textContent();
 
-t.test('a node is cut off, others take over, and it comes back', async (t) => {
+t.test('a node is isolated, its resources fail over, and it comes back', async (t) => {
   const page = await opened(t);
-  await button(page, 'cut node3 off from the network').click();
-  await headline(page, /^node3 is cut off from the others. It resets itself in \d+ s$/);
+  await button(page, 'disconnect node3 from the network').click();
+  await headline(page, /^node3 is isolated. It self-fences in \d+ s$/);
   await button(page, '60×').click();
-  await headline(page, /^vm:103 and vm:106 run again, 6\d s after node3 failed$/);
+  await headline(page, /^vm:103 and vm:106 are running again, 6\d s after node3 failed$/);
   t.match((await node(page, 'node3').textContent()) ?? '', /Fenced/);
   t.notMatch(await servicesOn(page, 'node3'), /vm:/);
   await button(page, 'Pause').click();
@@ -27,28 +27,28 @@ t.test('a node is cut off, others take over, and it comes back', async (t) => {
   while ((await isOff.count()) === 0) {
     const before = (await clock.textContent()) ?? '';
     await page.keyboard.press(',');
-    // The run is played again up to 10 s earlier.
+    // The run is replayed up to 10 s earlier.
     await clock.filter({ hasNotText: before }).waitFor();
   }
   await button(page, '60×').click();
   await button(page, 'Run').click();
-  await headline(page, /run again/);
+  await headline(page, /are running again/);
   await page.getByRole('switch', { name: 'Network of node3' }).click();
-  await button(page, 'switch on node3').click();
-  await headline(page, /^All is well: 6 of 6 services run$/);
+  await button(page, 'power on node3').click();
+  await headline(page, /^All is well: 6 of 6 resources are running$/);
 });
 
-t.test('machines, rules, groups and maintenance, and a recording that takes the same course', async (t) => {
+t.test('VMs, rules, groups and maintenance, and a recording that replays the same way', async (t) => {
   const page = await opened(t);
   await button(page, '60×').click();
-  await page.getByText('Add a machine').click();
+  await page.getByText('Add a VM').click();
   await page.getByRole('combobox', { name: /^Type/ }).selectOption('vm');
   await page.getByRole('textbox', { name: 'Name' }).fill('107');
   await button(page, 'Add').first().click();
-  await headline(page, /^All is well: 7 of 7 services run$/);
+  await headline(page, /^All is well: 7 of 7 resources are running$/);
 
   await page.getByText('Rules (0)').click();
-  await page.getByRole('textbox', { name: 'Services' }).fill('vm:101 vm:107');
+  await page.getByRole('textbox', { name: 'Resources' }).fill('vm:101 vm:107');
   await page.getByRole('combobox', { name: /^Rule/ }).selectOption('keep apart');
   await page
     .locator('details[open]')
@@ -69,21 +69,21 @@ t.test('machines, rules, groups and maintenance, and a recording that takes the 
   t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d moves from node1 to node\d/);
   await button(page, 'Do it').click();
   await page.getByText('In maintenance').first().waitFor();
-  await headline(page, /^All is well: 7 of 7 services run$/);
+  await headline(page, /^All is well: 7 of 7 resources are running$/);
   t.notMatch(await servicesOn(page, 'node1'), /vm:/);
   await button(page, 'Close').click();
 
-  // A machine that cannot start is tried on the other nodes, and then left in error.
+  // A VM that cannot start is tried on the other nodes, and then left in error.
   await page.getByRole('button', { name: 'vm:102', exact: true }).click();
-  await button(page, 'Let starts fail').click();
-  await button(page, 'Let it crash').click();
+  await button(page, 'Make starts fail').click();
+  await button(page, 'Crash it').click();
   await headline(page, /^vm:102 is in error: /);
   await button(page, '1×').click();
-  // Meanwhile, the cluster may have tried it again by itself.
+  // Meanwhile, the cluster may have retried it by itself.
   await headline(page, /^vm:102 is in error: /);
-  await button(page, 'Let starts fail').click();
+  await button(page, 'Make starts fail').click();
   await button(page, 'Try again').click();
-  await headline(page, /^All is well: 7 of 7 services run$/);
+  await headline(page, /^All is well: 7 of 7 resources are running$/);
   await button(page, 'Pause').click();
   await page.keyboard.press('Escape');
 
@@ -114,12 +114,12 @@ t.test('everything can be reached with the keyboard, and changes are announced o
   await page.keyboard.press('ArrowLeft');
   await page.getByRole('heading', { name: 'node3', exact: true }).waitFor();
   await page.keyboard.press('n');
-  await headline(page, /^node3 is cut off/);
+  await headline(page, /^node3 is isolated/);
   await page.keyboard.press('3');
-  await headline(page, /run again/);
+  await headline(page, /are running again/);
   const said = await page.evaluate(() => Reflect.get(globalThis, 'said') as string[]);
   const kinds = said.map((text) => text.replace(/\d+ s\b/g, 'N s'));
-  t.match(kinds[0], /^node3 is cut off/);
+  t.match(kinds[0], /^node3 is isolated/);
   t.equal(new Set(kinds).size, kinds.length, 'no sentence is repeated while only its seconds change');
   await page.keyboard.press('Escape');
   const reached = new Set<string>();
@@ -129,7 +129,7 @@ t.test('everything can be reached with the keyboard, and changes are announced o
     if ((await focused.count()) === 0) continue;
     reached.add((await focused.getAttribute('aria-label')) ?? (await focused.textContent()) ?? '');
   }
-  for (const name of ['Back', '60×', 'Power of node1', 'vm:101', 'Add a machine', 'Rules (0)', '10 min']) {
+  for (const name of ['Back', '60×', 'Power of node1', 'vm:101', 'Add a VM', 'Rules (0)', '10 min']) {
     t.ok(reached.has(name), `${name} is reached with the Tab key`);
   }
 });

@@ -1,4 +1,4 @@
-/** Tests how the page reads a preview, and the settings that a person enters. */
+/** Tests how the page reads a preview, and the settings that a user enters. */
 
 import t from 'tap';
 import type { Mutation } from '../../src/control/changes/table.js';
@@ -15,7 +15,7 @@ const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplac
 const maintenance: Mutation = { path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } };
 const here = { node: 'node1', state: 'started' };
 
-t.test('only a change that interrupts nothing needs no question', async (t) => {
+t.test('only a change that interrupts nothing needs no confirmation', async (t) => {
   const move = (how: 'start' | 'stop' | 'migrate') => ({
     ...quiet,
     moves: [{ sid: 'vm:1', from: 'node1', to: 'node2', how, reason: '' }],
@@ -37,12 +37,12 @@ t.test('only a change that interrupts nothing needs no question', async (t) => {
   t.ok(isHarmless(maintenance, homeless));
   t.notOk(isHarmless(maintenance, { ...homeless, after: { 'vm:1': { node: null, state: 'request_start' } } }));
   const ignored = { ...quiet, before: { 'vm:1': here }, after: { 'vm:1': { ...here, state: 'ignored' } } };
-  t.notOk(isHarmless(maintenance, ignored), 'nobody would start it again');
+  t.notOk(isHarmless(maintenance, ignored), 'nothing would restart it');
   t.same(quietChanges(ignored), ['vm:1 changes from started to ignored']);
   t.equal(moveText({ sid: 'vm:1', from: 'node1', to: null, how: 'stop', reason: '' }), 'stops on node1');
 });
 
-t.test('only what a person has touched and changed is sent', async (t) => {
+t.test('only what the user has touched and changed is sent', async (t) => {
   const before: ShownResource = {
     ...{ ...plainResource, sid: 'ocf:db', agent: 'ocf:test:db', priority: 5, group: 'g', requires: ['ocf:ip'] },
     parameters: { user: 'a', password: null, port: '1' },
@@ -78,7 +78,7 @@ t.test('each change has its request', async (t) => {
   t.same(requestOf({ path: '/v1/resources/{sid}/cancel', name: 'vm:1', body: {} }).path, '/v1/resources/vm%3A1/cancel');
 });
 
-t.test('services are found by all words, and sorted', async (t) => {
+t.test('resources are found by all words, and sorted', async (t) => {
   const service = (sid: string, node: string, state: 'started' | 'error' = 'started') => ({
     ...{ sid, state, requested: 'started', node, runsOn: node, target: null, detail: null, group: 'shop' },
     isBroken: false,

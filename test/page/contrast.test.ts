@@ -1,4 +1,4 @@
-/** Every text of the page can be read: it has a contrast of at least 4.5 : 1, in light and dark. */
+/** All text on the page is legible: it has a contrast of at least 4.5 : 1, in light and dark mode. */
 
 import type { Page } from 'playwright-core';
 import t from 'tap';

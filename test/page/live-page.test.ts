@@ -1,4 +1,6 @@
-/** The page of a live cluster in a real browser, served by `holdfast ui` for an agent that tells what a test wants. */
+/**
+ * The page of a live cluster in a real browser, served by `holdfast ui` for an agent that reports what a test wants.
+ */
 
 import type { Page } from 'playwright-core';
 import t from 'tap';
@@ -15,22 +17,22 @@ const button = (page: Page, name: string) => page.getByRole('button', { name, ex
 const dialog = (page: Page) => page.getByRole('dialog');
 const choice = (page: Page, name: string) => page.getByRole('combobox', { name: new RegExp(`^${name}`) });
 
-t.test('nothing is interrupted before a person has seen what follows', async (t) => {
+t.test('nothing is interrupted before the user has seen the effect', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
-  await headline(page, /^All is well: 2 of 2 services run$/);
+  await headline(page, /^All is well: 2 of 2 resources are running$/);
   await button(page, 'ocf:web').click();
   await button(page, 'Stop').click();
   const told = (await dialog(page).textContent()) ?? '';
   t.match(told, /Stop ocf:web\?/);
-  t.match(told, /ocf:web stops on node1, and starts on node2 node1 goes into maintenance/);
-  t.match(told, /ocf:db does not run: no node has room/);
+  t.match(told, /ocf:web stops on node1, and starts on node2 node1 is entering maintenance/);
+  t.match(told, /ocf:db cannot run: no node has room/);
   t.match(told, /node3 was not heard/);
   t.equal(await page.locator(':focus').textContent(), 'Cancel');
   await page.keyboard.press('Enter');
   await dialog(page).waitFor({ state: 'hidden' });
   t.same(control.mutations, []);
 
-  // The key for maintenance goes the same way.
+  // The maintenance shortcut behaves the same way.
   await page.keyboard.press('Escape');
   await page.keyboard.press('ArrowRight');
   await page.getByRole('heading', { name: 'node1', exact: true }).waitFor();
@@ -42,7 +44,7 @@ t.test('nothing is interrupted before a person has seen what follows', async (t)
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [{ path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } }]);
 
-  // A change that interrupts nothing needs no question, but a removal always does.
+  // A change that interrupts nothing needs no confirmation, but a removal always does.
   control.foretold = quiet;
   control.mutations.length = 0;
   await button(page, 'ocf:web').click();
@@ -58,7 +60,7 @@ t.test('nothing is interrupted before a person has seen what follows', async (t)
   t.match(control.mutations[1], { path: '/v1/resources/{sid}/remove', name: 'ocf:web', body: { purge: true } });
 });
 
-t.test('rules, groups and the shutdown policy change only after a question', async (t) => {
+t.test('rules, groups and the shutdown policy change only after a confirmation', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   const options = { resources: ['ocf:web', 'ocf:db'], affinity: 'positive' } as const;
   await control.mutate({ path: '/v1/rules', name: '', body: { id: 'r1', type: 'resource-affinity', ...options } });
@@ -76,18 +78,18 @@ t.test('rules, groups and the shutdown policy change only after a question', asy
   await page.getByRole('button', { name: /^Remove: g/ }).click();
   await refuse(/Remove the group g\?/);
   await page.getByText('When a node shuts down').click();
-  const policy = choice(page, 'Its services');
+  const policy = choice(page, 'Its resources');
   await policy.selectOption('failover');
-  await refuse(/Change the options of the cluster\?/);
+  await refuse(/Change the cluster options\?/);
   t.equal(await policy.inputValue(), 'conditional', 'the list shows what is in force');
   t.same(control.mutations, []);
-  // Neither does a form choose anything by itself.
+  // Nor does a form preselect anything.
   await choice(page, 'Rule').selectOption('should run on');
   const values = await page.locator('details[open] form').locator('input:not([type=checkbox]), select').all();
   t.same(await Promise.all(values.map((field) => field.inputValue())), ['', 'should', '', '', '']);
 });
 
-t.test('a refusal is shown, and nothing can be done about it there', async (t) => {
+t.test('a refusal is shown, and cannot be confirmed', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   control.foretold = { ...quiet, refused: 'ocf:web depends on ocf:db: change it first' };
   await button(page, 'ocf:db').click();
@@ -98,7 +100,7 @@ t.test('a refusal is shown, and nothing can be done about it there', async (t) =
   t.same(control.mutations, []);
 });
 
-t.test('a resource of an OCF agent is added with the fields of its metadata, and nothing is filled in', async (t) => {
+t.test('an OCF resource is added with the fields of its metadata, and nothing is prefilled', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   control.foretold = quiet;
   const parameter = (name: string, required: boolean, summary = '') => ({
@@ -161,16 +163,16 @@ t.test('a changed parameter leaves the others as they are, and a reader sees no 
   t.equal(await button(reader.page, 'Stop').count(), 0);
 });
 
-t.test('a service in error looks like one, and is tried again', async (t) => {
+t.test('a resource in error is shown as such, and can be retried', async (t) => {
   const failed = someService('ocf:mail', 'node3', { state: 'error', detail: 'stop failed' });
   const { page, control } = await openLivePage(t, clusterOf(nodes, [...services, failed]));
   await headline(page, /^ocf:mail is in error: stop failed$/);
-  const chip = page.getByRole('list', { name: 'Services on node3' }).getByRole('button', { name: 'ocf:mail error' });
+  const chip = page.getByRole('list', { name: 'Resources on node3' }).getByRole('button', { name: 'ocf:mail error' });
   const mark = await page.evaluate("getComputedStyle(document.querySelector('.chip.error'), '::before').content");
   t.match(mark, /^"!"/, 'not only its colour differs');
   await chip.click();
   await button(page, 'Try again').click();
-  // Something of it still runs, and has to be stopped first.
+  // Part of it is still running, and has to be stopped first.
   t.match((await dialog(page).textContent()) ?? '', /Stop ocf:mail\?.*Then it is started again/);
   t.same(control.mutations, []);
   await button(page, 'Do it').click();
@@ -178,7 +180,7 @@ t.test('a service in error looks like one, and is tried again', async (t) => {
   t.same(control.mutations, [{ path: '/v1/resources/{sid}/retry', name: 'ocf:mail', body: {} }]);
 });
 
-t.test('an old state is never shown as the present one', async (t) => {
+t.test('a stale state is never shown as current', async (t) => {
   const { page, endAgent, endServer } = await openLivePage(t, clusterOf(nodes, services), { isIsolated: true });
   await headline(page, /^All is well/);
   await endAgent();
@@ -187,17 +189,17 @@ t.test('an old state is never shown as the present one', async (t) => {
   t.equal(await page.locator('.page.old').count(), 1);
   t.match((await page.locator('header time').textContent()) ?? '', /^last seen /);
   endServer();
-  await page.getByText('The command that serves this page has ended').waitFor();
+  await page.getByText('The command that serves this page has exited').waitFor();
 });
 
-t.test('two thousand services can be searched, and are drawn fast', async (t) => {
+t.test('two thousand resources can be searched, and are drawn quickly', async (t) => {
   const many = Array.from({ length: 2_000 }, (_, i) => someService(`ocf:app${i}`, `node${(i % 32) + 1}`));
   const cluster = clusterOf(
     Array.from({ length: 32 }, (_, i) => someNode(i + 1)),
     many.map((service) => (service.sid === 'ocf:app7' ? { ...service, state: 'error' } : service)),
   );
   const { page } = await openLivePage(t, cluster);
-  const rows = page.getByRole('region', { name: 'Services', exact: true }).locator('tbody tr');
+  const rows = page.getByRole('region', { name: 'Resources', exact: true }).locator('tbody tr');
   await headline(page, /^ocf:app7 is in error/);
   await page.keyboard.press('/');
   await page.keyboard.type('app19 node8');
@@ -207,11 +209,11 @@ t.test('two thousand services can be searched, and are drawn fast', async (t) =>
   t.same(found, ['ocf:app199', 'ocf:app1927', 'ocf:app1959', 'ocf:app1991']);
   await button(page, 'Show all').click();
   await button(page, 'State').click();
-  t.equal(await rows.first().locator('td').first().textContent(), 'ocf:app7', 'those with trouble come first');
-  await choice(page, 'Node of the services').selectOption('node3');
+  t.equal(await rows.first().locator('td').first().textContent(), 'ocf:app7', 'those with a fault come first');
+  await choice(page, 'Node of the resources').selectOption('node3');
   await page.getByText('63 of 2000').waitFor();
   await button(page, 'Show all').click();
-  // From one key to the picture with its result, with all that the page does meanwhile.
+  // From a key press to the frame with its result, including all that the page does meanwhile.
   const takenMs = await page.evaluate<number>(`(async () => {
     const field = document.querySelector('input[type=search]');
     const times = [];
@@ -227,7 +229,7 @@ t.test('two thousand services can be searched, and are drawn fast', async (t) =>
   t.comment(`a render takes ${Math.round(takenMs)} ms`);
   // A busy computer needs several times as long as an idle one.
   t.ok(takenMs < 600, `${takenMs} ms`);
-  t.equal(await rows.count(), 100, 'the others are drawn when somebody wants them');
+  t.equal(await rows.count(), 100, 'the others are drawn on demand');
 });
 
 t.test('on a phone, a touch leads to the details, and there is a way back', async (t) => {
@@ -244,7 +246,7 @@ t.test('on a phone, a touch leads to the details, and there is a way back', asyn
   }
 });
 
-/** Would a touch on the headline reach it, and one at the bottom of the screen something else than the details? */
+/** Would a touch on the headline reach it, and one at the bottom of the screen something other than the details? */
 function headingIsInFront(page: Page): Promise<boolean> {
   return page.evaluate<boolean>(`(() => {
     const heading = document.querySelector('h2');
@@ -258,7 +260,7 @@ function headingIsInFront(page: Page): Promise<boolean> {
 }
 
 /** Resolves once `condition` holds; tap's own timeout is the limit. */
-t.test('the page tells what has happened, until somebody has acknowledged it', async (t) => {
+t.test('the page shows an incident until it is acknowledged', async (t) => {
   const began = Date.now() - 3_600_000;
   const failure: Incident = {
     id: '23',
@@ -266,7 +268,7 @@ t.test('the page tells what has happened, until somebody has acknowledged it', a
     beganMs: began,
     endedMs: began + 90_000,
     title: 'node2 was reset: it had no quorum',
-    outcome: '2 services run again on node1 after 62 s',
+    outcome: '2 resources are running again on node1 after 62 s',
     steps: [{ atMs: began, text: 'node2 was lost' }],
     node: 'node2',
     resources: ['ocf:db'],

@@ -43,7 +43,7 @@ const runs = { command: 'service-running', sid: 'ocf:web' };
 
 t.test('a healthy cluster', async (t) => {
   const { story, nodes } = view({ wallMs: 50_000 });
-  t.same(story, { headline: 'All is well: 1 of 1 services run', more: '', offer: null });
+  t.same(story, { headline: 'All is well: 1 of 1 resources are running', more: '', offer: null });
   t.same(
     nodes.map(({ phase }) => phase),
     ['held', 'held', 'held'],
@@ -51,11 +51,11 @@ t.test('a healthy cluster', async (t) => {
   t.same(
     nodes.map(({ lease }) => lease?.leftMs ?? null),
     [39_000, null, null],
-    'others do not tell their leases',
+    'other nodes do not report their leases',
   );
 });
 
-t.test('a node that is out of reach may still run, and nobody says that it was reset', async (t) => {
+t.test('an unreachable node may still be running, and is not reported as reset', async (t) => {
   const lost = node(3, { state: 'unknown', lrm: 'unknown', takeoverInMs: 40_000 });
   const events = [
     [10_000, assigned(3)],
@@ -63,8 +63,8 @@ t.test('a node that is out of reach may still run, and nobody says that it was r
     [80_000, { command: 'node-state', nodeId: 3, state: 'unknown' }],
   ] as const;
   const { story, nodes, spans } = view({ wallMs: 90_000, nodes: [node(1), node(2), lost] }, events);
-  t.equal(story.headline, 'node3 is out of reach. ocf:web starts elsewhere in 40 s');
-  t.match(nodes[2], { phase: 'lost', takeoverInMs: 40_000, state: 'Out of reach' });
+  t.equal(story.headline, 'node3 is unreachable. ocf:web starts elsewhere in 40 s');
+  t.match(nodes[2], { phase: 'lost', takeoverInMs: 40_000, state: 'Unreachable' });
   const ofNode3 = spans.filter(({ nodeId }) => nodeId === 3).map(({ phase, fromMs, toMs }) => [phase, fromMs, toMs]);
   t.same(ofNode3, [
     ['held', 10_000, 80_000],
@@ -72,7 +72,7 @@ t.test('a node that is out of reach may still run, and nobody says that it was r
   ]);
 });
 
-t.test('a takeover is told with its duration, also to a page that is opened later', async (t) => {
+t.test('a failover is shown with its duration, even on a page that is opened later', async (t) => {
   const events = [
     [10_000, assigned(3)],
     [11_000, runs],
@@ -86,47 +86,51 @@ t.test('a takeover is told with its duration, also to a page that is opened late
   const services = [{ ...web, node: 'node2' }];
   const nodes = [node(1), node(2), node(3, { state: 'fenced', lrm: 'unknown', services: 0 })];
   const { story, starts, spans } = view({ wallMs: 150_000, nodes, services }, events);
-  t.equal(story.headline, 'ocf:web runs again, 63 s after node3 failed');
+  t.equal(story.headline, 'ocf:web is running again, 63 s after node3 failed');
   t.same(starts, [{ sid: 'ocf:web', atMs: 143_000, nodeId: 2, fromId: 3, provedMs: 141_000 }]);
   t.same(spans.findLast(({ nodeId }) => nodeId === 3)?.cause, 'declared fenced');
-  // A later move is no takeover.
+  // A later move is not a failover.
   const moved = view({ wallMs: 170_000, nodes, services }, [...events, [160_000, assigned(1)], [161_000, runs]]);
   t.equal(moved.starts.length, 1);
 });
 
-t.test('this node is told apart: it is the one whose lease runs out', async (t) => {
+t.test('this node is distinguished as the one whose lease is expiring', async (t) => {
   const { nodes, story } = view({ lease: { held: true, remainingMs: 20_000, leaseMs: 40_000 } });
   t.match(nodes[0], { phase: 'ending', lease: { leftMs: 20_000 } });
-  t.equal(story.headline, 'node1 does not reach enough other nodes. It resets itself in 20 s');
+  t.equal(story.headline, 'node1 cannot reach enough other nodes. It self-fences in 20 s');
 });
 
-t.test('this node tells how it lives on without the network', async (t) => {
+t.test('this node shows how it survives without the network', async (t) => {
   const said = (kind: IsolationStatus['kind'], ms: number | null = null) => {
     const { nodes, story } = view({ leader: null, cutOff: { kind, ms } });
     return [nodes[0]?.phase, nodes[0]?.state, story.headline, story.offer];
   };
-  const who = 'node1 is cut off from the others';
+  const who = 'node1 is isolated';
   t.strictSame(said('no-network', 60_000), [
     'apart',
-    'No network, goes on',
-    'No node reaches another over the network, and the services go on',
+    'No network, still running',
+    'The network between the nodes is down, but the resources keep running',
     null,
   ]);
-  t.strictSame(said('waiting', 9_000), ['ending', 'Cut off', `${who}. It stops its services in 9 s`, null]);
+  t.strictSame(said('waiting', 9_000), ['ending', 'Isolated', `${who}. It stops its resources in 9 s`, null]);
   t.strictSame(said('stopping').slice(0, 3), [
     'ending',
-    'Cut off, stops its services',
-    `${who}, and stops its services`,
+    'Isolated, stopping resources',
+    `${who}, and is stopping its resources`,
   ]);
   t.strictSame(said('withdrawn').slice(0, 3), [
     'proved',
-    'Cut off, runs nothing',
-    `${who}, and has stopped its services`,
+    'Isolated, runs nothing',
+    `${who}, and has stopped its resources`,
   ]);
-  t.strictSame(said('kept').slice(0, 3), ['apart', 'Cut off, goes on', `${who}, and its services go on`]);
+  t.strictSame(said('kept').slice(0, 3), [
+    'apart',
+    'Isolated, still running',
+    `${who}, and its resources keep running`,
+  ]);
 });
 
-t.test('a node that was cut off is not taken for one that was shut down', async (t) => {
+t.test('an isolated node is not mistaken for one that was shut down', async (t) => {
   const released = { command: 'node-released', nodeId: 3 };
   const nodes = [node(1), node(2), node(3, { state: 'released', lrm: 'unknown', services: 0 })];
   const before = [
@@ -140,17 +144,17 @@ t.test('a node that was cut off is not taken for one that was shut down', async 
   const lost = [80_000, { command: 'node-state', nodeId: 3, state: 'unknown' }] as const;
   const services = [{ ...web, node: 'node2' }];
   const cut = view({ wallMs: 110_000, nodes, services }, [...before, lost, [100_000, released], ...after]);
-  t.equal(cut.story.headline, 'ocf:web runs again, 22 s after node3 was cut off');
+  t.equal(cut.story.headline, 'ocf:web is running again, 22 s after node3 was isolated');
   const off = view({ wallMs: 110_000, nodes, services }, [...before, [100_000, released], ...after]);
   t.equal(off.story.headline, 'node3 is off');
 });
 
-t.test('a node that is heard over the pulse disk only is cut off, and not lost', async (t) => {
+t.test('a node that is heard only over the heartbeat disk is isolated, not lost', async (t) => {
   const lost = { state: 'unknown', lrm: 'unknown', takeoverInMs: 40_000, heardOnDiskOnly: true, services: 1 } as const;
   const seen = (isolated: 'stop' | 'keep') =>
     view({ nodes: [node(1), node(2), node(3, lost)], options: { ...healthyReport.options, isolated } }).nodes[2];
-  t.match(seen('stop'), { state: 'Cut off, stops its services', takeoverInMs: null });
-  t.match(seen('keep'), { state: 'Cut off, goes on', phase: 'apart', takeoverInMs: null });
+  t.match(seen('stop'), { state: 'Isolated, stopping resources', takeoverInMs: null });
+  t.match(seen('keep'), { state: 'Isolated, still running', phase: 'apart', takeoverInMs: null });
 });
 
 const device: FenceDeviceStatus = {
@@ -158,31 +162,31 @@ const device: FenceDeviceStatus = {
   ...{ state: 'validated', problem: null, failures: [] },
 };
 
-t.test('a lost node that is switched off by its fence device', async (t) => {
+t.test('a lost node that is powered off by its fence device', async (t) => {
   const lost = { state: 'unknown', lrm: 'unknown', takeoverInMs: 55_000, services: 1 } as const;
   const seen = (more: Partial<NodeStatus>, failures: FenceDeviceStatus['failures'] = []) =>
     view({ nodes: [node(1), node(2), node(3, { ...lost, ...more })], fenceDevices: [{ ...device, failures }] });
   const { headline } = seen({}).story;
-  t.equal(headline, 'node3 is out of reach. ocf:web starts elsewhere as soon as it is off');
+  t.equal(headline, 'node3 is unreachable. ocf:web starts elsewhere as soon as it is off');
   const now = seen({ power: 'off' });
   t.same(now.story, {
     headline,
-    more: 'Its fence device switches it off. If it cannot, that takes 55 s.',
+    more: 'Its fence device is powering it off. If it cannot, that takes 55 s.',
     offer: null,
   });
-  t.equal(now.nodes[2]?.state, 'Out of reach, being switched off');
+  t.equal(now.nodes[2]?.state, 'Unreachable, being powered off');
   const silent = seen({ power: 'off' }, [{ node: 'node1', problem: 'has not answered: check the way to it' }]);
   t.match(silent.story, {
-    headline: 'node3 is out of reach. ocf:web starts elsewhere in 55 s',
+    headline: 'node3 is unreachable. ocf:web starts elsewhere in 55 s',
     more: /^Its fence device does not answer\. /,
   });
   // An operator validates its devices.
   const tested = node(3, { state: 'unknown', lrm: 'unknown', services: 0, maintenance: true, power: 'off' });
   const test = view({ nodes: [node(1), node(2), tested], fenceDevices: [{ ...device, state: 'new' }], services: [] });
-  t.equal(test.story.headline, 'node3 is being switched off by its fence device');
+  t.equal(test.story.headline, 'node3 is being powered off by its fence device');
 });
 
-t.test('a shot is told from the events of the agent, also once the node is back', async (t) => {
+t.test("power fencing is shown from the agent's events, even once the node is back", async (t) => {
   const power = { command: 'node-power', nodeId: 3, testedLevel: null };
   const events = [
     [10_000, assigned(3)],
@@ -199,8 +203,8 @@ t.test('a shot is told from the events of the agent, also once the node is back'
   const off = node(3, { state: 'fenced', lrm: 'unknown', services: 0 });
   const gone = view({ wallMs: 90_000, nodes: [node(1), node(2), off], services }, [...events, [87_000, runs]]);
   t.same(gone.story, {
-    headline: 'ocf:web runs again, 7 s after node3 failed',
-    more: 'Its fence device had switched it off.',
+    headline: 'ocf:web is running again, 7 s after node3 failed',
+    more: 'Its fence device had powered it off.',
     offer: null,
   });
   const [, , shot] = gone.nodes;
@@ -210,11 +214,11 @@ t.test('a shot is told from the events of the agent, also once the node is back'
     [85_000, 'fenced by its device'],
     [85_000, 'powering on'],
   ]);
-  // A small machine boots faster than the service starts.
+  // A small node boots faster than the resource starts.
   const up = [87_000, { command: 'node-up', nodeId: 3 }] as const;
   const back = view({ wallMs: 90_000, services }, [...events, up, [88_000, runs]]);
   t.same(back.starts, [{ sid: 'ocf:web', atMs: 88_000, nodeId: 2, fromId: 3, provedMs: 85_000 }]);
-  t.match(back.story, { headline: /^All is well/, more: /^ocf:web runs again, 8 s after node3 failed\. / });
+  t.match(back.story, { headline: /^All is well/, more: /^ocf:web is running again, 8 s after node3 failed\. / });
 });
 
 t.test('nothing that is wrong is left out', async (t) => {
@@ -225,7 +229,7 @@ t.test('nothing that is wrong is left out', async (t) => {
   t.equal(seen.nodes[1]?.state, 'Online, UNPROTECTED');
   const cluster = { ...healthyReport.cluster, quorate: false };
   const cut = view({ leader: null, cluster, nodes: [node(1), node(2, { lastHeardAgoMs: 12_000 }), node(3)] });
-  t.equal(cut.nodes[1]?.state, 'Not heard for 12 s', 'the log of a node without quorum may be old');
+  t.equal(cut.nodes[1]?.state, 'No heartbeat for 12 s', 'the log of a node without quorum may be old');
 });
 
 t.test('all is well only if it is', async (t) => {
@@ -233,36 +237,44 @@ t.test('all is well only if it is', async (t) => {
   const stopped = someService('ocf:old', null, { state: 'stopped', requested: 'stopped' });
   const said = (status: Partial<StatusReport>, silence: Silence | null = null) =>
     view(status, [], silence).story.headline;
-  // A service that is stopped on purpose is not counted.
-  t.equal(said({ services: [web, db, stopped] }), 'All is well: 2 of 2 services run');
+  // A resource that is stopped on purpose is not counted.
+  t.equal(said({ services: [web, db, stopped] }), 'All is well: 2 of 2 resources are running');
 
-  const waiting = someService('ocf:db', null, { state: 'request_start', detail: 'waiting: no node has room' });
-  t.equal(said({ services: [web, waiting] }), 'ocf:db does not run: no node has room');
-  const lacking = someService('ocf:db', null, { state: 'stopped', detail: 'waiting: it requires ocf:ip' });
-  t.equal(said({ services: [web, lacking] }), 'ocf:db should run, but does not: it requires ocf:ip');
+  const waiting = someService('ocf:db', null, {
+    state: 'request_start',
+    detail: 'waiting: no node has room',
+    waitsFor: 'no node has room',
+  });
+  t.equal(said({ services: [web, waiting] }), 'ocf:db is not running: no node has room');
+  const lacking = someService('ocf:db', null, {
+    state: 'stopped',
+    detail: 'waiting: it requires ocf:ip',
+    waitsFor: 'it requires ocf:ip',
+  });
+  t.equal(said({ services: [web, lacking] }), 'ocf:db should be running, but is not: it requires ocf:ip');
   const failed = someService('ocf:db', 'node2', { state: 'error', detail: 'stop failed' });
   t.equal(said({ services: [web, failed] }), 'ocf:db is in error: stop failed');
 
   const reason = 'no other node can run it';
   const full = node(2, { state: 'maintenance', maintenance: true, staying: [{ sid: 'ocf:db', reason }] });
   const stuck = view({ nodes: [node(1), full, node(3)], services: [web, db] });
-  t.equal(stuck.story.headline, `node2 does not get empty: ocf:db cannot leave, because ${reason}`);
-  t.match(stuck.nodes[1], { state: 'In maintenance, does not get empty', staying: [{ sid: 'ocf:db', reason }] });
+  t.equal(stuck.story.headline, `node2 cannot be evacuated: ocf:db cannot leave, because ${reason}`);
+  t.match(stuck.nodes[1], { state: 'In maintenance, cannot be evacuated', staying: [{ sid: 'ocf:db', reason }] });
   const begun = node(2, { state: 'maintenance', maintenance: true });
   const services = [web, db];
   t.equal(said({ nodes: [node(1), begun], services }), 'node2 is in maintenance, but ocf:db still runs there');
-  t.equal(said({ nodes: [node(1), begun], services: [web] }), 'All is well: 1 of 1 services run');
+  t.equal(said({ nodes: [node(1), begun], services: [web] }), 'All is well: 1 of 1 resources are running');
 
   const exposed = node(2, { protection: 'UNPROTECTED (no watchdog)' });
-  t.equal(said({ nodes: [node(1), exposed], services }), '2 of 2 services run, but node2 is not protected');
+  t.equal(said({ nodes: [node(1), exposed], services }), '2 of 2 resources are running, but node2 is not protected');
   const warnings = [{ about: 'store', level: 'problem', text: 'this node cannot store the log' }] as const;
-  t.equal(said({ warnings, services }), '2 of 2 services run, but there is a problem');
+  t.equal(said({ warnings, services }), '2 of 2 resources are running, but there is a problem');
 
   const silence = { ageMs: 3 * 3_600_000, why: 'The agent has ended.' };
   t.equal(said({ services }, silence), 'No answer for 3 h: the state of the cluster is unknown');
 });
 
-t.test('times are local, and have a date if they are not of today', async (t) => {
+t.test('times are local, and have a date unless they are from today', async (t) => {
   const today = new Date(2026, 2, 9, 8, 5, 7);
   t.equal(timeText({ isLive: true }, today.getTime(), today), '08:05:07');
   t.equal(timeText({ isLive: true }, new Date(2026, 2, 8, 23, 59, 1).getTime(), today), '2026-03-08 23:59:01');

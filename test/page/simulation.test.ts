@@ -1,4 +1,4 @@
-/** The simulator behind the page: what it tells of a takeover, and how it carries out what people want. */
+/** The simulator behind the page: how it describes a failover, and how it applies the user's actions. */
 
 import t from 'tap';
 import { Simulation } from '../../src/page/simulator/simulation.js';
@@ -7,32 +7,32 @@ import { newRecording } from '../../src/sim/recording.js';
 
 const open = () => Simulation.open(newRecording(1));
 
-/** Lets time pass until the headline matches. */
+/** Advances time until the headline matches. */
 async function until(simulation: Simulation, headline: RegExp): Promise<void> {
   for (let i = 0; i < 400 && !headline.test(simulation.view().story.headline); i++) await simulation.advance(500);
 }
 
-t.test('a takeover is told from the cut to the end', async (t) => {
+t.test('a failover is described from the cut to the end', async (t) => {
   const simulation = await open();
-  t.equal(simulation.view().story.headline, 'All is well: 6 of 6 services run');
+  t.equal(simulation.view().story.headline, 'All is well: 6 of 6 resources are running');
   simulation.act({ kind: 'cable', node: 3, plugged: false });
   await simulation.advance(20_000);
   const cut = simulation.view();
   t.match(cut.story, {
-    headline: /^node3 is cut off from the others. It resets itself in \d+ s$/,
+    headline: /^node3 is isolated. It self-fences in \d+ s$/,
     offer: { part: 'network' },
   });
   t.match(cut.nodes[2], { phase: 'ending', works: { network: false, power: true } });
   const resetInMs = cut.nodes[2]?.lease?.leftMs ?? 0;
   await until(simulation, /^node3 is off/);
   const off = simulation.view();
-  t.ok(Math.abs(off.nowMs - cut.nowMs - resetInMs) < 1_000, 'the reset comes when it was foretold');
+  t.ok(Math.abs(off.nowMs - cut.nowMs - resetInMs) < 1_000, 'the reset comes at the predicted time');
   t.match(off.story.headline, /^node3 is off\. vm:103 and vm:106 start elsewhere in \d+ s$/);
   const takeoverInMs = off.nodes[2]?.takeoverInMs ?? 0;
-  await until(simulation, /run again/);
+  await until(simulation, /are running again/);
   const over = simulation.view();
   t.match(over.story, {
-    headline: /^vm:103 and vm:106 run again, 6\d s after node3 failed$/,
+    headline: /^vm:103 and vm:106 are running again, 6\d s after node3 failed$/,
     offer: { part: 'power' },
   });
   const ofNode3 = over.spans.filter(({ nodeId }) => nodeId === 3);
@@ -41,7 +41,7 @@ t.test('a takeover is told from the cut to the end', async (t) => {
     [
       ['held', ''],
       ['ending', 'network cut'],
-      ['lost', 'lease over: reset'],
+      ['lost', 'lease expired: reset'],
       ['proved', 'declared fenced'],
     ],
   );
@@ -62,32 +62,32 @@ function phasesOf(simulation: Simulation, nodeId: number, sinceMs: number): (rea
   return spans.map(({ phase, cause }) => [phase, cause]);
 }
 
-t.test('without any network, a pulse disk decides whether the services go on', async (t) => {
+t.test('in a total network outage, a heartbeat disk decides whether the resources keep running', async (t) => {
   const simulation = await open();
   simulation.act({ kind: 'switch', works: false });
   await simulation.advance(10_000);
   t.match(simulation.view(), {
     shared: { network: false, pulseDisk: false },
     story: {
-      headline: /^No node reaches another over the network\. All that run services reset themselves in \d+ s$/,
+      headline: /^The network between the nodes is down\. All nodes with resources self-fence in \d+ s$/,
       offer: { part: 'switch' },
     },
   });
   simulation.act({ kind: 'switch', works: true });
   simulation.act({ kind: 'share-disk', shared: true });
   await simulation.advance(20_000);
-  t.equal(simulation.view().story.headline, 'All is well: 6 of 6 services run');
+  t.equal(simulation.view().story.headline, 'All is well: 6 of 6 resources are running');
 
   const cutMs = simulation.view().nowMs;
   simulation.act({ kind: 'switch', works: false });
   for (const ms of [1_000, 10_000, 100_000]) {
     await simulation.advance(ms);
     const { headline } = simulation.view().story;
-    t.equal(headline, 'No node reaches another over the network, and the services go on');
+    t.equal(headline, 'The network between the nodes is down, but the resources keep running');
   }
   t.match(
     simulation.view().nodes,
-    [1, 2, 3].map(() => ({ phase: 'apart', state: 'No network, goes on' })),
+    [1, 2, 3].map(() => ({ phase: 'apart', state: 'No network, still running' })),
   );
   t.match(
     simulation.view('vm:103').explanation?.sentences[0],
@@ -96,11 +96,11 @@ t.test('without any network, a pulse disk decides whether the services go on', a
   t.strictSame(phasesOf(simulation, 3, cutMs - 2_000), [['apart', 'network cut']]);
   simulation.act({ kind: 'pulse-disk', node: 3, how: 'fails' });
   await simulation.advance(10_000);
-  t.match(simulation.view().story.headline, /network\. node3 resets itself in \d+ s$/);
+  t.match(simulation.view().story.headline, /is down\. node3 self-fences in \d+ s$/);
   t.same(simulation.violations, []);
 });
 
-t.test('a node that is cut off and has the pulse disk hands its services over', async (t) => {
+t.test('an isolated node with the heartbeat disk hands its resources over', async (t) => {
   const simulation = await open();
   simulation.act({ kind: 'share-disk', shared: true });
   // The agents are restarted for it, which costs no node its lease.
@@ -110,18 +110,18 @@ t.test('a node that is cut off and has the pulse disk hands its services over', 
   simulation.act({ kind: 'cable', node: 3, plugged: false });
   await simulation.advance(1_000);
   t.match(simulation.view().story, {
-    headline: 'node3 is cut off from the others',
-    more: /^It finds out over the pulse disk/,
+    headline: 'node3 is isolated',
+    more: /^It learns over the heartbeat disk/,
   });
   await simulation.advance(5_000);
   const { story, nowMs } = simulation.view();
-  const [, inS] = /^node3 is cut off from the others\. It stops its services in (\d+) s$/.exec(story.headline) ?? [];
-  await until(simulation, /^node3 is cut off from the others, and (stops|has stopped) its services$/);
-  t.ok(Math.abs(simulation.view().nowMs - nowMs - Number(inS) * 1_000) < 2_000, 'it does so when it was foretold');
-  await until(simulation, /^vm:103 and vm:106 run again, [12]\d s after node3 was cut off$/);
+  const [, inS] = /^node3 is isolated\. It stops its resources in (\d+) s$/.exec(story.headline) ?? [];
+  await until(simulation, /^node3 is isolated, and (is stopping|has stopped) its resources$/);
+  t.ok(Math.abs(simulation.view().nowMs - nowMs - Number(inS) * 1_000) < 2_000, 'it does so at the predicted time');
+  await until(simulation, /^vm:103 and vm:106 are running again, [12]\d s after node3 was isolated$/);
   t.match(simulation.view(), {
-    nodes: [{}, {}, { phase: 'proved', state: 'Cut off, runs nothing', works: { power: true } }],
-    story: { headline: /run again/, offer: { part: 'network' } },
+    nodes: [{}, {}, { phase: 'proved', state: 'Isolated, runs nothing', works: { power: true } }],
+    story: { headline: /are running again/, offer: { part: 'network' } },
   });
   t.strictSame(phasesOf(simulation, 3, cutMs - 2_000), [
     ['ending', 'network cut'],
@@ -133,7 +133,7 @@ t.test('a node that is cut off and has the pulse disk hands its services over', 
   t.same(simulation.violations, []);
 });
 
-/** The events in the life of a node since this time, without those to come. */
+/** The past events of a node since this time. */
 function eventsOf(simulation: Simulation, nodeId: number, sinceMs: number): string[] {
   const view = simulation.view();
   const node = view.nodes.find((each) => each.nodeId === nodeId);
@@ -141,7 +141,7 @@ function eventsOf(simulation: Simulation, nodeId: number, sinceMs: number): stri
   return events.filter(({ atMs, isAhead }) => atMs >= sinceMs && !isAhead).map(({ text }) => text);
 }
 
-t.test('a node with a BMC is switched off, and on again, and people see why', async (t) => {
+t.test('a node with a BMC is power-cycled, and the page shows why', async (t) => {
   const simulation = await open();
   t.match(simulation.view(), { shared: { bmcs: false }, nodes: [{ bmc: null }, {}, {}] });
   simulation.act({ kind: 'give-bmcs', given: true });
@@ -150,25 +150,25 @@ t.test('a node with a BMC is switched off, and on again, and people see why', as
   const cutMs = simulation.view().nowMs;
   simulation.act({ kind: 'cable', node: 3, plugged: false });
   const soon = simulation.view();
-  t.equal(soon.story.headline, 'node3 is cut off from the others, so it is switched off soon');
-  await until(simulation, /^node3 is being switched off by its fence device$/);
-  t.match(simulation.view().nodes[2], { state: 'Being switched off', works: { power: true } });
+  t.equal(soon.story.headline, 'node3 is isolated, so it will be powered off soon');
+  await until(simulation, /^node3 is being powered off by its fence device$/);
+  t.match(simulation.view().nodes[2], { state: 'Being powered off', works: { power: true } });
   await until(simulation, /^node3 is off\. vm:103 and vm:106 start elsewhere soon$/);
   t.match(simulation.view().nodes[2], { phase: 'lost', works: { power: false } });
-  await until(simulation, /^vm:103 and vm:106 run again, \d+ s after node3 failed$/);
+  await until(simulation, /^vm:103 and vm:106 are running again, \d+ s after node3 failed$/);
   const over = simulation.view();
   t.ok(over.nowMs - cutMs < 12_000, `${over.nowMs - cutMs} ms`);
-  // It is on again, and still cut off.
+  // It is on again, and still isolated.
   t.match(over.nodes[2], { phase: 'proved', works: { power: true, network: false } });
-  t.match(over.story, { more: 'Its fence device had switched it off.', offer: { part: 'network' } });
+  t.match(over.story, { more: 'Its fence device had powered it off.', offer: { part: 'network' } });
   const events = ['network cut', 'powering off', 'fenced by its device', 'powering on'];
   t.strictSame(eventsOf(simulation, 3, cutMs - 2_000), events);
-  t.equal(over.log.filter(({ text }) => text === 'is switched off by its fence device').length, 1);
+  t.equal(over.log.filter(({ text }) => text === 'is powered off by its fence device').length, 1);
   simulation.act({ kind: 'cable', node: 3, plugged: true });
   await until(simulation, /^All is well/);
-  t.match(simulation.view().story.more, /^vm:103 and vm:106 run again, .* switched it off, and on again\.$/);
+  t.match(simulation.view().story.more, /^vm:103 and vm:106 are running again, .* power-cycled it\.$/);
 
-  // The machine is back before its services run elsewhere.
+  // The node is back before its resources run elsewhere.
   simulation.act({ kind: 'power-off', nodes: [2] });
   await until(simulation, /start elsewhere soon$/);
   await until(simulation, /^All is well/);
@@ -178,7 +178,7 @@ t.test('a node with a BMC is switched off, and on again, and people see why', as
   t.same(simulation.violations, []);
 });
 
-t.test('while its BMC is silent, a node is waited for, and people see why', async (t) => {
+t.test('while its BMC does not answer, the cluster waits for a node, and the page shows why', async (t) => {
   const simulation = await open();
   simulation.act({ kind: 'give-bmcs', given: true });
   simulation.act({ kind: 'bmc', node: 3, how: 'silent' });
@@ -188,22 +188,22 @@ t.test('while its BMC is silent, a node is waited for, and people see why', asyn
   simulation.act({ kind: 'cable', node: 3, plugged: false });
   await simulation.advance(10_000);
   t.match(simulation.view().story, {
-    headline: /^node3 is cut off from the others\. It resets itself in \d+ s$/,
+    headline: /^node3 is isolated\. It self-fences in \d+ s$/,
     more: /^Its fence device does not answer\./,
   });
-  await until(simulation, /run again, 6\d s after node3 failed$/);
-  const events = ['network cut', 'its device is silent', 'lease over: reset', 'declared fenced'];
+  await until(simulation, /are running again, 6\d s after node3 failed$/);
+  const events = ['network cut', 'its device is silent', 'lease expired: reset', 'declared fenced'];
   t.strictSame(eventsOf(simulation, 3, cutMs - 2_000), events);
   t.match(simulation.view().nodes[2], { works: { power: false } });
   simulation.act({ kind: 'bmc', node: 3, how: 'works' });
-  // The others try it again every 20 s.
+  // The others retry it every 20 s.
   await simulation.advance(25_000);
-  t.match(simulation.view().nodes[2], { works: { power: true } }, 'it is switched on as soon as that is possible');
+  t.match(simulation.view().nodes[2], { works: { power: true } }, 'it is powered on as soon as that is possible');
   t.equal(eventsOf(simulation, 3, cutMs).at(-1), 'powering on');
   t.same(simulation.violations, []);
 });
 
-t.test('changes are carried out as a real agent would, and refused with its words', async (t) => {
+t.test('changes are applied as a real agent would, and refused with its messages', async (t) => {
   const simulation = await open();
   const rule = { resources: ['vm:200'], nodes: [{ name: 'node2', priority: 0 }], affinity: 'positive' } as const;
   const changes = [
@@ -233,7 +233,7 @@ t.test('changes are carried out as a real agent would, and refused with its word
   t.match(simulation.view('vm:200').explanation, { sid: 'vm:200', node: 'node2' });
 });
 
-t.test('going back undoes what happened since, and the run can be played again', async (t) => {
+t.test('going back undoes what happened since, and the run can be replayed', async (t) => {
   const simulation = await open();
   await simulation.advance(20_000);
   simulation.act({ kind: 'power-off', nodes: [2] });

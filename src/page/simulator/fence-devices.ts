@@ -1,4 +1,4 @@
-/** Follows what fence devices do with the machines of a simulated cluster. */
+/** Tracks what fence devices do to the nodes of a simulated cluster. */
 
 import { powerFencingLimitMs } from '../../core/manager/fence-devices.js';
 import type { ManagerInput } from '../../core/manager/round.js';
@@ -10,7 +10,7 @@ import type { Mark, Phase, PowerPhase } from '../view.js';
 
 export class PowerFencing {
   marks: readonly Mark[] = [];
-  /** The nodes whose machines were off at the last look, each with whether its device is to switch it on. */
+  /** The nodes that were off at the last poll, each with whether its device will power it on. */
   readonly #off = new Map<number, boolean>();
   /** The last boot of each node that a device has ended, and the last one that was declared fenced because of that. */
   readonly #ended = new Map<number, string>();
@@ -41,12 +41,12 @@ export class PowerFencing {
 
   /** Returns the event that a phase begins with; null: it has nothing to do with fence devices. */
   causeOf(phase: Phase, node: SimNode, world: World): string | null {
-    // A mark says already that it is switched off.
+    // A mark already shows that it is powered off.
     if (phase === 'lost' && this.#ended.get(node.nodeId) === node.bootId) return '';
     return phase === 'proved' && this.hasFenced(node, world) ? shot : null;
   }
 
-  /** Says whether the node was declared fenced because of its device, and is not back yet. */
+  /** True if the node was declared fenced because of its device, and is not back yet. */
   hasFenced({ nodeId }: SimNode, { state }: World): boolean {
     const bootId = this.#fenced.get(nodeId);
     return bootId !== undefined && state.nodes[nodeId]?.bootId === bootId;
@@ -57,14 +57,14 @@ export class PowerFencing {
   }
 }
 
-/** Says whether others can hear the node, whichever way. */
+/** True if other nodes can hear the node over any path. */
 export function isHeard({ nodeId, up, agent, agentIsStuck }: SimNode, world: World): boolean {
   const disk = world.pulseDisk?.behaviourOn(nodeId);
   const hasDisk = disk !== undefined && !disk.fails && !disk.hangs;
   return up && agent !== null && !agentIsStuck && (world.hasNetwork(nodeId) || hasDisk);
 }
 
-/** @param input what the leader knows; null: nobody leads yet */
+/** @param input what the leader knows; null if there is no leader yet */
 export function powerPhaseOf(node: SimNode, phase: Phase, input: ManagerInput | null, world: World): PowerPhase | null {
   const { state, nodes, hasBmcs, bmcs } = world;
   const record = state.nodes[node.nodeId];
@@ -72,7 +72,7 @@ export function powerPhaseOf(node: SimNode, phase: Phase, input: ManagerInput | 
   const isSilent = bmcs.isSilent(node.name);
   if (record.power !== undefined) return isSilent ? 'fails' : record.power.phase === 'off' ? 'off' : 'on';
   if (isSilent || phase === 'idle' || phase === 'proved' || isHeard(node, world)) return null;
-  // Only a majority may switch off others.
+  // Only a majority may power off other nodes.
   const heard = nodes.filter((each) => isHeard(each, world));
   return 2 * heard.length > nodes.length && (input === null || powerFencingLimitMs(record, input) !== null)
     ? 'soon'

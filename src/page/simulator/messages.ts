@@ -7,11 +7,11 @@ import type { View } from '../view.js';
 
 export const firstCluster = { nodes: 3, machines: 6 } as const;
 
-/** Simulated time for each unit of real time. 0: time stands still. */
+/** Simulated time per unit of real time. 0: paused. */
 export type Speed = 0 | 1 | 10 | 60 | 'most';
 
 export type ToSimulator =
-  /** Plays a recording, given as text, and goes on from its end. */
+  /** Replays a recording, given as text, and continues from its end. */
   | { readonly type: 'open'; readonly recording: string }
   | { readonly type: 'new'; readonly nodes: number; readonly machines: number }
   | { readonly type: 'speed'; readonly speed: Speed }
@@ -19,12 +19,12 @@ export type ToSimulator =
   | { readonly type: 'step' }
   | { readonly type: 'back'; readonly byMs: number }
   | { readonly type: 'act'; readonly fault: Fault }
-  /** Asks what would follow from a change. A reply has the same `id`. */
+  /** Requests a preview of a change. The reply has the same `id`. */
   | { readonly type: 'preview'; readonly id: number; readonly mutation: Mutation }
   | { readonly type: 'change'; readonly id: number; readonly mutation: Mutation }
-  /** Lets a service in error start again. */
+  /** Retries a resource in error. */
   | { readonly type: 'retry'; readonly id: number; readonly sid: string }
-  /** Asks to explain the place of a service with each view from now on. */
+  /** Requests an explanation of a resource's placement with each view from now on. */
   | { readonly type: 'explain'; readonly sid: string | null }
   /** Asks for a recording of the run. `to` comes back with it. */
   | { readonly type: 'save'; readonly to: 'person' | 'server' };
@@ -32,15 +32,15 @@ export type ToSimulator =
 export type FromSimulator =
   | { readonly type: 'view'; readonly view: View }
   | { readonly type: 'recording'; readonly recording: string; readonly to: 'person' | 'server' }
-  /** A recording is being played. `share` of it is done, 0 to 1. */
+  /** A recording is being replayed. `share` is the progress, 0 to 1. */
   | { readonly type: 'playing'; readonly share: number }
   | ({ readonly type: 'reply'; readonly id: number } & Reply)
-  /** A sentence for the person who has asked for something. */
+  /** A message for the user in response to a request. */
   | { readonly type: 'answer'; readonly isRefused: boolean; readonly text: string };
 
 /** The answer to a preview, a change or a retry. */
 export interface Reply {
-  /** The reason why nothing was done; null if it was. */
+  /** Why nothing was done; null on success. */
   readonly refusal: string | null;
   readonly warnings: readonly string[];
   /** Null in the answer to a change. */

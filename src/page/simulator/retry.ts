@@ -1,15 +1,15 @@
-/** Lets a service in error start again in the simulator, whose agents carry out one command at a time. */
+/** Retries a resource in error in the simulator, whose agents execute one command at a time. */
 
 import type { Mutation } from '../../control/changes/table.js';
 import { HoldfastError } from '../../core/errors.js';
 
 const pollIntervalMs = 300;
-/** The cluster clears an error at once, unless it has to stop what is left of the service. */
+/** The cluster clears an error immediately, unless it has to stop what is left of the resource. */
 const patienceMs = 30_000;
 
 /**
- * Disables the service, waits until that has cleared the error, and enables it.
- * @param stateOf returns undefined if there is no such service
+ * Disables the resource, waits until that has cleared the error, and enables it.
+ * @param stateOf returns undefined if there is no such resource
  */
 export async function retryInTwoSteps(
   sid: string,

@@ -1,4 +1,4 @@
-/** The simulator behind the page: lets time pass at the wanted speed, and does to the cluster what people want. */
+/** The simulator behind the page: advances time at the chosen speed, and applies the user's actions to the cluster. */
 
 import type { Mutation } from '../../control/changes/table.js';
 import { changeTable, targetOf } from '../../control/changes/table.js';
@@ -17,14 +17,14 @@ import { noReports } from '../../sim/world/no-reports.js';
 import type { LogEntry, View } from '../view.js';
 import { pollIntervalMs, Watch } from './watch.js';
 
-/** The page's clock begins here. By then, the cluster is complete and its first machines run. */
+/** The page's clock starts here. By then, the cluster is complete and its first VMs are running. */
 export const beginMs = 30_000;
-/** `step` looks this far ahead for something that happens. */
+/** `step` searches this far ahead for an event. */
 const longestStepMs = 600_000;
 
 interface PlayOptions {
   readonly onEntry?: ((entry: LogEntry) => void) | undefined;
-  /** Receives the share that is done, 0 to 1. */
+  /** Receives the progress, 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }
 const progressEveryMs = 10_000;
@@ -38,7 +38,7 @@ interface Question {
 export class Simulation {
   #watch: Watch;
   #run: RecordedRun;
-  /** Commands that were planned. They are given to the agents between two slices of time. */
+  /** Planned commands. They are passed to the agents between two time slices. */
   #questions: Question[] = [];
 
   private constructor(recording: Recording, onEntry: PlayOptions['onEntry']) {
@@ -48,7 +48,7 @@ export class Simulation {
     this.#watch.attach(this.#run.world);
   }
 
-  /** Plays a recording to its end, at full speed. */
+  /** Replays a recording to its end, at full speed. */
   static async open(recording: Recording, { onEntry, onProgress }: PlayOptions = {}): Promise<Simulation> {
     const simulation = new Simulation(recording, onEntry);
     const endMs = Math.max(beginMs, recording.endMs);
@@ -60,7 +60,7 @@ export class Simulation {
     return simulation;
   }
 
-  /** Broken safety rules, one sentence each. */
+  /** Violated safety rules, one sentence each. */
   get violations(): readonly string[] {
     return this.#run.world.violations.map(({ rule, text }) => `${rule}: ${text}`);
   }
@@ -78,7 +78,7 @@ export class Simulation {
     return this.#runTo(Math.min(longestMs, this.#run.nowMs + byMs));
   }
 
-  /** Lets time pass until something happens that the log tells. Resolves with false if nothing does for 10 minutes. */
+  /** Advances time until the next log entry. Resolves with false if there is none for 10 minutes. */
   async step(): Promise<boolean> {
     const { entries } = this.#watch;
     const endMs = this.#run.nowMs + longestStepMs;
@@ -112,13 +112,13 @@ export class Simulation {
     return (await this.#control().changes.mutate(mutation)).warnings;
   }
 
-  /** Returns what a change would lead to. No time has to pass for it. Rejects as an agent does. */
+  /** Returns the effect of a change. No time has to pass for it. Rejects as an agent does. */
   async preview(mutation: Mutation): Promise<Preview> {
     refuseNames(mutation);
     return this.#control().changes.preview(mutation);
   }
 
-  /** @param sid the service whose place is to be explained */
+  /** @param sid the resource whose placement to explain */
   view(sid: string | null = null): View {
     const about = <Answer>(ask: (control: LocalControl, sid: string) => Answer): Answer | null => {
       try {
@@ -135,13 +135,15 @@ export class Simulation {
     });
   }
 
-  /** Returns the control of the leader, or of another agent if there is none. It changes nothing outside of the recording. */
+  /**
+   * Returns the control of the leader, or of another agent if there is none. It changes nothing outside the recording.
+   */
   #control(): LocalControl {
     const { world } = this.#run;
     const node = world.leader() ?? world.nodes.find((each) => each.agent !== null);
     const agent = node?.agent ?? null;
     if (node === undefined || agent === null) {
-      throw new HoldfastError('HF_NO_QUORUM', 'no agent runs: switch on a node, or start its agent');
+      throw new HoldfastError('HF_NO_QUORUM', 'no agent is running: power on a node, or start its agent');
     }
     const controlled: ControlledAgent = {
       node: agent.node,
@@ -180,10 +182,10 @@ function refuseNames(mutation: Mutation): void {
 }
 
 function notHere(): never {
-  throw new AssertionError('the page does not ask the simulator for this');
+  throw new AssertionError('the simulator does not support this request');
 }
 
-/** Every machine and container can be added, wherever it is. */
+/** Every VM and container can be added, wherever it is. */
 const drivers: ReadonlyMap<string, ResourceDriver> = new Map(
   ['vm', 'ct'].map((type) => [
     type,

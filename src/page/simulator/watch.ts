@@ -31,12 +31,12 @@ import {
 import { deedOf } from './actions.js';
 import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
 
-/** `look` has to be called at least this often in simulated time, so that the time line is exact enough. */
+/** `look` must be called at least this often in simulated time, so that the timeline is accurate enough. */
 export const pollIntervalMs = 250;
-/** The longest time line of the page. */
+/** The longest timeline of the page. */
 const keptMs = 3_600_000;
 
-/** One node, as far as it cannot be seen at every moment. */
+/** What must be remembered about a node, because it cannot be read from its current state. */
 interface Seen {
   phase: Phase;
   span: OpenSpan | null;
@@ -49,11 +49,11 @@ export class Watch {
   /** Time of the world at which the page's clock begins. */
   readonly #beginMs: number;
   readonly #seen = new Map<number, Seen>();
-  /** The node on which each service ran last. */
+  /** The node on which each resource last ran. */
   readonly #hosts = new Map<string, number>();
   #world: World | null = null;
   #spans: OpenSpan[] = [];
-  readonly #shots = new PowerFencing(() => this.#nowMs - this.#beginMs);
+  readonly #powerFencing = new PowerFencing(() => this.#nowMs - this.#beginMs);
   #starts: Start[] = [];
   #log: LogEntry[] = [];
   #entries = 0;
@@ -64,28 +64,28 @@ export class Watch {
     this.#onEntry = onEntry;
   }
 
-  /** To be given to the world. */
+  /** Pass this to the world. */
   readonly observer: WorldObserver = {
     truth: (change) => this.#onTruth(change),
     reset: (reset) => {
       this.#of(reset.nodeId).reset = reset;
-      const why = reset.why === 'watchdog' ? 'its watchdog got no more pets' : reset.why;
+      const why = reset.why === 'watchdog' ? 'its watchdog was no longer petted' : reset.why;
       this.#note(reset.atMs, 'error', reset.node, null, `is reset: ${why}`);
     },
     shot: ({ target }) => {
-      this.#shots.onPowerOffSent(this.#attached.node(target));
-      this.#note(this.#nowMs, 'error', target, null, 'is switched off by its fence device');
+      this.#powerFencing.onPowerOffSent(this.#attached.node(target));
+      this.#note(this.#nowMs, 'error', target, null, 'is powered off by its fence device');
     },
     committed: (entry) => this.#onCommitted(entry),
     violation: ({ rule, text }) =>
-      this.#note(this.#nowMs, 'error', null, null, `a safety rule is broken (${rule}): ${text}`),
+      this.#note(this.#nowMs, 'error', null, null, `a safety rule is violated (${rule}): ${text}`),
   };
 
   attach(world: World): void {
     this.#world = world;
   }
 
-  /** Writes into the log what a person has done. */
+  /** Logs what the user has done. */
   noteDone(fault: Fault): void {
     const text = deedOf(fault, (nodeId) => this.#nameOf(nodeId));
     if (text !== null) this.#note(this.#nowMs, 'info', null, null, text);
@@ -95,21 +95,21 @@ export class Watch {
     return this.#entries;
   }
 
-  // ---- the time line ----
+  // ---- the timeline ----
 
   look(): void {
     const world = this.#world;
     if (world === null) return;
-    // With many services, this takes a while.
+    // With many resources, this takes a while.
     const holders = world.nodes.every(({ up }) => up) ? null : holdersOf(world.state);
     for (const node of world.nodes) {
-      this.#shots.look(node, world);
+      this.#powerFencing.look(node, world);
       const phase = this.#phaseOf(node, holders?.has(node.nodeId) ?? false);
       const seen = this.#of(node.nodeId);
       if (phase === seen.phase) continue;
       const fromMs = this.#beginOf(phase, node, seen) - this.#beginMs;
       if (seen.span !== null) seen.span.toMs = fromMs;
-      const cause = this.#shots.causeOf(phase, node, world) ?? causeOf(phase, node, seen, world);
+      const cause = this.#powerFencing.causeOf(phase, node, world) ?? causeOf(phase, node, seen, world);
       seen.span = phase === 'idle' ? null : { nodeId: node.nodeId, phase, fromMs, toMs: null, cause };
       if (seen.span !== null) {
         this.#spans.push(seen.span);
@@ -129,14 +129,14 @@ export class Watch {
     }
     const cutOff = isolationNow(node);
     if (cutOff?.kind === 'withdrawn') return provedDead(state, node.nodeId, node.bootId) ? 'proved' : 'ending';
-    // A machine that was switched off and on again runs nothing before its node is back.
-    if (!node.isWatchdogArmed) return this.#shots.hasFenced(node, this.#attached) ? 'proved' : 'idle';
+    // A power-cycled node runs nothing until it has rejoined.
+    if (!node.isWatchdogArmed) return this.#powerFencing.hasFenced(node, this.#attached) ? 'proved' : 'idle';
     if (cutOff?.kind === 'no-network' || cutOff?.kind === 'kept') return 'apart';
     const renewedMs = renewedAtMs(node, this.#nowMs);
     return renewedMs === null || this.#nowMs - renewedMs > lateMs ? 'ending' : 'held';
   }
 
-  /** Returns when a phase has begun, which may be a little before it is noticed. */
+  /** Returns when a phase began, which may be a little before it is noticed. */
   #beginOf(phase: Phase, node: SimNode, { reset }: Seen): number {
     const { declarations } = this.#attached;
     if (phase === 'ending') return renewedAtMs(node, this.#nowMs) ?? this.#nowMs;
@@ -150,7 +150,7 @@ export class Watch {
     const fromId = this.#hosts.get(sid);
     if (runs) this.#hosts.set(sid, nodeId);
     const lost = fromId === undefined || fromId === nodeId ? undefined : this.#of(fromId);
-    // A machine that was switched off and on again may be back before its services run elsewhere.
+    // A power-cycled node may be back before its resources run elsewhere.
     const proved = lost?.phase === 'proved' ? lost.span : lost?.powerFencedSpan;
     if (runs && why === 'started' && proved) {
       const { nodeId: fromId, fromMs: provedMs } = proved;
@@ -160,9 +160,9 @@ export class Watch {
   }
 
   #onCommitted({ command }: Entry): void {
-    // The log has it already that the service runs, and that people have given the machines fence devices.
+    // The log already shows that the resource is running, and that the user has added fence devices.
     if (command.type === 'service-running' || command.type.startsWith('fence-device-')) return;
-    this.#shots.onCommitted(command, this.#attached);
+    this.#powerFencing.onCommitted(command, this.#attached);
     const text = describe(command, (nodeId) => this.#nameOf(nodeId));
     this.#note(this.#nowMs, 'info', null, 'sid' in command ? command.sid : null, text);
   }
@@ -185,7 +185,7 @@ export class Watch {
     const nowMs = this.#nowMs - this.#beginMs;
     const isRecent = (toMs: number | null): boolean => toMs === null || nowMs - toMs < keptMs;
     this.#spans = this.#spans.filter(({ toMs }) => isRecent(toMs));
-    this.#shots.marks = this.#shots.marks.filter(({ atMs }) => isRecent(atMs));
+    this.#powerFencing.marks = this.#powerFencing.marks.filter(({ atMs }) => isRecent(atMs));
     this.#starts = this.#starts.filter(({ atMs }) => isRecent(atMs)).sort((a, b) => compareSids(a.sid, b.sid));
     const leader = world.leader();
     const members = leader?.agent?.node.cluster?.replica.view?.members ?? [];
@@ -194,7 +194,7 @@ export class Watch {
     const present = voters.filter(({ nodeId }) => members.some((member) => member.nodeId === nodeId));
     const nameOf = (nodeId: number | null): string | null =>
       nodeId === null || electorate === undefined ? null : nodeName(electorate, nodeId);
-    const told = {
+    const facts = {
       isLive: false,
       silence: null,
       problems: 0,
@@ -218,11 +218,11 @@ export class Watch {
           isBroken: world.resources.hasFault(sid),
         })),
       spans: this.#spans,
-      marks: this.#shots.marks,
+      marks: this.#powerFencing.marks,
       starts: this.#starts,
     };
     return {
-      ...told,
+      ...facts,
       votes: { present: present.reduce((sum, { votes }) => sum + votes, 0), expected: electorate?.expectedVotes ?? 0 },
       log: this.#log.slice(-mostEntries),
       warnings: [],
@@ -230,7 +230,7 @@ export class Watch {
       rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
       groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),
       shutdownPolicy: options.shutdownPolicy,
-      story: storyOf(told),
+      story: storyOf(facts),
       ...answers,
     };
   }
@@ -247,13 +247,13 @@ export class Watch {
     const cutOff = isolationNow(node);
     const disk = world.pulseDisk?.behaviourOn(nodeId);
     const isLost = phase === 'ending' || phase === 'lost';
-    // It takes a while with many services.
+    // This takes a while with many resources.
     const input = isLost || (phase === 'held' && !isHeard(node, world)) ? inputOf(leader) : null;
     const switching = powerPhaseOf(node, phase, input, world);
     return {
       nodeId,
       name,
-      state: switching === 'off' && up ? 'Being switched off' : this.#stateOf(node, leader),
+      state: switching === 'off' && up ? 'Being powered off' : this.#stateOf(node, leader),
       phase,
       lease: hasLease ? { leftMs: Math.max(0, leftMs), lengthMs: lease?.leaseMs ?? Math.max(1, leftMs) } : null,
       takeoverInMs:
@@ -274,7 +274,7 @@ export class Watch {
       cutOff,
       maintenance: record?.maintenance ?? false,
       staying: [],
-      // The story tells of a broken watchdog in its own words.
+      // The story describes a broken watchdog in its own words.
       isExposed: false,
       isUnprotected: record?.unprotected ?? false,
       hasLeft: agent?.node.cluster != null && agent.node.cluster.aside.state !== 'in',
@@ -294,13 +294,13 @@ export class Watch {
     if (!node.up) return record?.fencedBootIds.includes(record.bootId) ? 'Fenced' : 'Off';
     const cutOff = isolationNow(node);
     if (cutOff !== null) return isolationStates[cutOff.kind];
-    if (this.#of(node.nodeId).phase === 'ending') return 'Lease running out';
+    if (this.#of(node.nodeId).phase === 'ending') return 'Lease expiring';
     if (node.agent === null) return 'No agent';
     const isMember = leader?.agent?.node.cluster?.replica.view?.members.some(({ nodeId }) => nodeId === node.nodeId);
     // For some seconds after a failure, the others have no leader either.
     if (!isMember) return leader === null ? 'Online' : 'Not in the cluster';
     if (record?.maintenance) return 'In maintenance';
-    return ['Online', node.options.isWitness && 'witness', node === leader && 'leads'].filter(Boolean).join(', ');
+    return ['Online', node.options.isWitness && 'witness', node === leader && 'leader'].filter(Boolean).join(', ');
   }
 
   // ---- the world ----
@@ -326,11 +326,11 @@ const changes = {
   started: 'runs',
   stopped: 'has stopped',
   migrated: 'has left',
-  died: 'died with the machine',
+  died: 'died with its node',
   set: 'has crashed',
 } as const;
 
-/** Returns what the leader knows, without changing anything in it; null if nobody leads. */
+/** Returns what the leader knows, without changing anything in it; null if there is no leader. */
 function inputOf(leader: SimNode | null): ManagerInput | null {
   const agent = leader?.agent?.node;
   if (leader === null || !agent?.cluster) return null;
@@ -343,16 +343,16 @@ function isolationNow({ agent, clock }: SimNode): IsolationStatus | null {
   return agent && cluster && isolationOf(agent.node, cluster, clock.bootMs());
 }
 
-/** Returns when the last heartbeat was sent that enough nodes have echoed; null if no agent runs. */
+/** Returns when the last heartbeat that enough nodes have echoed was sent; null if no agent is running. */
 function renewedAtMs({ agent, clock }: SimNode, nowMs: number): number | null {
   if (agent === null) return null;
   const { cluster, options } = agent.node;
-  // An agent that was restarted has a moment to renew the lease.
+  // A restarted agent has a moment to renew the lease.
   const renewedMs = Math.max(cluster?.lease.echoedMs ?? 0, options.startedMs);
   return nowMs - clock.trueMs(clock.exactMs() - renewedMs);
 }
 
-/** The event that a phase begins with, for the time line. */
+/** The event that a phase begins with, for the timeline. */
 function causeOf(phase: Phase, node: SimNode, { reset }: Seen, world: World): string {
   if (phase === 'ending' || phase === 'apart') {
     if (!world.hasNetwork(node.nodeId)) return label('networkCut');

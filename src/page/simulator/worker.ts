@@ -1,4 +1,4 @@
-/** The thread in which the simulator runs, so that the page always answers. */
+/** The thread in which the simulator runs, so that the page stays responsive. */
 
 import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
@@ -7,7 +7,7 @@ import { done, type FromSimulator, firstCluster, type Reply, type Speed, type To
 import { retryInTwoSteps } from './retry.js';
 import { Simulation } from './simulation.js';
 
-// Pages with a strict policy allow no code that is made from text.
+// Pages with a strict content security policy allow no eval.
 z.config({ jitless: true });
 
 /** The part of the worker's global scope that is used here. */
@@ -19,17 +19,19 @@ const scope = globalThis as unknown as Scope;
 
 /** Time between two turns of the simulator. */
 const frameMs = 33;
-/** A view of many services takes longer to make and to draw, so it comes less often. */
+/** A view of many resources takes longer to build and draw, so it is sent less often. */
 const viewMs = { least: frameMs, eachService: 0.2 } as const;
-/** The simulator works this long for a frame at most. If that is not enough, time passes more slowly than asked for. */
+/**
+ * The most time that the simulator spends on a frame. If that is not enough, time passes more slowly than requested.
+ */
 const workMs = 40;
-/** Simulated time that passes before the next look at the clock. */
+/** Simulated time that passes before the clock is checked again. */
 const sliceMs = 1_000;
 
 const waiting: ToSimulator[] = [];
 let simulation: Simulation | null = null;
 let speed: Speed = 1;
-/** The service that the page asks about. */
+/** The resource that the page asks about. */
 let sid: string | null = null;
 
 async function carryOut(message: ToSimulator): Promise<void> {
@@ -54,7 +56,7 @@ async function carryOut(message: ToSimulator): Promise<void> {
     );
   }
   if (message.type === 'change' || message.type === 'retry') {
-    if (speed === 0) answer(false, 'Time stands still, so the cluster cannot take the change yet: press Run.');
+    if (speed === 0) answer(false, 'The simulation is paused, so the cluster cannot commit the change yet: press Run.');
   }
   if (message.type === 'change') {
     reply(
@@ -72,7 +74,7 @@ async function carryOut(message: ToSimulator): Promise<void> {
   }
 }
 
-/** Answers when the promise has settled, while time goes on. */
+/** Answers when the promise has settled, while time keeps running. */
 function reply(id: number, answered: Promise<Reply>): void {
   answered
     .catch((error: unknown) => {
@@ -91,9 +93,9 @@ function answer(isRefused: boolean, text: string): void {
   scope.postMessage({ type: 'answer', isRefused, text });
 }
 
-/** There is a bug. The page must not look as if the cluster stood still by itself. */
+/** This is a bug. It must not appear as if the cluster had stalled by itself. */
 function fail(error: Error): void {
-  answer(true, `the simulator has failed, so begin a new cluster: ${error.message}`);
+  answer(true, `the simulator has failed, so start a new cluster: ${error.message}`);
 }
 
 function refuse(error: unknown): void {
@@ -103,15 +105,15 @@ function refuse(error: unknown): void {
   if (simulation === null) waiting.push({ type: 'new', ...firstCluster });
 }
 
-/** Lets the simulated time follow the real one, and shows what happens. */
+/** Keeps simulated time in step with real time, and shows what happens. */
 class Pace {
   #lastMs = performance.now();
   #nextViewMs = 0;
-  /** Real time that has passed, and that the simulation has not followed yet. */
+  /** Real time that the simulation has not caught up with yet. */
   #dueMs = 0;
 
   async follow(simulation: Simulation, nowMs: number): Promise<void> {
-    // A page in the background does not run for a while. Then time stands still.
+    // A background page is suspended for a while. Simulated time then pauses.
     this.#dueMs = speed === 0 ? 0 : Math.min(this.#dueMs + nowMs - this.#lastMs, 4 * frameMs);
     this.#lastMs = nowMs;
     while (this.#dueMs > 0 && speed !== 0 && performance.now() - nowMs < workMs) {
@@ -120,7 +122,7 @@ class Pace {
       if (speed !== 'most') this.#dueMs -= byMs / speed;
       if (!simulation.isOver) continue;
       speed = 0;
-      answer(true, 'A run ends after 30 days: go back, or begin a new cluster.');
+      answer(true, 'A run ends after 30 days: go back, or start a new cluster.');
     }
     if (nowMs < this.#nextViewMs) return;
     const view = simulation.view(sid);
@@ -147,7 +149,7 @@ async function live(): Promise<void> {
 scope.onmessage = ({ data }) => {
   const last = waiting.at(-1);
   if (data.type === 'back' && last?.type === 'back') {
-    // Each way back plays the whole run again, so several become one.
+    // Each rewind replays the whole run, so several are merged into one.
     waiting.splice(-1, 1, { type: 'back', byMs: last.byMs + data.byMs });
   } else waiting.push(data);
 };

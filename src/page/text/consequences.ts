@@ -1,13 +1,13 @@
-/** Says what follows from a change, before a person makes it. */
+/** Describes the effect of a change, before the user makes it. */
 
 import type { Mutation } from '../../control/changes/table.js';
 import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.js';
 
-/** A change that interrupts and removes nothing can be made without a question. */
+/** A change that interrupts and removes nothing needs no confirmation. */
 export function isHarmless({ path }: Mutation, preview: Preview): boolean {
   const { refused, moves, unplaced, staying, warnings, before, after } = preview;
   if (refused !== null || warnings.length > 0 || staying.length > 0 || path.endsWith('/remove')) return false;
-  // A service that had no node before is no consequence of the change.
+  // A resource that already had no node is not a consequence of the change.
   if (unplaced.some(({ sid }) => Object.hasOwn(before, sid) || Object.hasOwn(after, sid))) return false;
   if (moves.some(({ how }) => how !== 'start')) return false;
   return Object.entries(before).every(([sid, place]) => !isInterrupted(place, after[sid]));
@@ -17,7 +17,7 @@ function isInterrupted(before: Place, after: Place | undefined): boolean {
   return before.state === 'started' && (after?.state !== 'started' || after.node !== before.node);
 }
 
-/** Asks for the change in a few words. */
+/** Returns the confirmation prompt for the change. */
 export function questionOf({ path, name, body }: Mutation): string {
   switch (path) {
     case '/v1/resources':
@@ -38,7 +38,7 @@ export function questionOf({ path, name, body }: Mutation): string {
     case '/v1/resources/{sid}/relocate':
       return `Move ${name} to ${body.node}?`;
     case '/v1/nodes/{node}/maintenance':
-      return `${body.enabled ? 'Begin' : 'End'} the maintenance of ${name}?`;
+      return `${body.enabled ? 'Start' : 'End'} the maintenance of ${name}?`;
     case '/v1/groups':
       return `Add the group ${body.name}?`;
     case '/v1/groups/{group}':
@@ -52,13 +52,13 @@ export function questionOf({ path, name, body }: Mutation): string {
     case '/v1/rules/{rule}/remove':
       return `Remove the rule ${name}?`;
     case '/v1/options':
-      return 'Change the options of the cluster?';
+      return 'Change the cluster options?';
     default:
       return 'Change the cluster?';
   }
 }
 
-/** Follows the name of the service. */
+/** Follows the name of the resource. */
 export function moveText({ from, to, how }: PreviewedMove): string {
   switch (how) {
     case 'start':
@@ -66,13 +66,13 @@ export function moveText({ from, to, how }: PreviewedMove): string {
     case 'stop':
       return from === null ? 'stops' : `stops on ${from}`;
     case 'migrate':
-      return `moves from ${from} to ${to}, while it runs if its type allows that`;
+      return `moves from ${from} to ${to}, live if its type allows that`;
     case 'relocate':
       return `stops on ${from}, and starts on ${to}`;
   }
 }
 
-/** Returns what changes without a move, for instance that a service is no longer managed. */
+/** Returns what changes without a move, for instance that a resource is no longer managed. */
 export function quietChanges({ before, after, moves }: Preview): readonly string[] {
   const moved = new Set(moves.map(({ sid }) => sid));
   return Object.entries(before).flatMap(([sid, place]) => {

@@ -9,7 +9,7 @@ const forms = {
   unreachable: ['unreachable', 'lost'],
   powerCut: ['power cut', 'cut'],
   watchdogReset: ['reset by its watchdog', 'watchdog'],
-  selfFenced: ['lease over: reset', 'reset'],
+  selfFenced: ['lease expired: reset', 'reset'],
   withdrawn: ['resources stopped', 'stopped'],
   shutDown: ['shut down', 'down'],
   fenced: ['declared fenced', 'fenced'],

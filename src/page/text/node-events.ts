@@ -1,4 +1,4 @@
-/** Lists the events in a node's life, with those still to come, for the time line and for the steps of a takeover. */
+/** Lists a node's past and upcoming events, for the timeline and for the steps of a failover. */
 
 import type { NodeView, View } from '../view.js';
 import { isBeingPowerFenced } from './fence-devices.js';
@@ -8,11 +8,11 @@ import { fenced } from './story.js';
 export interface LifeEvent {
   readonly atMs: number;
   readonly text: string;
-  /** It comes if nothing else happens before. */
+  /** It is expected unless something else happens first. */
   readonly isAhead: boolean;
 }
 
-/** Returns the events in their order. */
+/** Returns the events in order. */
 export function lifeOf(node: NodeView, { spans, marks, nowMs }: View): LifeEvent[] {
   const { nodeId, phase, takeoverInMs } = node;
   const isOwn = (each: { readonly nodeId: number }): boolean => each.nodeId === nodeId;

@@ -1,4 +1,4 @@
-/** Tells of nodes that hear no other over the network, and of what the pulse disk does for them. */
+/** Describes nodes that have lost the network, and what the heartbeat disk does for them. */
 
 import { list, plural } from '../../core/text.js';
 import type { IsolationStatus } from '../../status/report.js';
@@ -6,17 +6,17 @@ import type { NodeView, Story } from '../view.js';
 import { label } from './labels.js';
 import { seconds } from './times.js';
 
-/** The cause on the time line when a node that is cut off has told the others that it runs nothing. */
+/** The cause on the timeline when an isolated node has reported that it runs nothing. */
 export const withdrawn = label('withdrawn');
 
 /** The states of such nodes in words. */
 export const isolationStates: Readonly<Record<IsolationStatus['kind'], string>> = {
-  'no-network': 'No network, goes on',
-  empty: 'Cut off, runs nothing',
-  kept: 'Cut off, goes on',
-  waiting: 'Cut off',
-  stopping: 'Cut off, stops its services',
-  withdrawn: 'Cut off, runs nothing',
+  'no-network': 'No network, still running',
+  empty: 'Isolated, runs nothing',
+  kept: 'Isolated, still running',
+  waiting: 'Isolated',
+  stopping: 'Isolated, stopping resources',
+  withdrawn: 'Isolated, runs nothing',
 };
 
 /** Returns what happens next to a node whose lease is not renewed. */
@@ -25,7 +25,7 @@ export function endOf({ cutOff, lease }: NodeView): { readonly inMs: number; rea
   return { inMs: cutOff.ms ?? 0, text: withdrawn };
 }
 
-/** Returns null if some nodes hear each other, or if no node is left that could live on. */
+/** Returns null if some nodes hear each other, or if no node is left that could survive. */
 export function aboutOutage(nodes: readonly NodeView[]): Story | null {
   const isDown = nodes.length > 1 && nodes.every(({ works }) => works?.network === false);
   if (!isDown && !nodes.some(({ cutOff }) => cutOff?.kind === 'no-network')) return null;
@@ -36,35 +36,37 @@ export function aboutOutage(nodes: readonly NodeView[]): Story | null {
     cutOff?.kind === 'no-network' || (cutOff === null && phase !== 'ending' && pulseDisk === 'works');
   const doomed = living.filter((node) => !isSaved(node));
   const offer = { lead: 'To end this,', text: 'repair the switch', part: 'switch' } as const;
-  const headline = 'No node reaches another over the network';
+  const headline = 'The network between the nodes is down';
   if (doomed.length === 0) {
-    const more =
-      'The nodes keep each other alive over the pulse disk, but nothing new is started, and nothing is moved or taken over.';
-    return { headline: `${headline}, and the services go on`, more, offer };
+    const more = 'The nodes renew their leases over the heartbeat disk, but nothing starts, moves or fails over.';
+    return { headline: `${headline}, but the resources keep running`, more, offer };
   }
   const inS = seconds(Math.min(...doomed.map(({ lease }) => lease?.leftMs ?? 0)));
   if (doomed.length === living.length) {
-    const more = 'If all nodes reached a pulse disk, they would go on.';
-    return { headline: `${headline}. All that run services reset themselves in ${inS}`, more, offer };
+    const more = 'With a heartbeat disk that all nodes reach, they would keep running.';
+    return { headline: `${headline}. All nodes with resources self-fence in ${inS}`, more, offer };
   }
   const who = list(doomed.map(({ name }) => name));
-  const resets = plural(doomed.length, 'resets itself', 'reset themselves');
-  return { headline: `${headline}. ${who} ${resets} in ${inS}`, more: 'The others go on.', offer };
+  const resets = plural(doomed.length, 'self-fences', 'self-fence');
+  return { headline: `${headline}. ${who} ${resets} in ${inS}`, more: 'The others keep running.', offer };
 }
 
-/** Tells of a node that the others go on without. */
+/** Describes a node that the cluster continues without. */
 export function aboutIsolation(node: NodeView, { kind, ms }: IsolationStatus): Omit<Story, 'offer'> {
-  const who = `${node.name} is cut off from the others`;
-  const elsewhere = 'They start elsewhere as soon as the others read on the pulse disk that they have stopped.';
+  const who = `${node.name} is isolated`;
+  const elsewhere = 'They start elsewhere as soon as it reports over the heartbeat disk that they have stopped.';
   switch (kind) {
     case 'waiting':
-      return { headline: `${who}. It stops its services in ${seconds(ms ?? 0)}`, more: elsewhere };
+      return { headline: `${who}. It stops its resources in ${seconds(ms ?? 0)}`, more: elsewhere };
     case 'stopping':
-      return { headline: `${who}, and stops its services`, more: elsewhere };
+      return { headline: `${who}, and is stopping its resources`, more: elsewhere };
     case 'withdrawn':
-      return { headline: `${who}, and has stopped its services`, more: elsewhere };
+      return { headline: `${who}, and has stopped its resources`, more: elsewhere };
     case 'kept':
-      return { headline: `${who}, and its services go on`, more: 'Nobody can move or stop them until it is back.' };
+      return {
+        headline: `${who}, and its resources keep running`,
+        more: 'They cannot be moved or stopped until it is back.',
+      };
     default:
       return { headline: who, more: '' };
   }

@@ -1,4 +1,4 @@
-/** Says in a few words what a rule or a group wants. */
+/** Summarizes a rule or a group in a few words. */
 
 import type { Group, Rule } from '../../core/state/cluster-state.js';
 import { list } from '../../core/text.js';

@@ -1,9 +1,9 @@
-/** Says in a word or two what a service does, and finds services among thousands. */
+/** Summarizes the state of a resource in a word or two, and searches among thousands of them. */
 
 import { compareText } from '../../core/names.js';
 import { isMissing, type ServiceView } from '../view.js';
 
-/** From the gravest to the one that nobody needs to look at. */
+/** From the most serious to the one that needs no attention. */
 export const kinds = {
   error: 'in error',
   missing: 'not running as it should',
@@ -19,7 +19,7 @@ export function kindOf(service: ServiceView): Kind {
   const { state, runsOn } = service;
   if (state === 'error' || state === 'ignored') return state;
   if (state === 'migrate' || state === 'relocate' || state === 'request_stop') return 'changing';
-  // A lost node may still run it, but nobody can tell.
+  // A lost node may still be running it.
   if (state === 'fence' || isMissing(service)) return 'missing';
   return runsOn === null ? 'stopped' : 'running';
 }
@@ -44,14 +44,14 @@ export function stateText({ state, runsOn, target, detail }: ServiceView): strin
     case 'fence':
       return 'may still run';
     case 'freeze':
-      return 'waits for its node';
+      return 'waiting for its node';
     default:
       return 'waiting';
   }
 }
 
 export interface Search {
-  /** Words that a service must all have in its name, node, group or state. */
+  /** Words that must all occur in a resource's name, node, group or state. */
   readonly text: string;
   readonly kind: Kind | null;
   readonly node: string | null;
@@ -71,7 +71,7 @@ export function found(services: readonly ServiceView[], { text, kind, node, by }
     return words.every((word) => all.includes(word));
   };
   const matching = services.filter(isFound);
-  // The order by name stays within each state and node.
+  // The order by name is preserved within each state and node.
   if (by === 'state') return matching.sort((a, b) => gradeOf(a) - gradeOf(b));
   return by === 'node' ? matching.sort((a, b) => compareText(placeOf(a), placeOf(b))) : matching;
 }
@@ -80,7 +80,7 @@ export function gradeOf(service: ServiceView): number {
   return grades.indexOf(kindOf(service));
 }
 
-/** Returns the node that runs the service, or has to; empty if there is none. */
+/** Returns the node that runs the resource, or should; empty if there is none. */
 export function placeOf({ runsOn, node, state }: ServiceView): string {
   return runsOn ?? (state === 'stopped' ? '' : (node ?? ''));
 }

@@ -1,4 +1,4 @@
-/** Tells in one sentence what happens in the cluster, and what comes next. */
+/** Describes in one sentence what is happening in the cluster, and what comes next. */
 
 import { capitalized, counted, list, plural } from '../../core/text.js';
 import {
@@ -16,14 +16,14 @@ import { label } from './labels.js';
 import { aboutIsolation, aboutOutage, withdrawn } from './outage.js';
 import { seconds } from './times.js';
 
-/** The cause on the time line when enough nodes have waited for a lost one. */
+/** The cause on the timeline when enough nodes have waited for a lost one. */
 export const fenced = label('fenced');
 
-interface Told {
+interface Facts {
   readonly isLive: boolean;
   readonly silence: Silence | null;
   readonly isDisarmed: boolean;
-  /** The number of warnings about services that do not run, or are not protected. */
+  /** The number of warnings about resources that are not running, or are not protected. */
   readonly problems: number;
   readonly nowMs: number;
   readonly leader: string | null;
@@ -34,17 +34,17 @@ interface Told {
 }
 
 /**
- * The gravest thing comes first: a node that is about to die, one that is dead, and then what moves. All is well only if
- * nothing else can be said.
+ * The most serious thing comes first: a node that is about to die, one that is dead, and then whatever is moving. All
+ * is well only if there is nothing else to report.
  */
-export function storyOf(view: Told): Story {
+export function storyOf(view: Facts): Story {
   if (view.silence !== null) return aboutSilence(view.silence);
   const story = mainStory(view);
-  // Nothing can be broken or mended in a live cluster from here.
+  // The page cannot inject or repair faults in a live cluster.
   return view.isLive ? { ...story, offer: null } : story;
 }
 
-function mainStory(view: Told): Story {
+function mainStory(view: Facts): Story {
   const { nodes, services } = view;
   const outage = aboutOutage(nodes);
   if (outage !== null) return outage;
@@ -58,13 +58,14 @@ function mainStory(view: Told): Story {
   const lost = nodes.find(({ phase }) => phase === 'lost');
   if (lost !== undefined) return aboutLost(lost, view);
   if (view.isDisarmed) {
-    return plainStory('The cluster is disarmed: nothing is fenced or recovered', "Run 'holdfast arm' to end that.");
+    return plainStory('The cluster is disarmed: nothing is fenced or recovered', "Run 'holdfast arm' to rearm it.");
   }
   if (view.leader === null) return aboutNoLeader(view);
   const full = nodes.find(({ staying }) => staying.length > 0);
   if (full !== undefined) return aboutFull(full);
   const moving = services.filter(({ state }) => state === 'migrate' || state === 'relocate');
-  if (moving.length > 0) return plainStory(`${names(moving)} ${verb(moving, 'move')} to another node`);
+  if (moving.length > 0)
+    return plainStory(`${names(moving)} ${plural(moving.length, 'is', 'are')} moving to another node`);
   const gone = nodes.find(({ phase }) => phase === 'proved');
   const waiting = services.filter(isWaiting);
   if (waiting.length > 0) return aboutWaiting(waiting, gone, view);
@@ -78,8 +79,8 @@ function mainStory(view: Told): Story {
     const damage = aboutDamage(node, services);
     if (damage !== null) return damage;
   }
-  const trouble = aboutProblems(view);
-  if (trouble !== null) return trouble;
+  const problem = aboutProblems(view);
+  if (problem !== null) return problem;
   const last = nodes.at(-1);
   return {
     headline: `All is well: ${countOf(services)}`,
@@ -89,18 +90,18 @@ function mainStory(view: Told): Story {
         ? null
         : {
             lead: 'See what happens if you',
-            text: `cut ${last.name} off from the network`,
+            text: `disconnect ${last.name} from the network`,
             part: 'network',
             nodeId: last.nodeId,
           },
   };
 }
 
-/** Counts the services that should run. */
+/** Counts the resources that should run. */
 function countOf(services: readonly ServiceView[]): string {
   const wanted = services.filter(({ requested }) => requested === 'started');
   const running = wanted.filter((service) => !isMissing(service)).length;
-  return `${running} of ${wanted.length} services run`;
+  return `${running} of ${wanted.length} resources are running`;
 }
 
 function aboutSilence({ ageMs, why }: Silence): Story {
@@ -112,14 +113,14 @@ function aboutSilence({ ageMs, why }: Silence): Story {
   );
 }
 
-/** Tells of a node that is to become empty, and cannot. */
+/** Describes a node that cannot be evacuated. */
 function aboutFull({ name, staying }: NodeView): Story {
   const [first] = staying;
   const others = staying.length - 1;
   const rest = others === 0 ? '' : `, nor can ${counted(others, 'other')}`;
   return plainStory(
-    `${name} does not get empty: ${first?.sid} cannot leave, because ${first?.reason}${rest}`,
-    others === 0 ? '' : `Choose ${name} to see all of them.`,
+    `${name} cannot be evacuated: ${first?.sid} cannot leave, because ${first?.reason}${rest}`,
+    others === 0 ? '' : `Select ${name} to see all of them.`,
   );
 }
 
@@ -127,22 +128,22 @@ function aboutFull({ name, staying }: NodeView): Story {
 const longestReason = 80;
 
 function aboutFailed(failed: readonly ServiceView[]): Story {
-  if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'Choose one of them to see the reason.');
-  const reason = failed[0]?.detail ?? 'its reason is unknown';
+  if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'Select one of them to see the reason.');
+  const reason = failed[0]?.detail ?? 'the reason is unknown';
   const headline = `${names(failed)} is in error`;
   return reason.length > longestReason
     ? plainStory(headline, capitalized(reason))
     : plainStory(`${headline}: ${reason}`);
 }
 
-/** Tells of what is wrong although nothing moves, starts or fails at the moment. */
-function aboutProblems({ nodes, services, problems }: Told): Story | null {
+/** Describes what is wrong although nothing is moving, starting or failing at the moment. */
+function aboutProblems({ nodes, services, problems }: Facts): Story | null {
   const missing = services.filter(isMissing);
   const [first] = missing;
   if (first !== undefined) {
     const reason = first.waitsFor ?? first.detail;
     const why = missing.length === 1 && reason !== null ? `: ${reason}` : '';
-    return plainStory(`${names(missing)} should run, but ${plural(missing.length, 'does', 'do')} not${why}`);
+    return plainStory(`${names(missing)} should be running, but ${plural(missing.length, 'is', 'are')} not${why}`);
   }
   for (const node of nodes.filter(({ maintenance }) => maintenance)) {
     const here = services.filter(({ runsOn, requested }) => runsOn === node.name && requested === 'started');
@@ -155,7 +156,7 @@ function aboutProblems({ nodes, services, problems }: Told): Story | null {
       exposed.map(({ name }) => name),
       'nodes',
     );
-    const more = 'Nothing is certain to reset such a node when it is lost.';
+    const more = 'If such a node is lost, nothing guarantees that it is reset.';
     return plainStory(`${countOf(services)}, but ${who} ${plural(exposed.length, 'is', 'are')} not protected`, more);
   }
   if (problems === 0) return null;
@@ -166,22 +167,23 @@ function plainStory(headline: string, more = ''): Story {
   return { headline, more, offer: null };
 }
 
-/** Tells of a node that runs and has lost nothing, but does not take part in the cluster. */
+/** Describes a node that is up and has lost nothing, but is not in the cluster. */
 function aboutAbsent(node: NodeView): Story {
   const { name, nodeId, hasLeft, switching } = node;
   const part = brokenPart(node);
   if (switching === 'off' || switching === 'on') {
-    return plainStory(`${name} is being switched ${switching} by its fence device`);
+    return plainStory(`${name} is being powered ${switching} by its fence device`);
   }
-  if (hasLeft) return plainStory(`${name} has left the cluster, because its links are bad`, 'Choose it to mend them.');
+  if (hasLeft)
+    return plainStory(`${name} has left the cluster, because its links are bad`, 'Select it to repair them.');
   return {
-    headline: part === null ? `${name} does not take part in the cluster` : reasons[part](name),
+    headline: part === null ? `${name} is not in the cluster` : reasons[part](name),
     more: '',
     offer: part && { lead: 'To bring it back,', text: remedies[part](name), part, nodeId },
   };
 }
 
-/** Says what a failure of a watchdog or a disk means, which nobody would notice otherwise. */
+/** Explains a watchdog or disk failure, which would otherwise go unnoticed. */
 function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly ServiceView[]): Story | null {
   if (works === null) return null;
   const here = services.filter(({ runsOn }) => runsOn === name);
@@ -189,7 +191,7 @@ function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly 
     const headline =
       bmc === 'works'
         ? `${name} has no watchdog. If it is lost, only its fence device can prove that it is off`
-        : `${name} has no watchdog. If it is lost, nobody can prove that it is off, and ${names(here)} ${verb(here, 'stay')} down`;
+        : `${name} has no watchdog. If it is lost, nothing can prove that it is off, and ${names(here)} ${verb(here, 'stay')} down`;
     return {
       headline,
       more: '',
@@ -198,19 +200,19 @@ function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly 
   }
   if (works.disk) return null;
   return {
-    headline: `${name} cannot store what the cluster decides, because its disk is full`,
-    more: 'Its services go on running. The others decide without it, as long as they are enough.',
-    offer: { lead: 'To mend it,', text: 'make room on its disk', part: 'disk', nodeId },
+    headline: `${name} cannot store the cluster's log, because its disk is full`,
+    more: 'Its resources keep running. The other nodes commit without it, as long as they have a quorum.',
+    offer: { lead: 'To fix it,', text: 'free up space on its disk', part: 'disk', nodeId },
   };
 }
 
-function aboutEnding(node: NodeView, view: Told): Story {
+function aboutEnding(node: NodeView, view: Facts): Story {
   const { name, nodeId, lease } = node;
   const broken = node.hasLeft ? null : brokenPart(node);
   const why = node.hasLeft
     ? `${name} has left the cluster, because its links are bad`
     : broken === null
-      ? `${name} does not reach enough other nodes`
+      ? `${name} cannot reach enough other nodes`
       : reasons[broken](name);
   const offer = broken && {
     lead: node.cutOff === null ? 'To save it,' : 'To end this,',
@@ -220,25 +222,29 @@ function aboutEnding(node: NodeView, view: Told): Story {
   };
   if (node.cutOff !== null) return { ...aboutIsolation(node, node.cutOff), offer };
   if (broken === 'network' && node.pulseDisk === 'works') {
-    return { headline: why, more: 'It finds out over the pulse disk whether they go on without it.', offer };
+    return {
+      headline: why,
+      more: 'It learns over the heartbeat disk whether the other nodes continue without it.',
+      offer,
+    };
   }
   const here = view.services.filter((service) => service.runsOn === name);
   const more = here.length === 0 ? '' : `Only then is it safe to start ${names(here)} elsewhere.`;
   if (node.switching === 'off') {
-    return { headline: `${name} is being switched off by its fence device`, more, offer: null };
+    return { headline: `${name} is being powered off by its fence device`, more, offer: null };
   }
   if (node.switching === 'soon') {
     const reason = here.length === 0 ? '' : `, because only then is it safe to start ${names(here)} elsewhere`;
-    return { headline: `${why}, so it is switched off soon`, more: `Its fence device does that${reason}.`, offer };
+    return { headline: `${why}, so it will be powered off soon`, more: `Its fence device does that${reason}.`, offer };
   }
   return {
-    headline: `${why}. It resets itself ${lease === null ? 'soon' : `in ${seconds(lease.leftMs)}`}`,
+    headline: `${why}. It self-fences ${lease === null ? 'soon' : `in ${seconds(lease.leftMs)}`}`,
     more: `${silentDevice(node)}${more}`,
     offer,
   };
 }
 
-/** Says why the others have to wait for a node that has a fence device; empty if it has none. */
+/** Explains why the others have to wait for a node that has a fence device; empty if it has none. */
 function silentDevice({ switching }: NodeView): string {
   return switching === 'fails' ? 'Its fence device does not answer. ' : '';
 }
@@ -247,19 +253,19 @@ type Reach = 'power' | 'network' | 'corosync' | 'agent';
 
 const reasons: Readonly<Record<Reach, (name: string) => string>> = {
   power: (name) => `${name} is off`,
-  network: (name) => `${name} is cut off from the others`,
-  corosync: (name) => `corosync does not run on ${name}`,
-  agent: (name) => `the agent of ${name} does not run`,
+  network: (name) => `${name} is isolated`,
+  corosync: (name) => `corosync is not running on ${name}`,
+  agent: (name) => `the agent of ${name} is not running`,
 };
 
 const remedies: Readonly<Record<Reach, (name: string) => string>> = {
-  power: (name) => `switch on ${name}`,
-  network: (name) => `connect ${name} again`,
+  power: (name) => `power on ${name}`,
+  network: (name) => `reconnect ${name}`,
   corosync: () => 'start its corosync',
   agent: () => 'start its agent',
 };
 
-/** Returns the first broken thing without which a node cannot be in the cluster. */
+/** Returns the first broken part without which a node cannot be in the cluster. */
 function brokenPart({ works }: NodeView): Reach | null {
   if (works === null) return null;
   return (['power', 'network', 'corosync', 'agent'] as const).find((part) => !works[part]) ?? null;
@@ -271,21 +277,21 @@ function bringBack(node: NodeView): Offer | null {
   return part && { lead: 'Bring it back:', text: remedies[part](name), part, nodeId };
 }
 
-function aboutLost(node: NodeView, view: Told): Story {
+function aboutLost(node: NodeView, view: Facts): Story {
   const { name, takeoverInMs, isUnprotected } = node;
-  const state = `${name} is ${view.isLive ? 'out of reach' : 'off'}`;
+  const state = `${name} is ${view.isLive ? 'unreachable' : 'off'}`;
   const offer = bringBack(node);
   const had = view.services.filter((service) => service.node === name && (view.isLive || service.runsOn === null));
-  const what = had.length === 0 ? 'its services' : names(had);
+  const what = had.length === 0 ? 'its resources' : names(had);
   if (isBeingPowerFenced(node)) {
     const start = `${state}. ${what} ${verb(had, 'start')} elsewhere`;
     if (!view.isLive) return plainStory(`${start} soon`, 'Its fence device has to confirm first that it is off.');
     const otherwise = takeoverInMs === null ? '' : ` If it cannot, that takes ${seconds(takeoverInMs)}.`;
-    return plainStory(`${start} as soon as it is off`, `Its fence device switches it off.${otherwise}`);
+    return plainStory(`${start} as soon as it is off`, `Its fence device is powering it off.${otherwise}`);
   }
   if (isUnprotected) {
-    const remedy = ` If its machine is off, run 'holdfast confirm-off ${name}' to start them elsewhere.`;
-    const more = `It had no working watchdog, so nobody can prove that it is off.${view.isLive ? remedy : ''}`;
+    const remedy = ` If it is powered off, run 'holdfast confirm-off ${name}' to start them elsewhere.`;
+    const more = `It had no working watchdog, so nothing can prove that it is off.${view.isLive ? remedy : ''}`;
     return { headline: `${state}, and ${what} ${verb(had, 'wait')} until it is back`, more, offer };
   }
   if (takeoverInMs === null && view.leader === null) {
@@ -293,34 +299,34 @@ function aboutLost(node: NodeView, view: Told): Story {
     return { ...story, headline: `${state}. ${story.headline}` };
   }
   if (takeoverInMs === null) {
-    return { headline: `${state}, and too few other nodes are left to take over`, more: '', offer };
+    return { headline: `${state}, and too few other nodes are left for a failover`, more: '', offer };
   }
   return {
     headline: `${state}. ${what} ${verb(had, 'start')} elsewhere in ${seconds(takeoverInMs)}`,
-    more: `${silentDevice(node)}The others cannot see ${view.isLive ? 'whether it still runs' : 'that it is off'}. They wait until its watchdog must have reset it.`,
+    more: `${silentDevice(node)}The other nodes cannot see ${view.isLive ? 'whether it is still running' : 'that it is off'}. They wait until its watchdog must have reset it.`,
     offer,
   };
 }
 
-/** The proof that a lost node runs nothing, by the cause on its time line. */
+/** The proof that a lost node runs nothing, by the cause on its timeline. */
 const proofs: Readonly<Record<string, string>> = {
   [fenced]: 'Its watchdog must have reset it by now.',
-  [shot]: 'Its fence device has switched it off.',
-  [withdrawn]: 'It is cut off, and has said so over the pulse disk.',
+  [shot]: 'Its fence device has powered it off.',
+  [withdrawn]: 'It is isolated, and has reported that over the heartbeat disk.',
 };
 
-function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefined, { spans }: Told): Story {
+function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefined, { spans }: Facts): Story {
   const start = `${names(waiting)} ${verb(waiting, 'start')}`;
   const proof = proofs[spans.findLast(({ nodeId }) => nodeId === gone?.nodeId)?.cause ?? ''];
   const [first] = waiting;
   // Without such a reason, it is about to start.
   const reason = waiting.length === 1 ? first?.waitsFor : undefined;
-  if (reason !== undefined) return plainStory(`${first?.sid} does not run: ${reason}`);
+  if (reason !== undefined) return plainStory(`${first?.sid} is not running: ${reason}`);
   if (gone === undefined || proof === undefined) return plainStory(start);
-  return plainStory(`${gone.name} runs nothing any more, so ${start} on other nodes`, proof);
+  return plainStory(`${gone.name} no longer runs anything, so ${start} on other nodes`, proof);
 }
 
-function aboutGone(gone: NodeView, { spans, starts }: Told): Story {
+function aboutGone(gone: NodeView, { spans, starts }: Facts): Story {
   const { name, nodeId } = gone;
   const offer = bringBack(gone);
   const proved = spans.findLast((span) => span.nodeId === nodeId && span.phase === 'proved');
@@ -328,18 +334,16 @@ function aboutGone(gone: NodeView, { spans, starts }: Told): Story {
   if (headline === null) {
     const isIsolated = proved?.cause === withdrawn;
     return {
-      headline: isIsolated
-        ? `${name} is cut off from the others, and runs nothing`
-        : reasons[brokenPart(gone) ?? 'power'](name),
+      headline: isIsolated ? `${name} is isolated, and runs nothing` : reasons[brokenPart(gone) ?? 'power'](name),
       more: '',
       offer,
     };
   }
-  const more = proved?.cause === shot ? 'Its fence device had switched it off.' : '';
+  const more = proved?.cause === shot ? 'Its fence device had powered it off.' : '';
   return { headline, more, offer };
 }
 
-/** Says that the services of a node run again after it was proved to run nothing; null if none had to be taken over. */
+/** Reports that a node's resources are running again after it was proved to run nothing; null if none failed over. */
 function takeover(proved: Span, name: string, spans: readonly Span[], starts: readonly Start[]): string | null {
   const { nodeId, fromMs, cause } = proved;
   const taken = starts.filter(({ fromId, provedMs }) => fromId === nodeId && provedMs === fromMs);
@@ -347,26 +351,26 @@ function takeover(proved: Span, name: string, spans: readonly Span[], starts: re
   const sids = [...new Set(taken.map(({ sid }) => sid))];
   const before = spans.filter((span) => span.fromMs <= fromMs);
   const tookMs = Math.max(...taken.map(({ atMs }) => atMs)) - (spansOfLoss(nodeId, before)[0]?.fromMs ?? 0);
-  const state = cause === withdrawn ? 'was cut off' : 'failed';
-  return `${few(sids, 'services')} ${verb(sids, 'run')} again, ${seconds(tookMs)} after ${name} ${state}`;
+  const state = cause === withdrawn ? 'was isolated' : 'failed';
+  return `${few(sids, 'resources')} ${plural(sids.length, 'is', 'are')} running again, ${seconds(tookMs)} after ${name} ${state}`;
 }
 
-/** People are still told of a shot for this long, because the node may be back at once. */
+/** Power fencing is still reported for this long, because the node may be back immediately. */
 const powerFencingShownMs = 60_000;
 
-/** Tells of a node that was switched off and is back; empty if there is none. */
-function aboutPowerFencing({ nodes, spans, starts, nowMs }: Told): string {
+/** Describes a node that was powered off and is back; empty if there is none. */
+function aboutPowerFencing({ nodes, spans, starts, nowMs }: Facts): string {
   const last = spans.findLast(({ cause, fromMs }) => cause === shot && nowMs - fromMs < powerFencingShownMs);
   const name = nodes.find(({ nodeId }) => nodeId === last?.nodeId)?.name;
   if (last === undefined || name === undefined) return '';
   const text = takeover(last, name, spans, starts);
-  return text === null ? '' : `${text}. Its fence device had switched it off, and on again.`;
+  return text === null ? '' : `${text}. Its fence device had power-cycled it.`;
 }
 
-function aboutNoLeader({ nodes, isLive }: Told): Story {
+function aboutNoLeader({ nodes, isLive }: Facts): Story {
   if (isLive) {
-    const more = 'It cannot see what the others do. They may go on without it, so ask another node.';
-    return plainStory('This node belongs to no group of nodes that may decide anything', more);
+    const more = 'It cannot see what the other nodes do. They may continue without it, so ask another node.';
+    return plainStory('This node is not part of a quorate cluster', more);
   }
   const broken = nodes.flatMap((node) => {
     const part = brokenPart(node);
@@ -375,13 +379,13 @@ function aboutNoLeader({ nodes, isLive }: Told): Story {
   const [first] = broken;
   if (first === undefined || 2 * broken.length < nodes.length) {
     const able = nodes.filter((node) => brokenPart(node) === null).map(({ name }) => name);
-    return plainStory(`${few(able, 'nodes')} ${verb(able, 'choose')} a new leader`);
+    return plainStory(`${few(able, 'nodes')} ${plural(able.length, 'is', 'are')} electing a new leader`);
   }
   const { node, part } = first;
   return {
-    headline: 'No group of nodes has more than half of the votes, so nobody decides',
+    headline: 'No partition has more than half of the votes, so there is no quorum',
     more: 'Nothing can be started twice now, but nothing can be recovered either.',
-    offer: { lead: 'To go on,', text: remedies[part](node.name), part, nodeId: node.nodeId },
+    offer: { lead: 'To continue,', text: remedies[part](node.name), part, nodeId: node.nodeId },
   };
 }
 
@@ -394,7 +398,7 @@ function verb(subjects: readonly unknown[], infinitive: string): string {
   return plural(subjects.length, `${infinitive}s`, infinitive);
 }
 
-/** Returns the parts of a node's life since it stopped renewing its lease, or was switched off. */
+/** Returns a node's spans since it stopped renewing its lease, or was powered off. */
 export function spansOfLoss(nodeId: number, spans: readonly Span[]): readonly Span[] {
   const own = spans.filter((span) => span.nodeId === nodeId);
   return own.slice(own.findLastIndex(({ phase }) => phase === 'held' || phase === 'apart') + 1);
@@ -403,7 +407,7 @@ export function spansOfLoss(nodeId: number, spans: readonly Span[]): readonly Sp
 function names(services: readonly ServiceView[]): string {
   return few(
     services.map(({ sid }) => sid),
-    'services',
+    'resources',
   );
 }
 

@@ -10,7 +10,7 @@ export function timeText({ isLive }: Pick<View, 'isLive'>, ms: number, today = n
   return dateOf(at) === dateOf(today) ? time : `${dateOf(at)} ${time}`;
 }
 
-/** Rounded up, because people wait for the end of it. */
+/** Rounded up, because it is a countdown. */
 export function seconds(ms: number): string {
   return `${Math.max(0, Math.ceil(ms / 1_000))} s`;
 }

@@ -43,19 +43,19 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
   const [answer, setAnswer] = useState<Answer | null>(null);
   const [playedShare, setPlayedShare] = useState(1);
   const [lastChoice, choose] = useState<Choice>(null);
-  const [search, look] = useState<Search>(everything);
+  const [search, setSearch] = useState<Search>(everything);
   const choice = isThere(view, lastChoice) ? lastChoice : null;
   const help = useRef<HTMLDialogElement>(null);
-  const send = useRef<Send>(() => undefined);
+  const sender = useRef<Send>(() => undefined);
   const onRecording = useRef<(recording: string) => void>(() => undefined);
-  const tell: Send = (message) => send.current(message);
-  const asked = useChanges(tell, (text, isRefused) => setAnswer({ text, isRefused }));
+  const send: Send = (message) => sender.current(message);
+  const asked = useChanges(send, (text, isRefused) => setAnswer({ text, isRefused }));
   const { propose } = asked.changes;
   const changes = mayChange ? asked.changes : null;
   const onReply = useRef(asked.onReply);
 
   useEffect(() => {
-    send.current = start((message) => {
+    sender.current = start((message) => {
       if (message.type === 'view') setView(message.view);
       if (message.type === 'answer') setAnswer(message);
       if (message.type === 'playing') setPlayedShare(message.share);
@@ -63,18 +63,18 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
       if (message.type === 'reply') onReply.current(message);
     });
   }, []);
-  const pace = usePace(tell);
+  const pace = usePace(send);
   const chosenSid = choice !== null && 'sid' in choice ? choice.sid : null;
-  useEffect(() => tell({ type: 'explain', sid: chosenSid }), [chosenSid]);
+  useEffect(() => send({ type: 'explain', sid: chosenSid }), [chosenSid]);
   useEffect(() => {
-    // A refusal stays until somebody closes it.
+    // A refusal stays until the user closes it.
     const timer = answer?.isRefused ? undefined : setTimeout(() => setAnswer(null), 12_000);
     return () => clearTimeout(timer);
   }, [answer]);
 
   const save = (then: (recording: string) => void): void => {
     onRecording.current = then;
-    tell({ type: 'save', to: 'person' });
+    send({ type: 'save', to: 'person' });
   };
   const close = (): void => choose(null);
   const chosenNode = view?.nodes.find((node) => choice !== null && 'nodeId' in choice && node.nodeId === choice.nodeId);
@@ -90,11 +90,11 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
     ArrowLeft: () => choose(neighbour(view, chosenNode, -1)),
     Escape: close,
     ...(chosenNode === undefined || !mayChange ? {} : { m: () => propose(otherMaintenance(chosenNode)) }),
-    ...(chosenNode === undefined || isLive ? {} : breakingKeys(chosenNode, tell)),
+    ...(chosenNode === undefined || isLive ? {} : breakingKeys(chosenNode, send)),
   });
   const places = useMemo(() => byNode(view?.services ?? []), [view?.services]);
 
-  // Screen readers announce only what changes in a place that they know already.
+  // Screen readers announce only changes in a region that they already know.
   const answered = (
     <div role="status">
       {answer && (
@@ -111,7 +111,7 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
     const percent = Math.round(100 * playedShare);
     return (
       <main class="empty">
-        {answer === null && (isLive ? 'Asking the agent …' : `The cluster starts … ${percent} %`)}
+        {answer === null && (isLive ? 'Asking the agent …' : `The cluster is starting … ${percent} %`)}
         {answered}
       </main>
     );
@@ -119,7 +119,7 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
   const isDense = view.nodes.length > mostLargeCards;
   const isOld = view.silence !== null;
   const list = (changed: Partial<Search>): void => {
-    look({ ...everything, ...changed });
+    setSearch({ ...everything, ...changed });
     showList();
   };
   return (
@@ -128,12 +128,12 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
         view={view}
         mayChange={mayChange}
         pace={isLive ? null : pace}
-        tell={tell}
+        send={send}
         help={() => help.current?.showModal()}
       />
       <div class={isOld ? 'page old' : 'page'}>
         <main>
-          <Headline view={view} tell={tell} />
+          <Headline view={view} send={send} />
           {diary !== null && <Incidents view={view} diary={diary} />}
           <section class={isDense ? 'nodes dense' : 'nodes'} aria-label="Nodes">
             {view.nodes.map((node) => (
@@ -146,15 +146,15 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
                 choice={choice}
                 choose={choose}
                 list={(name) => list({ node: name })}
-                tell={tell}
+                send={send}
               />
             ))}
           </section>
           <Idle services={places.get(null) ?? []} choice={choice} choose={choose} list={() => list({ by: 'state' })} />
           {view.services.length > fewServices && (
-            <ServiceList view={view} search={search} look={look} choice={choice} choose={choose} />
+            <ServiceList view={view} search={search} setSearch={setSearch} choice={choice} choose={choose} />
           )}
-          <TimeLine view={view} goTo={isLive ? null : (ms) => tell({ type: 'back', byMs: view.nowMs - ms })} />
+          <TimeLine view={view} goTo={isLive ? null : (ms) => send({ type: 'back', byMs: view.nowMs - ms })} />
         </main>
         <aside class={choice === null ? '' : 'chosen'}>
           {choice === null && (
@@ -163,7 +163,7 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
               changes={changes}
               catalogue={catalogue}
               hasLinks={hasLinks}
-              tell={tell}
+              send={send}
               save={save}
             />
           )}
@@ -175,18 +175,18 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
               changes={changes}
               catalogue={catalogue}
               close={close}
-              tell={tell}
+              send={send}
             />
           )}
           {chosenNode && (
-            <NodePanel node={chosenNode} nodeCount={view.nodes.length} changes={changes} close={close} tell={tell} />
+            <NodePanel node={chosenNode} nodeCount={view.nodes.length} changes={changes} close={close} send={send} />
           )}
           <Log view={view} choice={choice} showAll={close} />
         </aside>
       </div>
       {answered}
-      {playedShare < 1 && <p class="answer late">The simulator catches up: {Math.round(100 * playedShare)} %</p>}
-      {asked.isAsking && asked.question === null && <p class="answer late">Finding out what would follow …</p>}
+      {playedShare < 1 && <p class="answer late">The simulator is catching up: {Math.round(100 * playedShare)} %</p>}
+      {asked.isAsking && asked.question === null && <p class="answer late">Previewing the change …</p>}
       {asked.question !== null && <ChangeDialog question={asked.question} propose={propose} answer={asked.answer} />}
       <Help dialog={help} isLive={isLive} mayChange={mayChange} />
     </>
@@ -200,7 +200,7 @@ function showList(): void {
 /** The largest number of them that is shown by name. */
 const mostIdle = 24;
 
-/** Services that run nowhere are on no card. */
+/** Resources that run nowhere are on no card. */
 function Idle({
   services,
   choice,
@@ -214,7 +214,7 @@ function Idle({
 }) {
   if (services.length === 0) return null;
   return (
-    <section class="nowhere" aria-label="Services that do not run">
+    <section class="nowhere" aria-label="Resources that are not running">
       <h3>Not running</h3>
       <ul class="chips">
         {services.slice(0, mostIdle).map((service) => (
@@ -234,7 +234,7 @@ function Idle({
   );
 }
 
-/** Returns the services by the node that runs them; those that run nowhere by null, those with trouble first. */
+/** Returns the resources by the node that runs them, or by null if they run nowhere. Those with a fault come first. */
 function byNode(services: readonly ServiceView[]): ReadonlyMap<string | null, readonly ServiceView[]> {
   const places = new Map<string | null, ServiceView[]>();
   for (const service of services) {
@@ -246,18 +246,18 @@ function byNode(services: readonly ServiceView[]): ReadonlyMap<string | null, re
   return places;
 }
 
-/** Lets the simulated time pass. */
-function usePace(tell: Send): Pace {
+/** Advances simulated time. */
+function usePace(send: Send): Pace {
   const [speed, setSpeed] = useState<Speed>(1);
   const [isRunning, setRunning] = useState(true);
-  useEffect(() => tell({ type: 'speed', speed: isRunning ? speed : 0 }), [speed, isRunning]);
+  useEffect(() => send({ type: 'speed', speed: isRunning ? speed : 0 }), [speed, isRunning]);
   return {
     speed,
     setSpeed,
     isRunning,
     toggle: () => setRunning(!isRunning),
-    back: () => tell({ type: 'back', byMs: backMs[speed] }),
-    step: () => tell({ type: 'step' }),
+    back: () => send({ type: 'back', byMs: backMs[speed] }),
+    step: () => send({ type: 'step' }),
   };
 }
 
@@ -270,7 +270,7 @@ function paceKeys(pace: Pace): Record<string, () => void> {
   };
 }
 
-/** Does the chosen service or node still exist? */
+/** True if the selected resource or node still exists. */
 function isThere(view: View | null, choice: Choice): boolean {
   if (view === null || choice === null) return false;
   if ('sid' in choice) return view.services.some(({ sid }) => sid === choice.sid);
@@ -284,11 +284,11 @@ function neighbour(view: View | null, chosen: NodeView | undefined, by: number):
   return next === undefined ? null : { nodeId: next.nodeId };
 }
 
-function breakingKeys(node: NodeView, tell: Send): Record<string, () => void> {
+function breakingKeys(node: NodeView, send: Send): Record<string, () => void> {
   return {
-    p: () => breakPart(node, 'power', tell),
-    n: () => breakPart(node, 'network', tell),
-    c: () => breakPart(node, 'corosync', tell),
-    a: () => breakPart(node, 'agent', tell),
+    p: () => breakPart(node, 'power', send),
+    n: () => breakPart(node, 'network', send),
+    c: () => breakPart(node, 'corosync', send),
+    a: () => breakPart(node, 'agent', send),
   };
 }

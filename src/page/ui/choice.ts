@@ -1,2 +1,2 @@
-/** The service or node that was chosen. */
+/** The selected resource or node. */
 export type Choice = { readonly sid: string } | { readonly nodeId: number } | null;

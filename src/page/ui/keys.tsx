@@ -1,14 +1,16 @@
-/** The keys of the page, and the list of them. */
+/** The keyboard shortcuts of the page, and the list of them. */
 
 import { useEffect, useRef } from 'preact/hooks';
 
 const timeHelp = [
-  ['Space', 'let time pass, or stop it'],
+  ['Space', 'run or pause'],
   [',', 'go back'],
   ['.', 'go to the next event'],
   ['1 to 4', 'choose the speed'],
 ] as const;
-const nodeHelp = [['P, N, C, A', 'break or mend the power, network, corosync or agent of the chosen node']] as const;
+const nodeHelp = [
+  ['P, N, C, A', 'break or repair the power, network, corosync or agent of the selected node'],
+] as const;
 
 export function Help({
   dialog,
@@ -21,11 +23,11 @@ export function Help({
 }) {
   const keys = [
     ...(isLive ? [] : timeHelp),
-    ['/', 'search the services, if there are many'],
-    ['← →', 'choose a node'],
+    ['/', 'search the resources, if there are many'],
+    ['← →', 'select a node'],
     ...(isLive ? [] : nodeHelp),
-    ...(mayChange ? [['M', 'begin or end the maintenance of the chosen node']] : []),
-    ['Escape', 'choose nothing'],
+    ...(mayChange ? [['M', 'start or end the maintenance of the selected node']] : []),
+    ['Escape', 'clear the selection'],
   ];
   return (
     <dialog ref={dialog} aria-label="Keys">

@@ -14,7 +14,7 @@ import type { Server } from './server.js';
 import type { Send } from './simulator.js';
 
 const pollIntervalMs = 1_000;
-/** A state that is older than this is not shown as the present one. */
+/** A state that is older than this is not shown as current. */
 const freshMs = 5_000;
 const mostEvents = 2_048;
 
@@ -22,20 +22,20 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   let sid: string | null = null;
   let agent = '';
   let events: readonly AgentEvent[] = [];
-  /** By the wall clock, which goes on while the computer sleeps. */
+  /** By the wall clock, which keeps running while the computer sleeps. */
   let heardMs = Date.now();
   let last: LiveState | null = null;
-  /** The reason why the last look has failed. */
+  /** Why the last poll failed. */
   let failure: string | null = null;
 
-  /** Looks one after the other, so that no event is taken twice and no older answer replaces a newer one. */
-  let looked = Promise.resolve();
-  function look(): Promise<void> {
-    looked = looked.then(pollOnce).catch((error: Error) => {
+  /** Polls sequentially, so that no event is processed twice and no older answer replaces a newer one. */
+  let polled = Promise.resolve();
+  function queuePoll(): Promise<void> {
+    polled = polled.then(pollOnce).catch((error: Error) => {
       failure = error.message;
-      tellAge();
+      showAge();
     });
-    return looked;
+    return polled;
   }
 
   async function pollOnce(): Promise<void> {
@@ -45,7 +45,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
     if (history.agent !== agent) {
       agent = history.agent;
       events = [];
-      // Another process of the agent numbers its events anew.
+      // A new agent process restarts the event numbers.
       if (after > 0) return pollOnce();
     }
     events = [...events, ...history.events].slice(-mostEvents);
@@ -55,18 +55,18 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
     receive({ type: 'view', view: liveView(last) });
   }
 
-  /** Shows how old the state is, so that nobody takes it for the present one. */
-  function tellAge(): void {
+  /** Shows how old the state is, so that it is not mistaken for the current one. */
+  function showAge(): void {
     const ageMs = Date.now() - heardMs;
     if (failure === null && ageMs < freshMs) return;
-    const why = failure ?? 'The agent takes long to answer.';
+    const why = failure ?? 'The agent is slow to answer.';
     if (last !== null) receive({ type: 'view', view: liveView(last, { ageMs, why }) });
     else if (failure !== null) receive({ type: 'answer', isRefused: true, text: failure });
   }
 
   async function follow(): Promise<void> {
     for (;;) {
-      await look();
+      await queuePoll();
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
     }
   }
@@ -91,18 +91,18 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   }
 
   void follow();
-  setInterval(tellAge, pollIntervalMs);
+  setInterval(showAge, pollIntervalMs);
   return (message) => {
     if (message.type === 'explain' && sid !== message.sid) {
       sid = message.sid;
-      void look();
+      void queuePoll();
     }
     if (message.type === 'preview') {
       const preview = ask(message.mutation, true).then((answer) => ({ ...done, preview: answer as Preview }));
       reply(message.id, preview);
     }
-    if (message.type === 'change') reply(message.id, change(message.mutation).finally(look));
-    if (message.type === 'retry') reply(message.id, retry(message.sid).finally(look));
+    if (message.type === 'change') reply(message.id, change(message.mutation).finally(queuePoll));
+    if (message.type === 'retry') reply(message.id, retry(message.sid).finally(queuePoll));
   };
 }
 

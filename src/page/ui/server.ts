@@ -5,20 +5,23 @@ const patienceMs = 40_000;
 
 export interface Server {
   readonly kind: 'simulator' | 'live' | 'live read-only';
-  /** Rejects with a sentence for people. */
+  /** Rejects with a message for the user. */
   ask(method: 'GET' | 'POST', path: string, body?: unknown): Promise<unknown>;
 }
 
 /** This tab keeps its key, so that it can be reloaded. */
 const storedAs = 'holdfast-key';
 
-/** Resolves with null if the page was opened from disk or from a usual web server. Rejects if its link is no longer valid. */
+/**
+ * Resolves with null if the page was opened from disk or from an ordinary web server. Rejects if its link is no longer
+ * valid.
+ */
 export async function connect(): Promise<Server | null> {
   const kind = document.documentElement.dataset.server as Server['kind'] | undefined;
   if (kind === undefined) return null;
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (token !== null) {
-    // The link must not be found in the history of the browser.
+    // The link must not stay in the browser's history.
     history.replaceState(null, '', '/');
     const answer = await call('POST', '/key', {}, { token });
     sessionStorage.setItem(storedAs, (answer as { readonly key: string }).key);
@@ -39,8 +42,8 @@ async function call(
   const response = await fetch(path, { method, headers: { ...type, ...headers }, signal, ...sent }).catch(() => {
     throw new Error(
       signal.aborted
-        ? 'The command that serves this page does not answer: end it, start it again, and open its new link.'
-        : 'The command that serves this page has ended: start it again, and open its new link.',
+        ? 'The command that serves this page does not answer: restart it, and open its new link.'
+        : 'The command that serves this page has exited: start it again, and open its new link.',
     );
   });
   const answer: unknown = await response.json();

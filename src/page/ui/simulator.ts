@@ -1,22 +1,22 @@
-/** Starts the thread of the simulator, and passes messages to and from it. */
+/** Starts the simulator's thread, and passes messages to and from it. */
 
 import { type FromSimulator, firstCluster, type ToSimulator } from '../simulator/messages.js';
 import type { Server } from './server.js';
 
 export type Send = (message: ToSimulator) => void;
 
-/** The build puts the program of the thread here. */
+/** The build inserts the thread's source here. */
 declare const workerSource: string;
 
 /** A run is saved after each fault, and at this interval. */
 const saveEveryMs = 5_000;
 
-/** @param server keeps the run; null: nobody does */
+/** @param server saves the run; null if it is not saved */
 export function startSimulator(server: Server | null, receive: (message: FromSimulator) => void): Send {
   const url = URL.createObjectURL(new Blob([workerSource], { type: 'text/javascript' }));
   const worker = new Worker(url);
   const fail = (error: Error): void => receive({ type: 'answer', isRefused: true, text: error.message });
-  /** The number that the server has given to this page; null: it keeps nothing. */
+  /** The number that the server has given to this page; null if it saves nothing. */
   let owner: number | null = null;
   worker.onmessage = ({ data }: MessageEvent<FromSimulator>) => {
     if (data.type !== 'recording' || data.to !== 'server') {
@@ -43,7 +43,9 @@ export function startSimulator(server: Server | null, receive: (message: FromSim
   };
 }
 
-/** Opens the run that the server has kept, the one of the link, or a new one. Resolves with the number for saving it. */
+/**
+ * Opens the run that the server has saved, the one in the link, or a new one. Resolves with the number for saving it.
+ */
 async function openFirst(server: Server | null, send: Send): Promise<number | null> {
   // A link has a recording after the #.
   const linked = new URLSearchParams(location.hash.slice(1)).get('run');

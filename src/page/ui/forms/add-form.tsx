@@ -8,14 +8,14 @@ import type { Propose } from './changes.js';
 import { ChoiceField, fieldOf, NodeField, submitting } from './forms.js';
 import { ParameterFields, SettingFields, Touched } from './resource-fields.js';
 
-/** Knows the resource agents of the node that the page asks. Rejects with a sentence for people. */
+/** Knows the resource agents of the node that the page queries. Rejects with a message for the user. */
 export interface Catalogue {
   names(): Promise<readonly string[]>;
   describe(agent: string): Promise<AgentDescription>;
 }
 
 const typeNames: Readonly<Record<string, string>> = {
-  vm: 'virtual machine',
+  vm: 'VM',
   ct: 'container',
   unit: 'systemd unit',
   ocf: 'OCF resource agent',
@@ -96,7 +96,7 @@ export function AddForm({ view, propose, catalogue }: AddFormProps) {
         <SettingFields groups={view.groups} configuration={null} />
         {view.isLive && (
           <label class="check">
-            <input type="checkbox" name="fix" /> Fix what prevents it on this node, such as a start at boot
+            <input type="checkbox" name="fix" /> Fix what prevents it on this node, such as autostart at boot
           </label>
         )}
       </details>
@@ -130,7 +130,7 @@ function AgentField({ catalogue, choose }: { catalogue: Catalogue; choose: (agen
   );
 }
 
-/** The description that an agent gives of itself, the reason why it gives none, or null while it is being asked. */
+/** The description that an agent gives of itself, why it gives none, or null while it is being queried. */
 type Description = AgentDescription | string | null;
 
 export function useDescription(agent: string, catalogue: Catalogue | null): Description {

@@ -1,4 +1,4 @@
-/** Makes changes of the cluster, after a person has seen what follows from them. */
+/** Makes cluster changes, after the user has seen their effect. */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Mutation } from '../../../control/changes/table.js';
@@ -7,12 +7,12 @@ import type { FromSimulator, Reply, ToSimulator } from '../../simulator/messages
 import { isHarmless, moveText, questionOf, quietChanges } from '../../text/consequences.js';
 import type { Send } from '../simulator.js';
 
-/** Asks for a change. `onDone` runs when it is made. */
+/** Requests a change. `onDone` runs when it has been made. */
 export type Propose = (mutation: Mutation, onDone?: () => void) => void;
 
 export interface Changes {
   readonly propose: Propose;
-  /** Lets a service in error start again. @param mayRun something of it may still run, and is stopped first */
+  /** Retries a resource in error. @param mayRun part of it may still be running, and is stopped first */
   readonly retry: (sid: string, mayRun: boolean) => void;
 }
 
@@ -21,7 +21,7 @@ interface Question {
   /** Null while it is being made. */
   readonly preview: Preview | null;
   readonly onDone: (() => void) | undefined;
-  /** The service is disabled only to start again. */
+  /** The resource is disabled only to be restarted. */
   readonly isRetry?: boolean;
 }
 
@@ -30,8 +30,8 @@ type Unnumbered<Message> = Message extends unknown ? Omit<Message, 'id'> : never
 
 const refusedPreview = { before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
 
-/** @param say shows a sentence to the person */
-export function useChanges(tell: Send, say: (text: string, isRefused: boolean) => void) {
+/** @param say shows a message to the user */
+export function useChanges(send: Send, say: (text: string, isRefused: boolean) => void) {
   const [question, setQuestion] = useState<Question | null>(null);
   const [isAsking, setAsking] = useState(false);
   const waiting = useRef(new Map<number, (reply: Reply) => void>());
@@ -42,25 +42,25 @@ export function useChanges(tell: Send, say: (text: string, isRefused: boolean) =
     new Promise((resolve) => {
       const id = ++last.current;
       waiting.current.set(id, resolve);
-      tell({ ...message, id } as Asked);
+      send({ ...message, id } as Asked);
     });
-  const tellEnd = ({ refusal, warnings }: Reply, known: readonly string[] = []): void => {
-    const news = warnings.filter((warning) => !known.includes(warning));
+  const showResult = ({ refusal, warnings }: Reply, known: readonly string[] = []): void => {
+    const fresh = warnings.filter((warning) => !known.includes(warning));
     if (refusal !== null) say(refusal, true);
-    else if (news.length > 0) say(news.join('. '), false);
+    else if (fresh.length > 0) say(fresh.join('. '), false);
   };
   const make = async ({ mutation, preview, onDone, isRetry }: Question): Promise<void> => {
     const reply = await ask(isRetry ? { type: 'retry', sid: mutation.name } : { type: 'change', mutation });
     if (reply.refusal === null) onDone?.();
-    tellEnd(reply, preview?.warnings);
+    showResult(reply, preview?.warnings);
   };
   const consider = async (mutation: Mutation, onDone?: () => void, isRetry = false): Promise<void> => {
     const number = ++proposals.current;
-    // The person may change the question in its dialog. Until the new preview is there, nothing can be done.
+    // The user may edit the change in its dialog. It cannot be confirmed until the new preview has arrived.
     setQuestion((open) => open && { mutation, preview: null, onDone, isRetry });
     setAsking(true);
     const { refusal, preview } = await ask({ type: 'preview', mutation });
-    // Meanwhile, it was cancelled, or replaced by another one.
+    // It has since been cancelled, or replaced by another one.
     if (number !== proposals.current) return;
     setAsking(false);
     const seen = preview ?? { ...refusedPreview, refused: refusal };
@@ -92,7 +92,7 @@ export function useChanges(tell: Send, say: (text: string, isRefused: boolean) =
   };
 }
 
-/** Shows what would follow from a change, and waits for a decision. */
+/** Shows the effect of a change, and waits for a decision. */
 export function ChangeDialog({
   question: { mutation, preview, onDone, isRetry },
   propose,
@@ -106,7 +106,7 @@ export function ChangeDialog({
   const cancel = useRef<HTMLButtonElement>(null);
   useEffect(() => {
     dialog.current?.showModal();
-    // A key that was pressed too often must not interrupt anything.
+    // A repeated key press must not interrupt anything.
     cancel.current?.focus();
   }, []);
   const isRefused = preview !== null && preview.refused !== null;
@@ -115,7 +115,7 @@ export function ChangeDialog({
       <h3 id="question">{isRefused ? 'This cannot be done' : questionOf(mutation)}</h3>
       <div class="consequences">
         {preview === null ? (
-          <p class="muted">Finding out what would follow …</p>
+          <p class="muted">Previewing the change …</p>
         ) : preview.refused !== null ? (
           <p>{preview.refused}</p>
         ) : (
@@ -130,7 +130,7 @@ export function ChangeDialog({
             checked={mutation.body.purge}
             onChange={({ currentTarget }) => propose({ ...mutation, body: { purge: currentTarget.checked } }, onDone)}
           />
-          Also take it out of rules, and out of the dependencies of other services
+          Also remove it from rules, and from the dependencies of other resources
         </label>
       )}
       <p class="buttons">
@@ -153,7 +153,7 @@ function Consequences({ mutation, preview }: { mutation: Mutation; preview: Prev
   return (
     <>
       {mutation.path === '/v1/resources/{sid}/remove' && <p>Its settings are deleted.</p>}
-      {moves.length === 0 && quiet.length === 0 && <p>No service stops, starts or moves.</p>}
+      {moves.length === 0 && quiet.length === 0 && <p>No resource stops, starts or moves.</p>}
       {moves.length > 0 && (
         <>
           <h4>What happens, in this order</h4>
@@ -168,11 +168,11 @@ function Consequences({ mutation, preview }: { mutation: Mutation; preview: Prev
       )}
       <Facts title="What else changes" items={quiet} />
       <Facts
-        title="Services without a node"
-        items={unplaced.map((service) => `${service.sid} does not run: ${service.reason}`)}
+        title="Resources without a node"
+        items={unplaced.map((service) => `${service.sid} cannot run: ${service.reason}`)}
       />
       <Facts
-        title="Services that cannot leave"
+        title="Resources that cannot leave"
         items={staying.map(({ sid, node, reason }) => `${sid} stays on ${node}, because ${reason}`)}
       />
       <Facts title="Warnings" items={warnings} />

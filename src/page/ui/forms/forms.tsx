@@ -1,4 +1,4 @@
-/** The parts that all forms of the page share. Nothing in them is chosen before a person chooses it. */
+/** The parts that all forms of the page share. Nothing in them is preselected. */
 
 import type { ComponentChildren } from 'preact';
 import type { View } from '../../view.js';
@@ -24,7 +24,7 @@ interface ChoiceProps {
   readonly children: ComponentChildren;
 }
 
-/** A list whose first choice is none. Unless it is optional, a person has to choose another one. */
+/** A list whose first choice is none. Unless it is optional, the user has to choose another one. */
 export function ChoiceField({ label, name, none, isOptional = false, onChoice, children }: ChoiceProps) {
   return (
     <label>

@@ -1,4 +1,4 @@
-/** The rules, the groups, and the policy for shutdowns. */
+/** The rules, the groups, and the shutdown policy. */
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
@@ -9,7 +9,7 @@ import { ChoiceField, fieldOf, NodeField, submitting } from './forms.js';
 
 interface PolicyProps {
   readonly view: View;
-  /** Null if the page may change nothing. */
+  /** Null if the page is read-only. */
   readonly propose: Propose | null;
 }
 
@@ -99,7 +99,7 @@ function RuleForm({ view, propose }: { view: View; propose: Propose }) {
       })}
     >
       <label>
-        Services <input name="resources" required placeholder={view.isLive ? 'ocf:web ocf:db' : 'vm:101 vm:102'} />
+        Resources <input name="resources" required placeholder={view.isLive ? 'ocf:web ocf:db' : 'vm:101 vm:102'} />
       </label>
       <ChoiceField label="Rule" name="kind" none="choose a rule" onChoice={setKind}>
         {Object.entries(ruleKinds).map(([each, text]) => (
@@ -148,13 +148,13 @@ const policies = {
 export function ShutdownPolicy({ view, propose }: PolicyProps) {
   return (
     <label>
-      Its services
+      Its resources
       <select
         value={view.shutdownPolicy}
         disabled={propose === null}
         onChange={({ currentTarget }) => {
           const shutdownPolicy = currentTarget.value as keyof typeof policies;
-          // The list shows the policy of the cluster, which is still the old one.
+          // The list shows the cluster's policy, which is still the old one.
           currentTarget.value = view.shutdownPolicy;
           propose?.({ path: '/v1/options', name: '', body: { shutdownPolicy } });
         }}

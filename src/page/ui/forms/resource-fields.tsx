@@ -6,12 +6,12 @@ import { type ResourceSetting, showValue } from '../../../core/state/settings.js
 import { type Entered, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
 import type { View } from '../../view.js';
 
-/** Collects the fields that a person touches. All others stay as they are, whatever they show. */
+/** Collects the fields that the user touches. All others stay as they are, whatever they show. */
 export class Touched implements Entered {
   readonly settings = new Map<string, string>();
   readonly parameters = new Map<string, string>();
 
-  /** To be called for each input event of the form. */
+  /** Call this for each input event of the form. */
   readonly note = ({ target }: Event): void => {
     if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement || isArea(target))) return;
     const [kind, name = ''] = target.name.split(/\.(.*)/s);
@@ -31,7 +31,7 @@ function isArea(target: EventTarget | null): target is HTMLTextAreaElement {
 
 interface SettingProps {
   readonly groups: View['groups'];
-  /** The present settings; null for a new resource. */
+  /** The current settings; null for a new resource. */
   readonly configuration: ShownResource | null;
 }
 
@@ -106,7 +106,7 @@ function yesOrNo(text: string): string {
 
 interface ParameterProps {
   readonly agent: AgentDescription;
-  /** The present values. Those that the page may not see are null. */
+  /** The current values. Those that the page may not see are null. */
   readonly values: ShownResource['parameters'];
 }
 
@@ -147,7 +147,7 @@ function ParameterField({
     id: `parameter.${name}`,
     'aria-describedby': `parameter.${name}.help`,
     required: required && !isHidden,
-    placeholder: isHidden ? 'stays as it is' : (initial ?? ''),
+    placeholder: isHidden ? 'unchanged' : (initial ?? ''),
   };
   const shown = value ?? '';
   return (

@@ -1,4 +1,4 @@
-/** The bar at the top: who leads, what time it is, and in the simulator how fast it passes. */
+/** The bar at the top: the leader, the time, and in the simulator its speed. */
 
 import { firstCluster, type Speed } from '../../simulator/messages.js';
 import { timeText } from '../../text/times.js';
@@ -29,11 +29,11 @@ interface BarProps {
   readonly mayChange: boolean;
   /** Null in a live cluster. */
   readonly pace: Pace | null;
-  readonly tell: Send;
+  readonly send: Send;
   readonly help: () => void;
 }
 
-export function Bar({ view, mayChange, pace, tell, help }: BarProps) {
+export function Bar({ view, mayChange, pace, send, help }: BarProps) {
   const { leader, votes, silence, isLive } = view;
   return (
     <header>
@@ -44,10 +44,10 @@ export function Bar({ view, mayChange, pace, tell, help }: BarProps) {
         {silence !== null
           ? 'No answer'
           : leader === null
-            ? 'Nobody leads'
-            : `${votes.present} of ${votes.expected} votes, ${leader} leads`}
+            ? 'No leader'
+            : `${votes.present} of ${votes.expected} votes, leader ${leader}`}
       </p>
-      {pace !== null && <PaceButtons pace={pace} tell={tell} />}
+      {pace !== null && <PaceButtons pace={pace} send={send} />}
       <button type="button" aria-label="Keys" title="Keys (?)" onClick={help}>
         ?
       </button>
@@ -59,7 +59,7 @@ export function Bar({ view, mayChange, pace, tell, help }: BarProps) {
   );
 }
 
-function PaceButtons({ pace, tell }: { pace: Pace; tell: Send }) {
+function PaceButtons({ pace, send }: { pace: Pace; send: Send }) {
   const { speed, isRunning } = pace;
   return (
     <>
@@ -67,7 +67,7 @@ function PaceButtons({ pace, tell }: { pace: Pace; tell: Send }) {
         <button type="button" title={`Go back ${backMs[speed] / 1_000} s (,)`} onClick={pace.back}>
           Back
         </button>
-        <button type="button" class="strong" title="Let time pass, or stop it (space)" onClick={pace.toggle}>
+        <button type="button" class="strong" title="Run or pause (space)" onClick={pace.toggle}>
           {isRunning ? 'Pause' : 'Run'}
         </button>
         <button type="button" title="Go to the next event (.)" onClick={pace.step}>
@@ -81,7 +81,7 @@ function PaceButtons({ pace, tell }: { pace: Pace; tell: Send }) {
           </button>
         ))}
       </fieldset>
-      <button type="button" onClick={() => restart(firstCluster, tell)}>
+      <button type="button" onClick={() => restart(firstCluster, send)}>
         New
       </button>
     </>

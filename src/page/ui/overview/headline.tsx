@@ -5,13 +5,13 @@ import type { View } from '../../view.js';
 import type { Send } from '../simulator.js';
 import { breakPart } from './node-card.js';
 
-export function Headline({ view: { story, nodes, warnings }, tell }: { view: View; tell: Send }) {
+export function Headline({ view: { story, nodes, warnings }, send }: { view: View; send: Send }) {
   const { headline, more, offer } = story;
   const accept = (): void => {
-    if (offer?.part === 'switch') tell({ type: 'act', fault: { kind: 'switch', works: true } });
+    if (offer?.part === 'switch') send({ type: 'act', fault: { kind: 'switch', works: true } });
     else if (offer !== null) {
       const node = nodes.find(({ nodeId }) => nodeId === offer.nodeId);
-      if (node !== undefined) breakPart(node, offer.part, tell);
+      if (node !== undefined) breakPart(node, offer.part, send);
     }
   };
   return (

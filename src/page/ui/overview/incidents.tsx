@@ -1,4 +1,4 @@
-/** The incidents on the page: failures that nobody has acknowledged yet, and everything since yesterday. */
+/** The incidents on the page: unacknowledged failures, and everything since yesterday. */
 
 import { useState } from 'preact/hooks';
 import type { Incident } from '../../../incidents/story.js';
@@ -9,7 +9,7 @@ import type { View } from '../../view.js';
 export interface Diary {
   /** Oldest first. */
   readonly since: (sinceMs: number) => Promise<readonly Incident[]>;
-  /** Null if this page changes nothing. */
+  /** Null if this page is read-only. */
   readonly acknowledge: ((ids: readonly string[]) => Promise<void>) | null;
 }
 
@@ -78,7 +78,7 @@ function Everything({ view, all }: { view: View; all: readonly Incident[] }) {
   );
 }
 
-/** One line, which opens if there is more to tell. */
+/** One line, which expands if there are details. */
 function One({ view, incident: { title, outcome, steps, by } }: { view: View; incident: Incident }) {
   const who = by === null ? '' : `${by.user} on ${by.node}: `;
   if (steps.length === 0) return <p>{`${who}${title}${outcome === null ? '' : `; ${outcome}`}`}</p>;

@@ -1,4 +1,4 @@
-/** The log of the cluster, or of the chosen service or node. */
+/** The log of the cluster, or of the selected resource or node. */
 
 import { timeText } from '../../text/times.js';
 import type { View } from '../../view.js';

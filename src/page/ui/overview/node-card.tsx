@@ -1,4 +1,4 @@
-/** A node with its lease, its services, and switches that break it. */
+/** A node with its lease, its resources, and switches that break it. */
 
 import type { Fault } from '../../../sim/faults.js';
 import { isBeingPowerFenced } from '../../text/fence-devices.js';
@@ -20,7 +20,7 @@ const labels: Readonly<Record<Part, string>> = {
 const onCard = ['power', 'network', 'corosync', 'agent'] as const;
 const inPanel = ['watchdog', 'disk'] as const;
 
-/** Returns the switches for the side of the page. The cards of a large cluster have none. */
+/** Returns the switches for the side panel. The cards of a large cluster have none. */
 export function partsInPanel(nodeCount: number): readonly Part[] {
   return nodeCount > mostLargeCards ? [...onCard, ...inPanel] : inPanel;
 }
@@ -28,21 +28,21 @@ export function partsInPanel(nodeCount: number): readonly Part[] {
 /** The largest number of nodes for which there is room for large cards and lanes. */
 export const mostLargeCards = 6;
 
-/** Breaks a part of the node, or mends it if it is broken. */
-export function breakPart({ nodeId, works }: NodeView, part: Part, tell: Send): void {
-  const mend = works?.[part] === false;
+/** Breaks a part of the node, or repairs it if it is broken. */
+export function breakPart({ nodeId, works }: NodeView, part: Part, send: Send): void {
+  const isRepair = works?.[part] === false;
   const faults: Readonly<Record<Part, Fault>> = {
-    power: mend ? { kind: 'power-on', nodes: [nodeId] } : { kind: 'power-off', nodes: [nodeId] },
-    network: { kind: 'cable', node: nodeId, plugged: mend },
-    corosync: { kind: 'corosync', node: nodeId, runs: mend },
-    agent: mend ? { kind: 'start-agent', node: nodeId } : { kind: 'kill-agent', node: nodeId, restartMs: null },
-    watchdog: { kind: 'watchdog-fails', node: nodeId, how: mend ? null : 'gone' },
-    disk: { kind: 'disk-full', node: nodeId, full: !mend },
+    power: isRepair ? { kind: 'power-on', nodes: [nodeId] } : { kind: 'power-off', nodes: [nodeId] },
+    network: { kind: 'cable', node: nodeId, plugged: isRepair },
+    corosync: { kind: 'corosync', node: nodeId, runs: isRepair },
+    agent: isRepair ? { kind: 'start-agent', node: nodeId } : { kind: 'kill-agent', node: nodeId, restartMs: null },
+    watchdog: { kind: 'watchdog-fails', node: nodeId, how: isRepair ? null : 'gone' },
+    disk: { kind: 'disk-full', node: nodeId, full: !isRepair },
   };
-  tell({ type: 'act', fault: faults[part] });
+  send({ type: 'act', fault: faults[part] });
 }
 
-export function Switch({ node, part, tell }: { node: NodeView; part: Part; tell: Send }) {
+export function Switch({ node, part, send }: { node: NodeView; part: Part; send: Send }) {
   if (node.works === null) return null;
   const isDead = part !== 'power' && part !== 'network' && !node.works.power;
   return (
@@ -51,7 +51,7 @@ export function Switch({ node, part, tell }: { node: NodeView; part: Part; tell:
       label={`${labels[part]} of ${node.name}`}
       isOn={node.works[part]}
       isDead={isDead}
-      act={() => breakPart(node, part, tell)}
+      act={() => breakPart(node, part, send)}
     />
   );
 }
@@ -82,15 +82,15 @@ interface CardProps {
   readonly isOld: boolean;
   readonly choice: Choice;
   readonly choose: (choice: Choice) => void;
-  /** Shows all services of the node in the list. */
+  /** Shows all resources of the node in the list. */
   readonly list: (node: string) => void;
-  readonly tell: Send;
+  readonly send: Send;
 }
 
-/** The largest numbers of services on a card. If there are more, it names only those with trouble, and the list has all. */
+/** The most resources on a card. If there are more, it names only those with a fault, and the list has them all. */
 const mostChips = { large: 24, dense: 6 } as const;
 
-export function NodeCard({ node, services, isDense, isOld, choice, choose, list, tell }: CardProps) {
+export function NodeCard({ node, services, isDense, isOld, choice, choose, list, send }: CardProps) {
   const isChosen = choice !== null && 'nodeId' in choice && choice.nodeId === node.nodeId;
   const most = isDense ? mostChips.dense : mostChips.large;
   const isFull = services.length > most;
@@ -101,7 +101,7 @@ export function NodeCard({ node, services, isDense, isOld, choice, choose, list,
         <strong>{node.name}</strong> {node.state}
       </button>
       {!isOld && !(isDense && node.phase === 'held') && <Lease node={node} services={services.length} />}
-      <ul class="chips" aria-label={`Services on ${node.name}`}>
+      <ul class="chips" aria-label={`Resources on ${node.name}`}>
         {named.map((service) => (
           <li key={service.sid}>
             <ServiceChip service={service} choice={choice} choose={choose} />
@@ -110,7 +110,7 @@ export function NodeCard({ node, services, isDense, isOld, choice, choose, list,
         {isFull && (
           <li>
             <button type="button" class="link" onClick={() => list(node.name)}>
-              {services.length} services
+              {services.length} resources
             </button>
           </li>
         )}
@@ -118,7 +118,7 @@ export function NodeCard({ node, services, isDense, isOld, choice, choose, list,
       {node.works !== null && (
         <div class="switches">
           {onCard.map((part) => (
-            <Switch key={part} node={node} part={part} tell={tell} />
+            <Switch key={part} node={node} part={part} send={send} />
           ))}
         </div>
       )}
@@ -137,18 +137,18 @@ function Lease({ node, services }: { node: NodeView; services: number }) {
       </div>
     );
   }
-  // In a live cluster, only its own agent knows the lease of a node.
+  // In a live cluster, only a node's own agent knows its lease.
   const text = {
     idle: services === 0 ? 'Runs nothing' : 'Nothing resets it if it is lost',
     proved: 'Proved to run nothing',
-    lost: isBeingPowerFenced(node) ? 'Being switched off' : 'May still run',
+    lost: isBeingPowerFenced(node) ? 'Being powered off' : 'May still run',
     held: 'Holds a lease',
     apart: 'Holds a lease',
-    ending: 'Its lease runs out',
+    ending: 'Its lease is expiring',
   }[phase];
   return (
     <div class="lease">
-      <span>{takeoverInMs === null ? text : 'Others take over in'}</span>{' '}
+      <span>{takeoverInMs === null ? text : 'Failover in'}</span>{' '}
       <b>{takeoverInMs === null ? '' : seconds(takeoverInMs)}</b>
       <i style={{ '--share': phase === 'held' || phase === 'apart' ? 1 : 0 }} />
     </div>

@@ -1,4 +1,4 @@
-/** A service on the card of its node, or among those that do not run. */
+/** A resource on the card of its node, or among those that are not running. */
 
 import { kindOf, stateText } from '../../text/resources.js';
 import type { ServiceView } from '../../view.js';
@@ -8,7 +8,7 @@ interface ChipProps {
   readonly service: ServiceView;
   readonly choice: Choice;
   readonly choose: (choice: Choice) => void;
-  /** Says the state, too, of a service that runs as it should. */
+  /** Also shows the state of a resource that is running normally. */
   readonly hasState?: boolean;
 }
 

@@ -1,11 +1,11 @@
-/** All services in one list, which can be searched, filtered and sorted. */
+/** All resources in one list, which can be searched, filtered and sorted. */
 
 import { useMemo, useState } from 'preact/hooks';
 import { everything, found, type Kind, kindOf, kinds, placeOf, type Search, stateText } from '../../text/resources.js';
 import type { ServiceView, View } from '../../view.js';
 import type { Choice } from '../choice.js';
 
-/** With fewer services, the cards of the nodes show them all at a glance. */
+/** With fewer resources, the node cards show them all at a glance. */
 export const fewServices = 12;
 /** Drawing thousands of rows every second would slow the page down. */
 const pageLength = 100;
@@ -13,28 +13,28 @@ const pageLength = 100;
 interface ServiceListProps {
   readonly view: View;
   readonly search: Search;
-  readonly look: (search: Search) => void;
+  readonly setSearch: (search: Search) => void;
   readonly choice: Choice;
   readonly choose: (choice: Choice) => void;
 }
 
 const columns = { name: 'Name', state: 'State', node: 'Node' } as const;
 
-export function ServiceList({ view: { nodes, services }, search, look, choice, choose }: ServiceListProps) {
+export function ServiceList({ view: { nodes, services }, search, setSearch, choice, choose }: ServiceListProps) {
   const [shown, setShown] = useState(pageLength);
   const matching = useMemo(() => found(services, search), [services, search]);
   const counts = useMemo(() => countKinds(services), [services]);
   const change = (changed: Partial<Search>): void => {
     setShown(pageLength);
-    look({ ...search, ...changed });
+    setSearch({ ...search, ...changed });
   };
   return (
-    <section class="services" aria-label="Services" id="services">
+    <section class="services" aria-label="Resources" id="services">
       <div class="search">
-        <h3>Services</h3>
+        <h3>Resources</h3>
         <input
           type="search"
-          aria-label="Search services"
+          aria-label="Search resources"
           placeholder="Search (/)"
           value={search.text}
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
@@ -52,7 +52,7 @@ export function ServiceList({ view: { nodes, services }, search, look, choice, c
           ))}
         </select>
         <select
-          aria-label="Node of the services"
+          aria-label="Node of the resources"
           value={search.node ?? ''}
           onChange={({ currentTarget }) => change({ node: currentTarget.value || null })}
         >
@@ -65,7 +65,7 @@ export function ServiceList({ view: { nodes, services }, search, look, choice, c
           {matching.length === services.length ? services.length : `${matching.length} of ${services.length}`}
         </span>
         {(search.text !== '' || search.kind !== null || search.node !== null) && (
-          <button type="button" class="link" onClick={() => look({ ...everything, by: search.by })}>
+          <button type="button" class="link" onClick={() => setSearch({ ...everything, by: search.by })}>
             Show all
           </button>
         )}

@@ -1,4 +1,4 @@
-/** The time line: a lane for each node, on which a takeover can be read at a glance. */
+/** The timeline: a lane for each node, on which a failover can be read at a glance. */
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -22,7 +22,7 @@ const top = 22;
 /** About the width of a letter, in pixels. */
 const letterWidth = 6.4;
 
-/** Turns times and nodes into places on the picture. */
+/** Maps times and nodes to positions in the picture. */
 interface Scale {
   readonly x: (ms: number) => number;
   /** The times at both ends. */
@@ -61,12 +61,12 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
   const firstMs = Math.ceil(fromMs / gridMs) * gridMs;
   const grid = Array.from({ length: Math.ceil(range.lengthMs / gridMs) }, (_, i) => firstMs + i * gridMs);
   return (
-    <section class="line" aria-label="Time line">
+    <section class="line" aria-label="Timeline">
       <div class="legend">
-        <h3>Time line</h3>
+        <h3>Timeline</h3>
         <span class="held">{view.isLive ? 'online' : 'lease held'}</span>
-        {view.spans.some(({ phase }) => phase === 'apart') && <span class="apart">held by the pulse disk</span>}
-        <span class="ending">running out</span>
+        {view.spans.some(({ phase }) => phase === 'apart') && <span class="apart">held by the heartbeat disk</span>}
+        <span class="ending">expiring</span>
         <span class="lost">{view.isLive ? 'may still run' : 'off, not proved'}</span>
         <span class="proved">proved off</span>
         <fieldset class="group small" aria-label="Range">
@@ -192,7 +192,7 @@ interface MarkProps {
   readonly isAhead?: boolean;
 }
 
-/** Events that follow each other this soon, as those of a shot do, share a text if there is no room for two. */
+/** Events this close together, such as those of power fencing, share a label if there is no room for two. */
 const togetherMs = 10_000;
 
 interface Group {
@@ -200,7 +200,7 @@ interface Group {
   readonly events: LifeEvent[];
 }
 
-/** Draws the events of a node. A text that does not fit is cut down to its last word. */
+/** Draws the events of a node. A label that does not fit is shortened. */
 function Events({ node, view, scale: { x, y, fromMs, toMs } }: { node: NodeView; view: View; scale: Scale }) {
   const middle = y(node.nodeId);
   const fits = (text: string, from: number, to: number): boolean => x(to) - x(from) > 10 + text.length * letterWidth;
@@ -255,7 +255,7 @@ function Duration({ from, to, middle, scale: { x }, isAhead = false }: MarkProps
   );
 }
 
-/** Services that a node has taken over from a lost one. */
+/** Resources that have failed over to a node from a lost one. */
 function Takeover({ starts, scale: { x, y, isTall } }: { starts: readonly Start[]; scale: Scale }): ComponentChildren {
   const last = starts.at(-1);
   if (last === undefined) return null;
@@ -267,14 +267,14 @@ function Takeover({ starts, scale: { x, y, isTall } }: { starts: readonly Start[
       <circle cx={toX} cy={toY} r={isTall ? 3.5 : 2.5} />
       {isTall && (
         <text x={toX - 6} y={toY - 9}>
-          {starts.length > 4 ? `${starts.length} services` : list(starts.map(({ sid }) => sid))}
+          {starts.length > 4 ? `${starts.length} resources` : list(starts.map(({ sid }) => sid))}
         </text>
       )}
     </g>
   );
 }
 
-/** One group for each node and takeover. */
+/** One group for each node and failover. */
 function grouped(starts: readonly Start[]): Start[][] {
   const groups = new Map<string, Start[]>();
   for (const start of starts) {

@@ -1,22 +1,22 @@
-/** Lets people give the simulated machines BMCs, which switch off lost nodes, and have one fall silent. */
+/** Lets the user give the simulated nodes BMCs, which power off lost nodes, and make one unresponsive. */
 
 import type { NodeView } from '../../view.js';
 import { Toggle } from '../overview/node-card.js';
 import type { Send } from '../simulator.js';
 
-export function BmcPanel({ hasBmcs, tell }: { hasBmcs: boolean; tell: Send }) {
+export function BmcPanel({ hasBmcs, send }: { hasBmcs: boolean; send: Send }) {
   return (
     <details>
       <summary>When a node is lost</summary>
       <p class="muted">
-        The others wait for a minute, until its watchdog must have reset it. With BMCs as fence devices, they switch it
-        off instead, which takes seconds.
+        The other nodes wait for a minute, until its watchdog must have reset it. With BMCs as fence devices, they power
+        it off instead, which takes seconds.
       </p>
       <div class="switches">
         <Toggle
           text="BMCs"
           isOn={hasBmcs}
-          act={() => tell({ type: 'act', fault: { kind: 'give-bmcs', given: !hasBmcs } })}
+          act={() => send({ type: 'act', fault: { kind: 'give-bmcs', given: !hasBmcs } })}
         />
       </div>
     </details>
@@ -25,7 +25,7 @@ export function BmcPanel({ hasBmcs, tell }: { hasBmcs: boolean; tell: Send }) {
 
 const conditions = { works: 'works', silent: 'is silent' } as const;
 
-export function BmcOfNode({ node: { name, nodeId, bmc }, tell }: { node: NodeView; tell: Send }) {
+export function BmcOfNode({ node: { name, nodeId, bmc }, send }: { node: NodeView; send: Send }) {
   if (bmc === null) return null;
   return (
     <>
@@ -37,7 +37,7 @@ export function BmcOfNode({ node: { name, nodeId, bmc }, tell }: { node: NodeVie
             key={how}
             aria-pressed={how === bmc}
             aria-label={`The BMC of ${name} ${conditions[how]}`}
-            onClick={() => tell({ type: 'act', fault: { kind: 'bmc', node: nodeId, how } })}
+            onClick={() => send({ type: 'act', fault: { kind: 'bmc', node: nodeId, how } })}
           >
             {conditions[how]}
           </button>

@@ -1,4 +1,4 @@
-/** The side of the page while nothing is chosen: the takeover under way, and what belongs to the whole cluster. */
+/** The side panel while nothing is selected: the failover in progress, and what concerns the whole cluster. */
 
 import { lifeOf } from '../../text/node-events.js';
 import { spansOfLoss } from '../../text/story.js';
@@ -12,7 +12,7 @@ import { NewCluster, Recording, type RunProps } from './simulated-run.js';
 
 interface ClusterPanelProps extends RunProps {
   readonly view: View;
-  /** Null if the page may change nothing. */
+  /** Null if the page is read-only. */
   readonly changes: Changes | null;
   readonly catalogue: Catalogue | null;
 }
@@ -25,7 +25,7 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
       {lost !== undefined && <Steps node={lost} view={view} />}
       {propose !== null && (
         <details>
-          <summary>Add a {view.isLive ? 'resource' : 'machine'}</summary>
+          <summary>Add a {view.isLive ? 'resource' : 'VM'}</summary>
           <AddForm view={view} propose={propose} catalogue={catalogue} />
         </details>
       )}
@@ -37,15 +37,15 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
       </details>
       {view.shared !== null && (
         <>
-          <BmcPanel hasBmcs={view.shared.bmcs} tell={run.tell} />
-          <OutagePanel shared={view.shared} tell={run.tell} />
+          <BmcPanel hasBmcs={view.shared.bmcs} send={run.send} />
+          <OutagePanel shared={view.shared} send={run.send} />
           <details>
             <summary>Keep this run</summary>
             <Recording {...run} />
           </details>
           <details>
-            <summary>Begin a new cluster</summary>
-            <NewCluster tell={run.tell} />
+            <summary>Start a new cluster</summary>
+            <NewCluster send={run.send} />
           </details>
         </>
       )}
@@ -53,19 +53,19 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
   );
 }
 
-// ---- a takeover ----
+// ---- a failover ----
 
-/** The takeover of a node, step by step, with what is still to come. */
+/** The failover from a node, step by step, with what is still to come. */
 function Steps({ node, view }: { node: NodeView; view: View }) {
   const beginMs = spansOfLoss(node.nodeId, view.spans)[0]?.fromMs ?? view.nowMs;
   const taken = view.starts.filter((start) => start.fromId === node.nodeId && start.atMs >= beginMs);
   const steps = [
     ...lifeOf(node, view).filter(({ atMs }) => atMs >= beginMs),
-    ...taken.map(({ atMs, sid }) => ({ atMs, text: `${sid} runs again`, isAhead: false })),
+    ...taken.map(({ atMs, sid }) => ({ atMs, text: `${sid} is running again`, isAhead: false })),
   ];
   return (
     <>
-      <h3>{node.phase === 'proved' ? `The takeover from ${node.name}` : `${node.name} is being lost`}</h3>
+      <h3>{node.phase === 'proved' ? `Failover from ${node.name}` : `${node.name} is failing`}</h3>
       <ol class="steps">
         {steps
           .sort((a, b) => a.atMs - b.atMs)

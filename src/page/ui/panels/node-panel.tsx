@@ -1,4 +1,4 @@
-/** The chosen node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
+/** The selected node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
 
 import type { Mutation } from '../../../control/changes/table.js';
 import type { NodeView } from '../../view.js';
@@ -12,13 +12,13 @@ import { Title } from './panel-title.js';
 interface NodePanelProps {
   readonly node: NodeView;
   readonly nodeCount: number;
-  /** Null if the page may change nothing. */
+  /** Null if the page is read-only. */
   readonly changes: Changes | null;
   readonly close: () => void;
-  readonly tell: Send;
+  readonly send: Send;
 }
 
-export function NodePanel({ node, nodeCount, changes, close, tell }: NodePanelProps) {
+export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelProps) {
   const { name, state, staying } = node;
   return (
     <section class="panel">
@@ -41,28 +41,28 @@ export function NodePanel({ node, nodeCount, changes, close, tell }: NodePanelPr
           <button type="button" aria-pressed={node.maintenance} onClick={() => changes.propose(otherMaintenance(node))}>
             Maintenance
           </button>
-          {node.works !== null && <PowerButtons node={node} tell={tell} />}
+          {node.works !== null && <PowerButtons node={node} send={send} />}
         </p>
       )}
       {node.works !== null && (
         <>
           <div class="switches">
             {partsInPanel(nodeCount).map((part) => (
-              <Switch key={part} node={node} part={part} tell={tell} />
+              <Switch key={part} node={node} part={part} send={send} />
             ))}
           </div>
-          <Links node={node} tell={tell} />
-          <BmcOfNode node={node} tell={tell} />
-          <DiskOfNode node={node} tell={tell} />
+          <Links node={node} send={send} />
+          <BmcOfNode node={node} send={send} />
+          <DiskOfNode node={node} send={send} />
         </>
       )}
     </section>
   );
 }
 
-function PowerButtons({ node: { nodeId, works }, tell }: { node: NodeView; tell: Send }) {
+function PowerButtons({ node: { nodeId, works }, send }: { node: NodeView; send: Send }) {
   const shutDown = (how: 'reboot' | 'poweroff', offMs: number): void =>
-    tell({ type: 'act', fault: { kind: 'shutdown', nodes: [nodeId], how, offMs } });
+    send({ type: 'act', fault: { kind: 'shutdown', nodes: [nodeId], how, offMs } });
   return (
     <>
       <button type="button" disabled={!works?.power} onClick={() => shutDown('reboot', 20_000)}>
@@ -75,8 +75,8 @@ function PowerButtons({ node: { nodeId, works }, tell }: { node: NodeView; tell:
   );
 }
 
-/** Each direction of a link can be cut by itself. */
-function Links({ node: { name, nodeId, links }, tell }: { node: NodeView; tell: Send }) {
+/** Each direction of a link can be cut separately. */
+function Links({ node: { name, nodeId, links }, send }: { node: NodeView; send: Send }) {
   const directions = links.flatMap(({ to, toId, sends, receives }) => [
     { text: `to ${to}`, from: nodeId, end: toId, works: sends },
     { text: `from ${to}`, from: toId, end: nodeId, works: receives },
@@ -91,7 +91,7 @@ function Links({ node: { name, nodeId, links }, tell }: { node: NodeView; tell: 
             key={text}
             aria-pressed={works}
             aria-label={`Messages of ${name} ${text} get through`}
-            onClick={() => tell({ type: 'act', fault: { kind: 'link', from, to: end, works: !works } })}
+            onClick={() => send({ type: 'act', fault: { kind: 'link', from, to: end, works: !works } })}
           >
             {text}
           </button>
@@ -101,10 +101,10 @@ function Links({ node: { name, nodeId, links }, tell }: { node: NodeView; tell: 
   );
 }
 
-/** Begins the maintenance of a node, or ends it. */
+/** Starts or ends the maintenance of a node. */
 export function otherMaintenance({ name, maintenance }: NodeView): Mutation {
   return { path: '/v1/nodes/{node}/maintenance', name, body: { enabled: !maintenance } };
 }
 
-/** A machine that is shut down stays off until somebody switches it on. */
+/** A node that is shut down stays off until the user powers it on. */
 const longMs = 30 * 24 * 3_600_000;

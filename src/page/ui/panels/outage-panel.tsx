@@ -1,25 +1,25 @@
-/** Lets people cut all links of the simulated cluster, and give it a pulse disk that helps against that. */
+/** Lets the user cut all links of the simulated cluster, and give it a heartbeat disk to survive that. */
 
 import type { NodeView, View } from '../../view.js';
 import { Toggle } from '../overview/node-card.js';
 import type { Send } from '../simulator.js';
 
-export function OutagePanel({ shared, tell }: { shared: NonNullable<View['shared']>; tell: Send }) {
+export function OutagePanel({ shared, send }: { shared: NonNullable<View['shared']>; send: Send }) {
   const { network, pulseDisk } = shared;
   return (
     <details>
       <summary>When the whole network fails</summary>
-      <p class="muted">All nodes are reset, unless they have a disk in common over which they hear each other.</p>
+      <p class="muted">All nodes self-fence, unless they share a disk over which they can exchange heartbeats.</p>
       <div class="switches">
         <Toggle
           text="All links"
           isOn={network}
-          act={() => tell({ type: 'act', fault: { kind: 'switch', works: !network } })}
+          act={() => send({ type: 'act', fault: { kind: 'switch', works: !network } })}
         />
         <Toggle
-          text="Pulse disk"
+          text="Heartbeat disk"
           isOn={pulseDisk}
-          act={() => tell({ type: 'act', fault: { kind: 'share-disk', shared: !pulseDisk } })}
+          act={() => send({ type: 'act', fault: { kind: 'share-disk', shared: !pulseDisk } })}
         />
       </div>
     </details>
@@ -28,20 +28,20 @@ export function OutagePanel({ shared, tell }: { shared: NonNullable<View['shared
 
 const conditions = ['works', 'fails', 'hangs'] as const;
 
-/** The pulse disk, as one node finds it. */
-export function DiskOfNode({ node: { name, nodeId, pulseDisk }, tell }: { node: NodeView; tell: Send }) {
+/** The heartbeat disk, as one node sees it. */
+export function DiskOfNode({ node: { name, nodeId, pulseDisk }, send }: { node: NodeView; send: Send }) {
   if (pulseDisk === null) return null;
   return (
     <>
-      <h4>The pulse disk on {name}</h4>
+      <h4>The heartbeat disk on {name}</h4>
       <p class="buttons">
         {conditions.map((how) => (
           <button
             type="button"
             key={how}
             aria-pressed={how === pulseDisk}
-            aria-label={`The pulse disk ${how} on ${name}`}
-            onClick={() => tell({ type: 'act', fault: { kind: 'pulse-disk', node: nodeId, how } })}
+            aria-label={`The heartbeat disk ${how} on ${name}`}
+            onClick={() => send({ type: 'act', fault: { kind: 'pulse-disk', node: nodeId, how } })}
           >
             {how}
           </button>

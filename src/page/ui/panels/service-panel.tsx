@@ -1,4 +1,4 @@
-/** The chosen service: why it runs where it does, and everything that a person can do with it. */
+/** The selected resource: why it runs where it does, and everything that the user can do with it. */
 
 import { useMemo, useState } from 'preact/hooks';
 import type { ShownResource } from '../../../control/control.js';
@@ -14,14 +14,14 @@ import { Title } from './panel-title.js';
 interface ServicePanelProps {
   readonly view: View;
   readonly sid: string;
-  /** Null if the page may change nothing. */
+  /** Null if the page is read-only. */
   readonly changes: Changes | null;
   readonly catalogue: Catalogue | null;
   readonly close: () => void;
-  readonly tell: Send;
+  readonly send: Send;
 }
 
-export function ServicePanel({ view, sid, changes, catalogue, close, tell }: ServicePanelProps) {
+export function ServicePanel({ view, sid, changes, catalogue, close, send }: ServicePanelProps) {
   const service = view.services.find((each) => each.sid === sid);
   const { explanation } = view;
   const configuration = view.configuration?.sid === sid ? view.configuration : null;
@@ -73,7 +73,7 @@ export function ServicePanel({ view, sid, changes, catalogue, close, tell }: Ser
             />
           </details>
         ))}
-      {!view.isLive && <Breaks service={service} tell={tell} />}
+      {!view.isLive && <Breaks service={service} send={send} />}
     </section>
   );
 }
@@ -144,7 +144,7 @@ function RareChanges({ service: { sid, state, requested }, propose }: { service:
           <button type="submit">Stop within this time</button>
         </form>
       )}
-      <p class="muted">Nobody starts, stops or moves an unmanaged service, not even when its node is lost.</p>
+      <p class="muted">Holdfast never starts, stops or moves an unmanaged resource, not even when its node is lost.</p>
       <p class="buttons">
         <button
           type="button"
@@ -195,7 +195,7 @@ function MoveForm({ view, service, propose }: { view: View; service: ServiceView
           ))}
         </ChoiceField>
         <p class="buttons">
-          <button type="submit" value="migrate" title="It goes on running if its type allows that">
+          <button type="submit" value="migrate" title="It keeps running if its type supports live migration">
             Migrate
           </button>
           <button type="submit" value="relocate" title="It is stopped here and started there">
@@ -217,7 +217,7 @@ interface SettingsFormProps {
 }
 
 function SettingsForm({ view, configuration: current, propose, catalogue }: SettingsFormProps) {
-  // The fields keep what they showed first, so that a change by somebody else does not look like one of this person.
+  // The fields keep their initial values, so that another user's change is not taken for an edit by this one.
   const [configuration, setConfiguration] = useState(current);
   const [problem, setProblem] = useState('');
   const [saves, setSaves] = useState(0);
@@ -256,7 +256,7 @@ function SettingsForm({ view, configuration: current, propose, catalogue }: Sett
   );
 }
 
-/** The settings that are not the default, for those who only look. */
+/** The settings that are not the default, for a read-only page. */
 function Settings({ configuration }: { configuration: ShownResource }) {
   const rows = settingRows
     .map(([name, row]) => [labelOf(row), shownSetting(name, configuration)] as const)
@@ -280,7 +280,7 @@ function Settings({ configuration }: { configuration: ShownResource }) {
 
 // ---- the simulator ----
 
-function Breaks({ service: { sid, runsOn, isBroken }, tell }: { service: ServiceView; tell: Send }) {
+function Breaks({ service: { sid, runsOn, isBroken }, send }: { service: ServiceView; send: Send }) {
   return (
     <>
       <h4>Break</h4>
@@ -288,19 +288,19 @@ function Breaks({ service: { sid, runsOn, isBroken }, tell }: { service: Service
         <button
           type="button"
           disabled={runsOn === null}
-          onClick={() => tell({ type: 'act', fault: { kind: 'resource-dies', sid } })}
+          onClick={() => send({ type: 'act', fault: { kind: 'resource-dies', sid } })}
         >
-          Let it crash
+          Crash it
         </button>
         <button
           type="button"
           aria-pressed={isBroken}
           onClick={() => {
             const how = isBroken ? 'well' : 'cannot-start';
-            tell({ type: 'act', fault: { kind: 'resource-behaves', sid, how, rate: 1, seed: 1 } });
+            send({ type: 'act', fault: { kind: 'resource-behaves', sid, how, rate: 1, seed: 1 } });
           }}
         >
-          Let starts fail
+          Make starts fail
         </button>
       </p>
     </>

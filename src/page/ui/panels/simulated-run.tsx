@@ -1,4 +1,4 @@
-/** Keeps the run of the simulator, or begins another one. */
+/** Saves the simulator's run, or starts a new one. */
 
 import type { ToSimulator } from '../../simulator/messages.js';
 import { fieldOf, submitting } from '../forms/forms.js';
@@ -8,21 +8,21 @@ type Send = (message: ToSimulator) => void;
 export interface RunProps {
   /** A link to a run can be opened only where the page is not served to one browser alone. */
   readonly hasLinks: boolean;
-  readonly tell: Send;
+  readonly send: Send;
   readonly save: (then: (text: string) => void) => void;
 }
 
-export function Recording({ hasLinks, tell, save }: RunProps) {
+export function Recording({ hasLinks, send, save }: RunProps) {
   return (
     <>
-      <p class="muted">A recording has the seed and everything that you did, so it always takes the same course.</p>
+      <p class="muted">A recording has the seed and everything that you did, so it always replays the same way.</p>
       <p class="buttons">
         <button type="button" onClick={() => save(download)}>
           Save
         </button>
         <label class="button">
           Open
-          <input type="file" class="unseen" accept=".json" onChange={(event) => open(event.currentTarget, tell)} />
+          <input type="file" class="unseen" accept=".json" onChange={(event) => open(event.currentTarget, send)} />
         </label>
         {hasLinks && (
           <button
@@ -50,31 +50,31 @@ function download(recording: string): void {
   URL.revokeObjectURL(link.href);
 }
 
-function open(input: HTMLInputElement, tell: Send): void {
+function open(input: HTMLInputElement, send: Send): void {
   const [file] = input.files ?? [];
-  file?.text().then((recording) => tell({ type: 'open', recording }));
+  file?.text().then((recording) => send({ type: 'open', recording }));
   input.value = '';
 }
 
-/** Begins a new cluster, unless the person wants to keep the present one. */
-export function restart(size: { readonly nodes: number; readonly machines: number }, tell: Send): void {
-  if (confirm('Begin a new cluster? The present run is lost unless you have saved it.')) tell({ type: 'new', ...size });
+/** Starts a new cluster, unless the user wants to keep the current one. */
+export function restart(size: { readonly nodes: number; readonly machines: number }, send: Send): void {
+  if (confirm('Start a new cluster? The current run is lost unless you have saved it.')) send({ type: 'new', ...size });
 }
 
-export function NewCluster({ tell }: { tell: Send }) {
+export function NewCluster({ send }: { send: Send }) {
   return (
     <form
       onSubmit={submitting((form) =>
-        restart({ nodes: Number(fieldOf(form, 'nodes')), machines: Number(fieldOf(form, 'machines')) }, tell),
+        restart({ nodes: Number(fieldOf(form, 'nodes')), machines: Number(fieldOf(form, 'machines')) }, send),
       )}
     >
       <label>
         Nodes <input type="number" name="nodes" min="1" max="32" placeholder="5" required />
       </label>
       <label>
-        Machines <input type="number" name="machines" min="0" max="1000" placeholder="20" required />
+        VMs <input type="number" name="machines" min="0" max="1000" placeholder="20" required />
       </label>
-      <button type="submit">Begin</button>
+      <button type="submit">Start</button>
     </form>
   );
 }
