@@ -17,7 +17,7 @@ export function describe(command: Command, name: Name): string {
       if (command.edit !== undefined) return `${command.sid} was changed (definition: ${command.edit.summary})`;
       return `${command.sid} was changed (${[...Object.entries(command.changes).map(changed), ...command.unset].join(', ')})`;
     case 'resource-remove':
-      return `the removal of ${command.sid} was requested${command.purge ? ', also from rules and dependencies' : ''}`;
+      return `the removal of ${command.sid} was requested${command.purge ? ', including references to it in rules and dependencies' : ''}`;
     case 'resource-stop':
       return `a stop of ${command.sid} was requested${stopWithin(command.timeoutS)}`;
     case 'resource-move':
@@ -105,7 +105,7 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-order-dropped':
       return `the requested move of ${command.sid} was dropped: ${command.reason}`;
     case 'service-found':
-      return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node is protected`;
+      return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node's watchdog is armed`;
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':

@@ -91,7 +91,7 @@ const metrics: readonly Metric[] = [
 
   [
     'holdfast_lost_supplies',
-    'VM storages and networks that this node has been unable to use for half a minute.',
+    'VM storage locations and networks that this node has been unable to use for half a minute.',
     ({ lostSupplies, local }) => lostSupplies.filter(({ node }) => node === local.name).length,
   ],
   [

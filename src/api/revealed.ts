@@ -1,6 +1,6 @@
 /**
- * Restores parameter values in messages, for clients that may see them. The log and the status are readable by all
- * users, so drivers write `(password)` there for the value of the parameter `password`
+ * Restores redacted parameter values in messages, for clients that may see them. The log and the status are readable by
+ * all users, so drivers write `(password)` there for the value of the parameter `password`
  * (host/drivers/ocf/resource-agent.ts).
  */
 

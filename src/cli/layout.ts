@@ -70,10 +70,10 @@ export function addClusterCommands(program: Command, finish: Finish): void {
       new Argument('[kind]', 'what the node will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
     )
     .action(async (kind: string, _options, command: Command) => {
-      const { telling, reportWhatStops } = await import('./nodes/shutdown-risks.js');
+      const { withQuorumWarnings, reportWhatStops } = await import('./nodes/shutdown-risks.js');
       const options = common(command);
       await reportWhatStops(options, kind);
-      finish(await telling(options, (await import('./nodes/shutdown.js')).shutdown(kind, options)));
+      finish(await withQuorumWarnings(options, (await import('./nodes/shutdown.js')).shutdown(kind, options)));
     });
   addImport(program, finish);
   addSetupCommands(program, finish);

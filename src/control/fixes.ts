@@ -15,9 +15,8 @@ export interface Wish {
 export async function fixFindings(findings: readonly Finding[], { fix, isReal }: Wish): Promise<string[]> {
   const fixed: string[] = [];
   for (const finding of findings) {
-    const { mend } = finding;
-    if (mend === undefined || !fix) continue;
-    if (isReal) await mend().catch(unanswered);
+    if (finding.fix === undefined || !fix) continue;
+    if (isReal) await finding.fix().catch(unanswered);
     fixed.push(`${isReal ? 'fixed' : 'would be fixed'}: ${withoutRemedy(finding)}`);
   }
   return fixed;
@@ -42,7 +41,7 @@ export async function fixFlaw(
     return { definition, warnings: [`${flaw.text}: run 'holdfast check --fix ${sid}'${where}`] };
   }
   if (!isReal) return { definition, warnings: [`would be fixed: ${flaw.text}`] };
-  const fixed = await flaw.mend().catch(unanswered);
+  const fixed = await flaw.fix().catch(unanswered);
   return { definition: fixed, warnings: [`fixed, effective at the next start; until then, ${flaw.text}`] };
 }
 

@@ -54,7 +54,7 @@ import { FileStore } from '../host/store/file-store.js';
 import { IncidentFile } from '../host/store/incident-file.js';
 import { loadLastView } from '../host/store/last-view.js';
 import { IncidentBook } from '../incidents/book.js';
-import { News } from '../notify/notifications.js';
+import { Notifications } from '../notify/notifications.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Store } from '../ports/store.js';
@@ -106,7 +106,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const { config, problem: configProblem } = await usableConfig(configFile);
   if (trustsStore) {
     await new FileStore(config.stateDir).trustUnusable();
-    process.stdout.write(`the store in ${config.stateDir} is trusted: start holdfastd\n`);
+    process.stdout.write(`the store in ${config.stateDir} has been accepted as it is: start holdfastd\n`);
     return;
   }
   const log = createLogger(config.logLevel, process.env.JOURNAL_STREAM !== undefined);
@@ -191,7 +191,7 @@ async function main(argv: readonly string[]): Promise<void> {
     resourceTypes,
     hypervisor,
   });
-  const notifications = new News({ agent, status: reports.status, notifier, incidents, clock, log });
+  const notifications = new Notifications({ agent, status: reports.status, notifier, incidents, clock, log });
   notifications.start();
   const control = new LocalControl(agent, drivers, { ...reports, testNotifications: () => notifications.test() });
   const adminGroup = new AdminGroup(config.adminGroup, { log });

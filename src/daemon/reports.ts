@@ -13,10 +13,13 @@ import { statusReport, statusSummary, timingReport } from '../status/status.js';
 import type { ReportInput } from '../status/warnings.js';
 import type { LocalWatchdog } from './watchdog.js';
 
+/** Released versions stored no `reason`, only a summary that begins with these words. */
+const releasedPrefix = 'the node fenced itself because ';
+
 /** Returns what this node knows about its resets, for the incidents of the cluster. */
 export function ownResets(history: ResetHistory): OwnReset[] {
   return history.report().resets.flatMap((reset) => {
-    const { endedBootId: bootId, summary, reason = summary } = reset;
+    const { endedBootId: bootId, summary, reason = summary.replace(releasedPrefix, '') } = reset;
     if (bootId === null) return [];
     return [{ bootId, cause: isIntended(reset) ? null : reason }];
   });

@@ -44,7 +44,7 @@ export interface OwnReset {
 }
 
 /** A notification about something that is not in the log. */
-export type Trouble = Pick<Notification, 'id' | 'status' | 'node' | 'title'>;
+export type Fault = Pick<Notification, 'id' | 'status' | 'node' | 'title'>;
 
 export interface BookOptions {
   readonly ownResets: () => readonly OwnReset[];
@@ -123,7 +123,7 @@ export class IncidentBook implements Records {
     follow(this, committed);
   }
 
-  noteFault({ id, status, node, title }: Trouble, beganMs: number): void {
+  noteFault({ id, status, node, title }: Fault, beganMs: number): void {
     const known = this.#kept.get(id)?.record;
     if (status === 'problem') {
       this.put({ id, kind: 'trouble', atMs: beganMs, endedMs: null, events: 1, throughIndex: 0, node, text: title });

@@ -32,7 +32,7 @@ import { heartbeatDiskStatus } from '../status/heartbeat-disk/verdict.js';
 import { isolationWarning } from '../status/isolation.js';
 import type { AgentEvent, FenceDeviceStatus, NodeHeartbeatDisk, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
-import type { Decisions } from './stall-detector.js';
+import type { StallDetector } from './stall-detector.js';
 
 export interface Alert {
   readonly event: NotificationEvent;
@@ -68,7 +68,7 @@ export interface Account {
 export interface Knowledge {
   readonly node: LocalNode;
   readonly status: () => StatusReport;
-  readonly decisions: Pick<Decisions, 'areMissing' | 'isNotifier'>;
+  readonly decisions: Pick<StallDetector, 'areMissing' | 'isNotifier'>;
 }
 
 /** An agent or corosync restart takes less than this. */

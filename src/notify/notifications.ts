@@ -16,7 +16,7 @@ import type { ChannelReport, Notification, NotificationEvent, Notifier } from '.
 import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { duplicateAlert } from './duplicates.js';
-import { Decisions } from './stall-detector.js';
+import { StallDetector } from './stall-detector.js';
 
 export interface NotificationOptions extends Pick<Knowledge, 'status'> {
   readonly agent: Pick<Agent, 'node' | 'subscribe'>;
@@ -63,9 +63,9 @@ const unlogged: readonly NotificationEvent[] = [
   'resource-unknown',
 ];
 
-export class News {
+export class Notifications {
   readonly #options: NotificationOptions;
-  readonly #decisions = new Decisions();
+  readonly #decisions = new StallDetector();
   readonly #known: Knowledge;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];

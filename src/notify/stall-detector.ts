@@ -7,7 +7,7 @@ import { isQuorum } from '../core/state/electorate.js';
 import { isolationOf } from '../status/isolation.js';
 
 /** Tracks whether the cluster can commit, as seen from this node. */
-export class Decisions {
+export class StallDetector {
   /** The cluster cannot commit now, whatever the reason. */
   areMissing = false;
   /** All nodes see the same fault, and one of them sends the notification. */

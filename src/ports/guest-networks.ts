@@ -12,7 +12,7 @@ export interface GuestNetworks {
    */
   configure(identity: BeaconIdentity): void;
   /**
-   * Sets the networks to monitor, as in `Supplies`. Each call also checks their uplinks, so it must be called every few
+   * Sets the networks to monitor, as in `HealthNeeds`. Each call also checks their uplinks, so it must be called every few
    * seconds.
    * @param unsignedNodeIds the nodes whose agents are too old to sign their beacons
    */
@@ -47,7 +47,7 @@ export interface Uplink {
   readonly linkUps: number;
 }
 
-/** Returns the name of a network in `Supplies`. No interface has a colon in its name. */
+/** Returns the name of a network in `HealthNeeds`. No interface has a colon in its name. */
 export function networkName(device: string, vlan: number | null): string {
   return vlan === null ? device : `${device}:${vlan}`;
 }

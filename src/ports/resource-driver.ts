@@ -112,7 +112,7 @@ export interface AgentDescription {
 /** An obstacle to running a resource on this node. */
 export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
   /** Fixes it. Absent if an operator has to. */
-  readonly mend?: () => Promise<void>;
+  readonly fix?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
   readonly isFinal?: true;
 }
@@ -122,7 +122,7 @@ export interface Flaw {
   /** Says what may happen. */
   readonly text: string;
   /** Fixes it on this node, effective at the next start. Returns the new definition, for the cluster. */
-  readonly mend: () => Promise<string>;
+  readonly fix: () => Promise<string>;
 }
 
 /** Finding for a resource that runs on this node although `isElsewhere`. */
@@ -160,7 +160,7 @@ export type DriverOutcome = Outcome & {
 };
 
 /** The storage and networks that a resource needs from its node while it runs, according to its definition. */
-export interface Supplies {
+export interface HealthNeeds {
   /**
    * The files and block devices behind its disks, and its network disks under names that only `StorageWatch` parses.
    */
@@ -246,7 +246,7 @@ export interface ResourceDriver {
    */
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
   /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
-  healthNeedsOf?(definition: ResourceDefinition): Promise<Supplies>;
+  healthNeedsOf?(definition: ResourceDefinition): Promise<HealthNeeds>;
   /** Counts the VMs or containers of this type on this node, managed or not. Absent if it has neither. */
   countGuests?(): Promise<number>;
 }

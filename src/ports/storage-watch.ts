@@ -2,14 +2,16 @@
 
 export interface StorageWatch {
   /**
-   * Sets the disks to monitor, as in `Supplies`, the most important first. It may be called often, even with the same
+   * Sets the disks to monitor, as in `HealthNeeds`, the most important first. It may be called often, even with the same
    * ones.
    * @param isInUse whether a VM on this node is using the disk right now
    */
   watch(disks: readonly string[], isInUse?: (disk: string) => boolean): void;
   /** Returns the condition of the storage behind each monitored disk. */
   conditions(): ReadonlyMap<string, StorageCondition>;
-  /** The disks that are not monitored, because they are on too many storages, or their names cannot be used. */
+  /**
+   * The disks that are not monitored, because they are on too many storage locations, or their names cannot be used.
+   */
   readonly leftOut: readonly string[];
   close(): void;
 }

@@ -25,7 +25,7 @@ const faultSchema = z
   .readonly();
 
 /** A fault that ends in a reset of this node unless it clears. */
-export type Trouble = z.infer<typeof faultSchema>;
+export type Fault = z.infer<typeof faultSchema>;
 
 const selfResetSchema = z.object({ sid: z.string().regex(sidPattern), atMs: instantSchema }).readonly();
 
@@ -81,7 +81,7 @@ export interface NotesOptions {
   /** Null if this node has no watchdog. */
   readonly keeper: () => NotedKeeper | null;
   /** The fault recorded by an earlier agent of this boot, or null. */
-  readonly earlierTrouble: Trouble | null;
+  readonly earlierTrouble: Fault | null;
   readonly save: (notes: BootNotes) => Promise<void>;
   readonly clock: { bootMs(): number; wallMs(): number };
   readonly log: { warn(detail: object, text: string): void };
@@ -165,7 +165,7 @@ export class NotesWriter {
     return state !== 'idle' || (cluster === null ? options.watchdog?.active : isUnattended(cluster)) === true;
   }
 
-  #fault(nowMs: number): Trouble | null {
+  #fault(nowMs: number): Fault | null {
     const { agent, keeper, earlierTrouble } = this.#options;
     const { cluster } = agent.node;
     if (cluster === null || isUnattended(cluster)) {
@@ -203,7 +203,7 @@ export class NotesWriter {
     return 'too few other nodes answered its heartbeats';
   }
 
-  #due(dueMs: number, cause: Trouble['cause'], reason: string): Trouble {
+  #due(dueMs: number, cause: Fault['cause'], reason: string): Fault {
     const before = this.#latest?.trouble;
     const sinceMs = before?.reason === reason ? before.sinceMs : this.#options.clock.wallMs();
     return { cause, reason, sinceMs, dueMs };

@@ -13,13 +13,13 @@ import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 
 /** The resources by node id. */
-export type Staying = ReadonlyMap<number, readonly BlockedResource[]>;
+export type BlockedByNode = ReadonlyMap<number, readonly BlockedResource[]>;
 
 /** Checks the resources only if a node is being evacuated. @param round if there is one already */
 export function blockedIn(
   { node, nowMs }: { readonly node: LocalNode; readonly nowMs: number },
   round?: Round,
-): Staying {
+): BlockedByNode {
   const { cluster } = node;
   if (cluster === null) return new Map();
   const input = round?.input ?? managerInput(node, cluster, nowMs);
@@ -53,7 +53,7 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
 const maxNamed = 5;
 
 /** Returns a warning for each resource, up to a limit. */
-export function blockedWarnings({ cluster }: LocalNode, staying: Staying): Problem[] {
+export function blockedWarnings({ cluster }: LocalNode, staying: BlockedByNode): Problem[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
     return blockedProblems(name, services);

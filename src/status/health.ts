@@ -86,7 +86,7 @@ export function healthWarnings(lost: readonly HealthFaultStatus[]): Problem[] {
  * A full disk pauses VMs although it can be read, so no other warning covers that. After a failed flush, QEMU may
  * neither migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
  */
-export function haltWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Problem[] {
+export function ioErrorWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Problem[] {
   return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
     const halted = supplies?.halted ?? [];
     const stranded = halted.find((sid) => (services[sid]?.failedMoves ?? 0) > 0);

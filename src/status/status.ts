@@ -22,7 +22,7 @@ import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
-import { blockedIn, type Staying } from './blocked.js';
+import { type BlockedByNode, blockedIn } from './blocked.js';
 import { zeros } from './event-counts.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lostSupplies, pauseOf } from './health.js';
@@ -161,7 +161,7 @@ function leaseStatus(cluster: ClusterPart | null, nowMs: number): LeaseStatus {
   return { held: isHeld(lease, nowMs), remainingMs: Math.max(0, lease.deadlineMs - nowMs), leaseMs: lease.leaseMs };
 }
 
-function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: Staying): NodeStatus {
+function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: BlockedByNode): NodeStatus {
   const { node, nowMs } = input;
   const heartbeat = cluster.peers.get(nodeId)?.heartbeat ?? null;
   const heardMs = cluster.heartbeats.heardMs.get(nodeId);
@@ -320,7 +320,7 @@ interface Details {
   readonly staying: ReadonlyMap<string, string>;
 }
 
-function reasonsToStay(staying: Staying): Details['staying'] {
+function reasonsToStay(staying: BlockedByNode): Details['staying'] {
   const all = [...staying.values()].flat();
   return new Map(all.map(({ sid, reason }) => [sid, `cannot leave, because ${reason}`]));
 }

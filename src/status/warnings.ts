@@ -19,11 +19,11 @@ import { nodeName } from '../core/state/electorate.js';
 import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
-import { blockedWarnings, type Staying } from './blocked.js';
+import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
-import { haltWarnings, healthWarnings, lostSupplies } from './health.js';
+import { healthWarnings, ioErrorWarnings, lostSupplies } from './health.js';
 import { heartbeatDiskWarnings } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { isolationOf, isolationWarning, othersIsolated } from './isolation.js';
@@ -59,7 +59,7 @@ export interface ReportInput {
 
 type Line = readonly [Warning['about'], Warning['level'], Problem | null | false | undefined];
 
-export function warnings(input: ReportInput, staying: Staying): Warning[] {
+export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] {
   const { node, keeper, watchdog } = input;
   const { cluster } = node;
   const protection = presentProtection(input);
@@ -127,7 +127,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('services', 'problem', duplicateWarnings(node.log.committed, cluster)),
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', healthWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
-    ...each('services', 'problem', haltWarnings(node.log.committed, cluster, nowMs)),
+    ...each('services', 'problem', ioErrorWarnings(node.log.committed, cluster, nowMs)),
     ['services', 'warning', input.unwatched],
     ...each('services', 'warning', overdueWarnings(cluster)),
     ...each('nodes', 'warning', crashWarnings(node)),

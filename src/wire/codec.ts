@@ -330,7 +330,7 @@ export class Decoder implements MessageDecoder {
       this.#partials.delete(sender);
       return refused('an earlier part of it is missing');
     }
-    // The caller may reuse its buffer. `slice` copies nothing if this is a Buffer.
+    // Copied, because the caller may reuse its buffer. `Buffer.slice` would not copy.
     partial.received.push(new Uint8Array(body));
     partial.bytes += body.length;
     if (partial.bytes > maxMessageBytes) {

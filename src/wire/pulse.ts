@@ -66,7 +66,7 @@ export function pulseKey(clusterName: string, secret: Uint8Array): Buffer {
 
 /**
  * If many links are bad, as when half of 100 nodes are lost, not all reports fit, and the last ones are dropped. Most
- * nodes hear those directly from their authors.
+ * nodes receive those directly from the reporting nodes.
  */
 export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
   const { pulse } = message;

@@ -154,7 +154,7 @@ export const electorateSchema: z.ZodType<Electorate> = z
 /** It leaves room for all entries that can follow it. */
 export const forcedIndex = z.exactOptional(count.max(2 ** 48));
 
-/** The bounds of the command line and of the configuration, see holdfast.conf(5). */
+/** The same range as the command line and holdfast.conf(5) accept. */
 export const fenceBound = z.int().min(limits.shortestFenceBoundMs).max(limits.longestFenceBoundMs);
 
 const fenceDevice = {

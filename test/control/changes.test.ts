@@ -131,9 +131,9 @@ t.test('a resource that cannot run on this node is not added, unless it is for a
 
 t.test('a resource that would start at boot is not added, unless that is fixed', async (t) => {
   const cluster = new Cluster();
-  const mended: string[] = [];
-  const mend = async () => void mended.push('vm:1');
-  cluster.findings = [{ text: 'it starts at boot: disable it', prevents: false, mend }];
+  const fixed: string[] = [];
+  const fix = async () => void fixed.push('vm:1');
+  cluster.findings = [{ text: 'it starts at boot: disable it', prevents: false, fix }];
   const add = { sid: 'vm:1', node: 'node2' } as const;
   await t.rejects(planAdd(cluster.context, add), {
     code: 'HF_CONFLICT',
@@ -141,11 +141,11 @@ t.test('a resource that would start at boot is not added, unless that is fixed',
   });
   const preview = await planAdd({ ...cluster.context, isReal: false }, { ...add, fix: true });
   t.same(preview.warnings, ['would be fixed: it starts at boot: disable it']);
-  t.same(mended, [], 'a preview changes nothing');
+  t.same(fixed, [], 'a preview changes nothing');
   await t.rejects(planAdd(cluster.context, { ...add, fix: true, group: 'typo' }));
-  t.same(mended, [], 'nothing is fixed for a resource that is refused');
+  t.same(fixed, [], 'nothing is fixed for a resource that is refused');
   t.same((await planAdd(cluster.context, { ...add, fix: true })).warnings, ['fixed: it starts at boot: disable it']);
-  t.same(mended, ['vm:1']);
+  t.same(fixed, ['vm:1']);
 });
 
 t.test('a check that is never answered does not hold up the others', async (t) => {
@@ -368,7 +368,7 @@ t.test('a rule is checked before it is accepted', async (t) => {
   t.throws(() => planRuleAdd(cluster.context, opposed), {
     code: 'HF_CONFLICT',
     message:
-      /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]* \(--force accepts the rule anyway\)$/,
+      /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]* \(to accept it anyway, run 'holdfast rules add' with --force\)$/,
   });
   t.ok(
     planRuleAdd(cluster.context, { ...opposed, force: true }).warnings.length > 0,

@@ -416,19 +416,20 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
 
 t.test('what may harm a resource is fixed on its node, and in the cluster', async (t) => {
   const { control, driver, agent: running, cluster, settle } = await controlled();
-  const here = { startsAtBoot: false, mended: 0 };
+  const here = { startsAtBoot: false, fixed: 0 };
   const disable = async () => {
     here.startsAtBoot = false;
   };
-  const mend = async () => {
-    here.mended++;
+  const repair = async () => {
+    here.fixed++;
     return 'sound';
   };
-  const atBoot: Finding = { text: "it starts at boot: run 'x'", prevents: false, mend: disable };
+  const atBoot: Finding = { text: "it starts at boot: run 'x'", prevents: false, fix: disable };
   Object.assign(driver, {
     find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
     check: async () => (here.startsAtBoot ? [atBoot] : []),
-    flawOf: ({ definition }: ResourceDefinition) => (definition === 'flawed' ? { text: 'it may break', mend } : null),
+    flawOf: ({ definition }: ResourceDefinition) =>
+      definition === 'flawed' ? { text: 'it may break', fix: repair } : null,
   });
   const settled = async <Answer>(answer: Promise<Answer>): Promise<Answer> => {
     answer.catch(() => undefined);
@@ -448,7 +449,7 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
   ]);
   t.same((await settled(control.changes.mutate(added))).warnings, [advice], 'it is added all the same');
   t.match(await control.check({ sid: 'web' }), { warnings: [advice], nodes: [{ canRun: true }] });
-  t.equal(here.mended, 0);
+  t.equal(here.fixed, 0);
 
   here.startsAtBoot = true;
   t.match(await settled(control.check(fix, 'alice')), {
@@ -469,14 +470,14 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
   Object.assign(services, { 'ocf:web': { ...service, definition: 'flawed' } });
   cluster.emit({ type: 'quorum', quorate: false, ring: { nodeId: 1, seq: 9 }, members: [1] });
   await t.rejects(control.check(fix), { code: 'HF_NO_QUORUM' });
-  t.equal(here.mended, 1, 'the cluster could not store it');
+  t.equal(here.fixed, 1, 'the cluster could not store it');
 });
 
 t.test('a new resource is stored without its flaw', async (t) => {
   const { control, driver, agent: running, settle } = await controlled();
   Object.assign(driver, {
     find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
-    flawOf: () => ({ text: 'it may break', mend: async () => 'sound' }),
+    flawOf: () => ({ text: 'it may break', fix: async () => 'sound' }),
   });
   const answer = control.changes.mutate({
     path: '/v1/resources',

@@ -47,14 +47,14 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   const page = await context.newPage();
   await page.goto(await nextLink());
   // The watchdogs of the lab are emulated.
-  const calm = /^1 of 1 services run, but node1, node2 and node3 are not protected$/;
+  const calm = /^1 of 1 resources are running, but node1, node2 and node3 are not protected$/;
   await headline(page, calm);
 
   await stage.cut(victim);
-  await headline(page, new RegExp(`^node${victim} is out of reach. ocf:web starts elsewhere in \\d+ s$`));
-  await headline(page, new RegExp(`^ocf:web runs again, \\d+ s after node${victim} failed$`));
+  await headline(page, new RegExp(`^node${victim} is unreachable. ocf:web starts elsewhere in \\d+ s$`));
+  await headline(page, new RegExp(`^ocf:web is running again, \\d+ s after node${victim} failed$`));
   const elsewhere = await lab.runsOn(sid, [witness]);
-  t.match((await page.getByRole('list', { name: `Services on node${elsewhere}` }).textContent()) ?? '', sid);
+  t.match((await page.getByRole('list', { name: `Resources on node${elsewhere}` }).textContent()) ?? '', sid);
   await stage.restore(victim);
   await headline(page, calm);
 

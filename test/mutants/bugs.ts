@@ -146,8 +146,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
     file: 'src/core/manager/fence-devices.ts',
-    code: 'export const switchLimitMs = 60_000;',
-    replacement: 'export const switchLimitMs = 15_000;',
+    code: 'export const powerLimitMs = 60_000;',
+    replacement: 'export const powerLimitMs = 15_000;',
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
@@ -383,8 +383,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'shot-without-quorum': {
     flaw: 'Nodes that have lost quorum carry out the power-offs that a former leader has begun.',
     file: 'src/core/node/fence-devices/power-on.ts',
-    code: "send(turn, 'on', devices, switchLimitMs);",
-    replacement: "send(turn, run.duty === 'stalled' ? 'off' : 'on', devices, switchLimitMs);",
+    code: "send(turn, 'on', devices, powerLimitMs);",
+    replacement: "send(turn, run.duty === 'stalled' ? 'off' : 'on', devices, powerLimitMs);",
     needs: 'fence-devices',
   },
   'takeover-by-one-clock': {
@@ -437,7 +437,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-again': {
     flaw: 'A VM moves again and again if the fault follows it.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (hasJustLeft(service))',
+    code: 'if (wasEvacuated(service))',
     replacement: 'if (false)',
     needs: 'supplies',
   },

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { transition } from '../../src/core/manager/round.js';
-import { News } from '../../src/notify/notifications.js';
+import { Notifications } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
@@ -34,8 +34,8 @@ function messagesOf(world: World): Sent[] {
 /** When each fault that was passed to the incidents began, by id. */
 const beginnings = new Map<string, number>();
 
-function notificationsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): News {
-  return new News({
+function notificationsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): Notifications {
+  return new Notifications({
     agent,
     status: () => statusOf(host),
     notifier: {

@@ -3,7 +3,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { recentResets } from '../../src/core/node/shutdown/earlier-resets.js';
-import { type BootNotes, type NotedKeeper, NotesWriter, notesSchema, type Trouble } from '../../src/resets/notes.js';
+import { type BootNotes, type Fault, type NotedKeeper, NotesWriter, notesSchema } from '../../src/resets/notes.js';
 import { resetLimits } from '../../src/resets/report.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
@@ -26,7 +26,7 @@ interface Noted {
 /**
  * A node that runs a resource under an armed watchdog. It is one of three, because a single node never loses its lease.
  */
-async function running(earlierTrouble: Trouble | null = null): Promise<Noted> {
+async function running(earlierTrouble: Fault | null = null): Promise<Noted> {
   const options = { fenceBoundMs: 60_000 };
   const { world, host: node } = await clusterWithService({ seed: 1, nodes: 3, options });
   const { agent, clock } = node;
@@ -114,7 +114,7 @@ t.test('a lease that begins to run out is recorded immediately, long before the 
 });
 
 t.test('the reason for a reset that is due', async (t) => {
-  const faultAfter = async (happen: (all: Noted) => void, earlier: Trouble | null = null) => {
+  const faultAfter = async (happen: (all: Noted) => void, earlier: Fault | null = null) => {
     const all = await running(earlier);
     await pass(all, 1_000);
     happen(all);
@@ -161,7 +161,7 @@ t.test('the reason for a reset that is due', async (t) => {
     all.keeper = { state: 'idle', petError: null };
     all.notes.look();
   };
-  const restarted = async (earlier: Trouble | null) => {
+  const restarted = async (earlier: Fault | null) => {
     const all = await running(earlier);
     restart(all);
     await turn();

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { textsOf } from '../../src/core/problem.js';
 import type { NodeReport, SharedStorage, StorageReport } from '../../src/core/protocol/messages.js';
-import { News } from '../../src/notify/notifications.js';
+import { Notifications } from '../../src/notify/notifications.js';
 import type { DiskCondition, HeartbeatDisk } from '../../src/ports/heartbeat-disk.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import { diskReport, heartbeatDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
@@ -191,7 +191,7 @@ t.test(
     const all = world(undefined, { loads, pulseDisk });
     const sent: Notification[] = [];
     const notifier = { send: (each: Notification) => void sent.push(each), test: async () => [] };
-    new News({
+    new Notifications({
       agent: all.agent,
       status: () => healthyReport,
       notifier,

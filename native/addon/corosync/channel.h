@@ -1,6 +1,6 @@
 // The state that the JavaScript thread and the corosync thread share: a queue in each direction, the current session,
-// and a bell that wakes JavaScript. One mutex protects it. It is held for a few instructions only, never during a call
-// to corosync, which may hang.
+// and a callback that wakes JavaScript. One mutex protects it. It is held for a few instructions only, never during a
+// call to corosync, which may hang.
 #pragma once
 
 #include <node_api.h>
@@ -46,10 +46,11 @@ class Channel {
 
   // --- Called by the JavaScript thread ---
   void SetBell(napi_threadsafe_function bell);
-  // Removes the bell and returns it. The corosync thread does not use it after that.
+  // Removes the callback and returns it. The corosync thread does not use it after that.
   napi_threadsafe_function TakeBell();
   SendResult Send(const uint8_t* data, size_t size);
-  // Returns the oldest events, all of one session. The bell rings again only after this has returned an empty list.
+  // Returns the oldest events, all of one session. The callback is called again only after this has returned an empty
+  // list.
   std::vector<Event> Drain(size_t maxEvents, size_t maxBytes);
   // Asks the thread to send the queued messages, leave the group and exit.
   void Close();

@@ -195,7 +195,7 @@ class CorosyncLink : public Napi::ObjectWrap<CorosyncLink> {
     Napi::Error::New(env_, std::string(call) + ": " + strerrorname_np(error)).ThrowAsJavaScriptException();
   }
 
-  // Node calls this before it exits. After that, the corosync thread must not ring the bell.
+  // Node calls this before it exits. After that, the corosync thread must not call the callback.
   static void OnNodeEnd(void* self) {
     auto* link = static_cast<CorosyncLink*>(self);
     link->hooked_ = false;

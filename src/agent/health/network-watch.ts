@@ -69,7 +69,7 @@ export class NetworkWatch {
   stateOf(condition: BridgeCondition, nowMs: number): NetworkState | null {
     const history = this.#histories.get(condition.bridge);
     const heardMs = lastHeardMs(condition);
-    // A private bridge has never had an uplink. Any other one has lost its NIC.
+    // A bridge that never had an uplink is private, and is ignored. One that had an uplink has lost its NIC.
     if (!history?.hadUplink || this.hasJustBegun(condition, nowMs)) return null;
     const { downSinceMs, settlesMs } = history;
     const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, wholeSeconds(nowMs - downSinceMs));

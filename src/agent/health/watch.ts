@@ -13,7 +13,7 @@ import type { BridgeHealth, HealthReport, StorageHealth } from '../../core/proto
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { wholeSeconds } from '../../core/text.js';
 import type { BeaconIdentity, GuestNetworks } from '../../ports/guest-networks.js';
-import type { OperationResult, ResourceDriver, Supplies } from '../../ports/resource-driver.js';
+import type { HealthNeeds, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
 import { storageLimits } from '../../wire/codec.js';
 import { awaitsProvider, mayRunOn, runsOn } from './needs.js';
@@ -34,14 +34,14 @@ const lastingMs = lastingS * 1_000;
 /** Storage and bridges that have failed may fail again, so nothing fails back to them for this long. */
 const suspectMs = 600_000;
 
-const nothing: Supplies = { disks: [], bridges: [] };
+const nothing: HealthNeeds = { disks: [], bridges: [] };
 
 type Pause = NonNullable<OperationResult['paused']>;
 
 interface Known {
   readonly definition: string;
   readonly readMs: number;
-  readonly supplies: Supplies;
+  readonly supplies: HealthNeeds;
 }
 
 export interface HealthPorts {
@@ -77,7 +77,7 @@ export class HealthWatch {
    * The resources that were last seen not running here. After `virsh migrate`, the log takes a while to reflect that.
    */
   readonly #gone = new Set<string>();
-  /** The storages that some node has been able to read. */
+  /** The storage locations that some node has been able to read. */
   readonly #readable = new Set<string>();
   /** By resource, the last time at which it waited for another one to provide its disks here; infinite while it does. */
   readonly #awaitedMs = new Map<string, number>();
@@ -181,12 +181,12 @@ export class HealthWatch {
     this.#hasReadAll = unread.length <= readAtOnce;
   }
 
-  #needed(kind: keyof Supplies): string[] {
+  #needed(kind: keyof HealthNeeds): string[] {
     return sorted([...this.#known.values()].flatMap(({ supplies }) => supplies[kind]));
   }
 
   /** Returns the resources that use each disk, or each bridge. */
-  #usersBy(kind: keyof Supplies): ReadonlyMap<string, readonly string[]> {
+  #usersBy(kind: keyof HealthNeeds): ReadonlyMap<string, readonly string[]> {
     const users = new Map<string, string[]>();
     for (const [sid, { supplies }] of this.#known) {
       for (const name of supplies[kind]) if (!users.get(name)?.push(sid)) users.set(name, [sid]);
@@ -379,7 +379,7 @@ export class HealthWatch {
     const { length } = storageWatch.leftOut.filter(isNeeded);
     if (length === 0) return null;
     return problem(
-      `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storages`,
+      `${length} VM disks are not monitored on this node, because it monitors at most ${limits.supplies} storage locations`,
       'consolidate the disks into fewer volume groups or file systems',
     );
   }

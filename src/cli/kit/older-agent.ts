@@ -11,7 +11,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
-import type { NodeStatus, StatusReport, Warning } from '../../status/report.js';
+import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../../status/report.js';
 
 /** @param announced the value of the version header */
 export function isOlderVersion(announced: unknown): boolean {
@@ -84,12 +84,17 @@ function withRemedy(warning: Warning): Warning {
   return at < 0 ? warning : { remedy: warning.text.slice(at + 2), ...warning };
 }
 
+function withDetailFields(service: ServiceStatus): ServiceStatus {
+  const [, waitsFor] = /^waiting: (.*)/s.exec(service.detail ?? '') ?? [];
+  return { ...service, ...(service.detail === 'being removed' && { isRemoving: true }), ...(waitsFor && { waitsFor }) };
+}
+
 function completeStatus(report: StatusReport): StatusReport {
   return {
     ...statusDefaults,
     ...report,
     nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
-    services: report.services.map((each) => (each.detail === 'being removed' ? { ...each, isRemoving: true } : each)),
+    services: report.services.map(withDetailFields),
     warnings: [...report.warnings.map(withRemedy), restartWarning],
   };
 }

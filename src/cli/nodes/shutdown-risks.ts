@@ -8,7 +8,7 @@ const usualMs = 5_000;
 /**
  * Prints the quorum warnings while a shutdown is prepared. One of them appears if the other nodes still need this one.
  */
-export async function telling<Answer>(
+export async function withQuorumWarnings<Answer>(
   { socket }: Pick<CommonOptions, 'socket'>,
   shutdown: Promise<Answer>,
   pollMs: number = usualMs,

@@ -35,11 +35,14 @@ export function addSimulate(program: Command, finish: Finish): void {
         .default(1)
         .argParser((text) => parseInteger('--jobs', text, 1, 64)),
     )
-    .option('--fence-devices', 'with --fuzz: every seed has fence devices (default: some do)')
-    .option('--disk', 'with --fuzz: every seed has a heartbeat disk (default: some do)')
+    .option('--fence-devices', 'with --fuzz: every simulated cluster has fence devices (default: some do)')
+    .option('--disk', 'with --fuzz: every simulated cluster has a heartbeat disk (default: some do)')
     .addOption(new Option('--supplies').hideHelp().implies({ health: true }))
-    .option('--health', 'with --fuzz: in every seed, VMs can lose their storage and network (default: in some)')
-    .option('--witness', 'with --fuzz: every seed has two nodes and a witness (default: some do)')
+    .option(
+      '--health',
+      'with --fuzz: in every simulated cluster, VMs can lose their storage and network (default: in some)',
+    )
+    .option('--witness', 'with --fuzz: every simulated cluster has two nodes and a witness (default: some do)')
     .addOption(
       new Option('--workload <kind>', 'with --fuzz: resources compete for order, workers or memory').choices([
         'stack',

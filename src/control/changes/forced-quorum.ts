@@ -10,7 +10,7 @@ import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
 import { isMentioned } from '../../core/state/apply/nodes.js';
 import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
-import { list } from '../../core/text.js';
+import { list, plural } from '../../core/text.js';
 import { type PlannedChange, planned } from './planned-change.js';
 
 /** What it would mean to force quorum now. */
@@ -68,7 +68,7 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
     );
   }
   if (alive.length > 0) {
-    const text = `${list(namesOf(cluster, alive))} is not in the cluster, but is still up and may be running resources`;
+    const text = `${list(namesOf(cluster, alive))} ${plural(alive.length, 'is', 'are')} outside the cluster, but still up and possibly running resources`;
     throw new HoldfastError('HF_CONFLICT', `${text}: run 'holdfast doctor' there, or power it off`);
   }
   return { presentIds, offIds };

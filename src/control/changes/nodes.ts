@@ -37,7 +37,7 @@ export function planConfirmOff({ state, livesOutside }: ChangeContext, node: str
     throw new HoldfastError('HF_EXISTS', `${name} is already known to run nothing, so there is nothing to confirm`);
   }
   if (livesOutside(nodeId)) {
-    const why = `${name} is isolated, but its agent is still heard, so it is up and may be running resources`;
+    const why = `${name} is isolated, but its agent still sends heartbeats, so it is up and may be running resources`;
     throw new HoldfastError('HF_CONFLICT', `${why}: power it off first`);
   }
   return planned(name, { type: 'node-fenced', nodeId, bootId, proof: 'operator' });

@@ -81,7 +81,10 @@ function planRule(context: ChangeContext, rule: Rule, force: boolean, mode: 'add
   const { errors: conflicts, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
   const errors = [...conflicts, ...onlyWitnesses(context, rule)];
   if (errors.length > 0 && !force)
-    throw new HoldfastError('HF_CONFLICT', `${errors.join('; ')} (--force accepts the rule anyway)`);
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${errors.join('; ')} (to accept it anyway, run 'holdfast rules ${mode}' with --force)`,
+    );
   return planned(rule.id, { type: 'rule-set', rule, mode }, [...errors, ...warnings]);
 }
 

@@ -97,9 +97,9 @@ async function fixObstacles(
   const { nodeId } = resource;
   const mayStartHere = (nodeId === null || nodeId === selfId) && !dependsOnOthers(resource);
   const found = (await checks.of(resource)).filter(({ prevents }) => !prevents || mayStartHere);
-  const left = found.find(({ mend }) => mend === undefined || !wish.fix);
+  const left = found.find(({ fix }) => fix === undefined || !wish.fix);
   if (left !== undefined) {
-    const how = left.mend === undefined ? '' : ', or repeat the command with --fix';
+    const how = left.fix === undefined ? '' : ', or repeat the command with --fix';
     const what = left.prevents ? 'cannot run on this node' : 'was not added';
     throw new HoldfastError('HF_CONFLICT', `${resource.sid} ${what}, because ${left.text}${how}`);
   }

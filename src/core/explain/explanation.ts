@@ -3,7 +3,7 @@
 import { untilTakeoverMs } from '../fencing/takeover.js';
 import { whatItLacks } from '../manager/health/evacuation.js';
 import {
-  hasJustLeft,
+  asRequested,
   hostOf,
   isHalted,
   isWanted,
@@ -12,6 +12,7 @@ import {
   nameOf,
   newRound,
   type Round,
+  wasEvacuated,
 } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
@@ -75,7 +76,7 @@ function present(service: ServiceRecord, round: Round): string[] {
     `Reason in log entry ${uid}: ${reason}.`,
     waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It is waiting because ${waiting}.`,
     lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
-    requested === 'started' ? null : `The requested state is ${requested}.`,
+    requested === 'started' || reason === asRequested(service) ? null : `The requested state is ${requested}.`,
   ];
   return lines.filter((line) => line !== null);
 }
@@ -149,7 +150,7 @@ function future(service: ServiceRecord, round: Round, selection: NodeSelection):
     order === null ? null : `A move to ${nameOf(round, order.nodeId)} was requested (${order.kind}).`,
     removing ? 'It is being removed.' : null,
     lack === null ? whereNext(service, round, selection) : `${lack}.`,
-    lack === null && service.running && hasJustLeft(service)
+    lack === null && service.running && wasEvacuated(service)
       ? 'It stays on its new node for an hour after that move.'
       : null,
     service.stack === '' ? null : `It is part of stack:${service.stack}.`,

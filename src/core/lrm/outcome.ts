@@ -287,7 +287,7 @@ function conditionAfterMonitor(
   { condition, lastKnown }: LocalService,
   { outcome }: Outcome,
 ): LocalService['condition'] {
-  // With `unable`, the log is the evidence, see `saysNothing`.
+  // With `unable`, the probe cannot run here, so the replicated log is trusted instead. See `saysNothing`.
   if (outcome === 'running') return 'running';
   if (outcome === 'stopped' || outcome === 'unable') return 'stopped';
   // Some resource agents report a stopped resource as failed. A stop has succeeded here, and nothing has been started

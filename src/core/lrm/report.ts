@@ -70,7 +70,7 @@ export function probedThroughOf({ state, unknown, newestIndex }: Lrm): number {
 }
 
 /** This node has probed again every resource whose start was requested up to this log index. */
-export function lookedThroughOf({ state, unknown, newestStartIndex }: Lrm): number {
+export function reprobedThroughOf({ state, unknown, newestStartIndex }: Lrm): number {
   let through = newestStartIndex;
   for (const sid of unknown) {
     const service = state?.services[sid];

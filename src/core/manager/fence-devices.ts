@@ -10,7 +10,7 @@ import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './round.js';
 
 /** A device gets this long to power a node off or on. Some BMCs need 30 s or more; a slower one would never beat the watchdog. */
-export const switchLimitMs = 60_000;
+export const powerLimitMs = 60_000;
 /** Members report every second. */
 const freshMs = 1_500;
 /** The minimum time limit, since a device may not answer at once. */
@@ -52,10 +52,10 @@ export function powerFencingLimitMs(node: NodeRecord, input: ManagerInput): numb
   const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;
   // Nothing resets an unprotected node.
-  if (node.unprotected) return switchLimitMs;
+  if (node.unprotected) return powerLimitMs;
   const silenceMs = Math.max(0, ...(silences.get(node.nodeId) ?? []).map((report) => report.silenceMs));
   const needsDevice = hasDevice(electorate) && !isQuorum(electorate, members.keys());
   const endMs = needsDevice ? neededSilenceMs(electorate, node.fenceBoundMs) : leaseMs;
-  const leftMs = Math.min(switchLimitMs, endMs - silenceMs);
+  const leftMs = Math.min(powerLimitMs, endMs - silenceMs);
   return leftMs < leastLimitMs ? null : leftMs;
 }

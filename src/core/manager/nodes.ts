@@ -17,7 +17,7 @@ import {
   type Command,
   holdersOf,
   isFenced,
-  isSameMachine,
+  isSameHost,
   isWaitedFor,
   type NodeRecord,
   provedDead,
@@ -48,7 +48,7 @@ function presentNodes(input: ManagerInput): Command[] {
     if (isFenced(state, nodeId, bootId)) return [];
     if (known.bootId !== bootId) {
       const proof: Command = { type: 'node-fenced', nodeId, bootId: known.bootId, proof: 'reboot' };
-      const isProof = isSameMachine(known.bootId, bootId) && !isFenced(state, nodeId, known.bootId);
+      const isProof = isSameHost(known.bootId, bootId) && !isFenced(state, nodeId, known.bootId);
       const isIdleWitness = input.witnessIds.includes(nodeId) && !isMentioned(state, nodeId);
       return isProof && !isIdleWitness ? [proof, up] : [up];
     }

@@ -362,7 +362,7 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
     originNodeId: service.maintenanceNodeId,
     load,
     balanced:
-      state === 'started' && running && service.autoRebalance && !hasJustLeft(service) && movesLive(service, host),
+      state === 'started' && running && service.autoRebalance && !wasEvacuated(service) && movesLive(service, host),
   };
 }
 
@@ -427,7 +427,7 @@ export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<numb
 /**
  * True if the resource was evacuated from a degraded node within the last hour. health/evacuation.ts ends that hour.
  */
-export function hasJustLeft({ rescue }: ServiceRecord): boolean {
+export function wasEvacuated({ rescue }: ServiceRecord): boolean {
   return rescue !== undefined;
 }
 

@@ -89,7 +89,7 @@ export function nodeToReset(
   for (const nodeId of nodeIds) {
     if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
-      // The reset also kills those of its mates that could not leave.
+      // The reset also kills those of its colocated resources that could not leave.
       const withBundle = placement.mates(sid, placement.bundle(sid)).has(nodeId);
       const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId], withBundle }).nodeId;
       return place !== null && place !== nodeId;

@@ -35,7 +35,7 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
   const { membership } = node;
   const { electorate, configuration } = cluster;
   if (!isQuorate(membership)) return [];
-  const stays = whyItStays(node, cluster);
+  const stays = whyShutdownWaits(node, cluster);
   if (stays !== null) return [stays];
   const reachableIds = votingNodes(node, cluster);
   if (electorate.isForced) return [forcedRisk(electorate)];
@@ -106,7 +106,7 @@ const failoverMs = 20_000;
  * When several nodes go down, each relies on those that the log released after it, and on none that it released before.
  * So no two of them rely on each other and both go down.
  */
-export function whyItStays({ log, shutdown }: LocalNode, cluster: ClusterPart): Problem | null {
+export function whyShutdownWaits({ log, shutdown }: LocalNode, cluster: ClusterPart): Problem | null {
   const { committed } = log;
   if (shutdown?.doneSinceMs == null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
   const { electorate, peers, selfId } = cluster;
@@ -181,7 +181,7 @@ export function logRisks({ node, cluster, nowMs, effects }: Turn): void {
   const risks: RiskWatch = cluster.risks;
   const text = textsOf(risksOf(node, cluster)).join('; ');
   if (text !== risks.text) Object.assign(risks, { text, sinceMs: nowMs });
-  const isUrgent = text !== '' && whyItStays(node, cluster) !== null;
+  const isUrgent = text !== '' && whyShutdownWaits(node, cluster) !== null;
   if (text === risks.logged || (nowMs - risks.sinceMs < lastingMs && !isUrgent)) return;
   risks.logged = text;
   if (text !== '') notice(effects, 'cluster', 'warn', text);

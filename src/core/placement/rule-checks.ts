@@ -133,7 +133,7 @@ export function warnOfTooFewNodes(
   const possible = distinctNodes(accepted);
   if (possible === bundles.length) return [];
   const reason =
-    `it keeps ${bundles.length} resources apart, but the cluster has nodes for only ${possible} of them, ` +
+    `it keeps ${bundles.length} resources apart, but only ${possible} of them can get a separate node, ` +
     'so the others will wait: add nodes, or remove resources from the rule';
   return [{ ruleId: separation.ruleId, reason }];
 }

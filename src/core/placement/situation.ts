@@ -75,7 +75,7 @@ function findNode(classes: Situation['classes'], nodeId: number | null): Placeme
 export function isOpen(situation: Situation, node: PlacementNode): boolean {
   const { context, bundle, isChoosy } = situation;
   if (barredBy(situation, node) !== null) return false;
-  // On the node of its mates, it waits for room instead (`choose`).
+  // On the node of its colocated resources, it waits for room instead (`choose`).
   if (!situation.mates.has(node.nodeId) && lackOfMemory(context, situation.query.sid, node) !== null) return false;
   if (isFailed(situation, node) || context.isKeptApart(bundle, node.nodeId)) return false;
   return !isChoosy || !context.isExpectedApart(bundle, node.nodeId);
@@ -110,9 +110,9 @@ function avoidsDoubt(situation: Situation): boolean {
 }
 
 /**
- * A resource that has a node never moves to one that lacks its storage or network, not even to join its mates: it would
- * have to leave again and again. A resource that waits for a node tries the others first, unless its mates are on this
- * one.
+ * A resource that has a node never moves to one that lacks its storage or network, not even to join its colocated
+ * resources: it would have to leave again and again. A resource that waits for a node tries the others first, unless
+ * its colocated resources are on this one.
  */
 function avoidsLack({ context, query, bundle, isChoosy }: Situation, { nodeId }: PlacementNode): boolean {
   const service = context.service(query.sid);

@@ -170,7 +170,7 @@ export interface Heartbeat extends Versioned, Forced {
   readonly incarnation: string;
   /**
    * `MACHINE.BOOT`: the machine id, and the kernel's random id of this boot. Fencing needs both, because a new boot
-   * proves that the previous one has ended only if it is on the same host (`isSameMachine`, §2.4).
+   * proves that the previous one has ended only if it is on the same host (`isSameHost`, §2.4).
    */
   readonly bootId: string;
   /** The version that the sender's log needs. Agents of versions 1 and 2 do not send it. */

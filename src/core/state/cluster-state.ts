@@ -102,7 +102,7 @@ export interface ServiceMemo {
    * Its last move evacuated it from a degraded node: by an ordinary move, or by killing it because its storage was
    * hung. Absent if not, and an hour later.
    */
-  readonly rescue?: Rescue;
+  readonly rescue?: EvacuationKind;
   /**
    * It has vanished from its node, and may be running on one that could not be probed (manager/services/adoption.ts).
    * The flag lasts until the resource is assigned again, or the operator stops it while it waits. Absent if not.
@@ -117,7 +117,7 @@ export interface ServiceMemo {
 }
 
 export const rescues = ['move', 'kill'] as const;
-export type Rescue = (typeof rescues)[number];
+export type EvacuationKind = (typeof rescues)[number];
 
 /** Must it be killed, because its storage is hung on its node and works elsewhere? */
 export function isToBeKilled({ state, rescue }: ServiceRecord): boolean {
@@ -386,7 +386,7 @@ export function isFenced(state: ClusterState, nodeId: number, bootId: string): b
  * A boot id identifies a host and one boot of it: `MACHINE.BOOT`. A node id does not identify a host. When a node is
  * removed from the cluster, corosync may give its id to the next one, while the old host is still running resources.
  */
-export function isSameMachine(bootId: string, otherBootId: string): boolean {
+export function isSameHost(bootId: string, otherBootId: string): boolean {
   const machineOf = (id: string): string => id.slice(0, Math.max(0, id.indexOf('.')));
   return bootId === otherBootId || machineOf(bootId) === machineOf(otherBootId);
 }
@@ -397,7 +397,7 @@ export function isSameMachine(bootId: string, otherBootId: string): boolean {
  */
 export function isHeldByOther(state: ClusterState, nodeId: number, bootId: string): boolean {
   const node = state.nodes[nodeId];
-  if (node === undefined || isSameMachine(node.bootId, bootId)) return false;
+  if (node === undefined || isSameHost(node.bootId, bootId)) return false;
   const { bootId: otherId } = node;
   const isDead = provedDead(state, nodeId, otherId);
   return Object.values(state.services).some((service) => {

@@ -49,7 +49,7 @@ interface Devices {
   readonly fenceDevices?: Readonly<Record<string, FenceDevice>>;
 }
 
-/** Returns the machine id in a boot id, see `isSameMachine`; null if it has none. */
+/** Returns the machine id in a boot id, see `isSameHost`; null if it has none. */
 export function machineOf(bootId: string): string | null {
   return bootId.slice(0, Math.max(0, bootId.indexOf('.'))) || null;
 }
@@ -80,7 +80,7 @@ export function provingLevels(state: Devices, nodeId: number, bootId: string): F
 const credentials: ReadonlySet<string> = new Set(['username', 'login', 'password', 'passwd', 'cipher', 'privlvl']);
 
 /** True if the changed device controls the same host as before, so that it need not be validated again. */
-export function switchesTheSame(
+export function controlsSameHost(
   old: FenceDevice,
   device: Pick<FenceDevice, 'nodeId' | 'level' | 'agent' | 'parameters'>,
 ): boolean {

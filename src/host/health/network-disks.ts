@@ -23,7 +23,7 @@ const prefix = 'qemu:';
 /** Shorter than the time after which storage counts as hung. */
 const answerMs = 15_000;
 
-/** Returns the name that stands for the disk in `Supplies`. */
+/** Returns the name that stands for the disk in `HealthNeeds`. */
 export function networkDiskName(disk: NetworkDisk): string {
   return `${prefix}${JSON.stringify(disk)}`;
 }

@@ -85,8 +85,8 @@ export interface NativeEmulatorState {
 /** The keeper's thread. No call waits for it. */
 export interface NativeKeeper {
   /**
-   * Posts a command (`CommandType` of native/addon/watchdog/keeper.h); its result arrives at the bell. Returns false if another
-   * command is still being executed.
+   * Posts a command (`CommandType` of native/addon/watchdog/keeper.h); its result is passed to the callback. Returns
+   * false if another command is still being executed.
    */
   post(
     type: number,
@@ -195,15 +195,15 @@ export interface CorosyncLink {
   /** Returns `disconnected` until JavaScript has drained the `configuration` event of the current connection. */
   send(data: Uint8Array): SendResult;
   /**
-   * Returns some of the oldest events, all from the same connection. The bell does not ring again until this has
-   * returned none.
+   * Returns some of the oldest events, all from the same connection. It is not called again until this has returned
+   * none.
    */
   drain(): LinkEvent[];
   /**
    * Sends the queued messages for at most one second, then leaves the group. The only event from now on is `closed`.
    */
   close(): void;
-  /** Closes the link and removes the bell, so that it no longer keeps the event loop alive. */
+  /** Closes the link and removes the callback, so that it no longer keeps the event loop alive. */
   dispose(): void;
   stats(): CorosyncStats;
 }

@@ -267,7 +267,7 @@ function unvalidated(
 }
 
 function whyUnvalidated(device: string, known: KnownWatchdog | null): string {
-  if (known?.foreign) return `the validation of ${device} does not count, because ${known.foreign.why}`;
+  if (known?.foreign) return `the validation of ${device} does not apply, because ${known.foreign.why}`;
   if (known?.validation) return `the last validation of ${device} gave no verdict (${known.validation.sentence})`;
   return `${device} has never been seen to reset this node`;
 }

@@ -10,7 +10,7 @@ import { ChangeDialog, useChanges } from './forms/changes.js';
 import { Help, useKeys } from './keys.js';
 import { Bar, backMs, type Pace, speeds } from './overview/bar.js';
 import { Headline } from './overview/headline.js';
-import { type Diary, Incidents } from './overview/incidents.js';
+import { type IncidentSource, Incidents } from './overview/incidents.js';
 import { Log } from './overview/log.js';
 import { breakPart, mostLargeCards, NodeCard } from './overview/node-card.js';
 import { ServiceChip } from './overview/service-chip.js';
@@ -29,7 +29,7 @@ interface AppProps {
   /** Null if there are no resource agents to choose from. */
   readonly catalogue: Catalogue | null;
   /** Null in the simulator. */
-  readonly diary: Diary | null;
+  readonly diary: IncidentSource | null;
   readonly start: (receive: (message: FromSimulator) => void) => Send;
 }
 

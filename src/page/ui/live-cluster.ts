@@ -9,7 +9,7 @@ import { type LiveState, liveView } from '../live.js';
 import { requestOf } from '../requests.js';
 import { done, type FromSimulator, type Reply } from '../simulator/messages.js';
 import type { Catalogue } from './forms/add-form.js';
-import type { Diary } from './overview/incidents.js';
+import type { IncidentSource } from './overview/incidents.js';
 import type { Server } from './server.js';
 import type { Send } from './simulator.js';
 
@@ -114,7 +114,7 @@ export function catalogueOf(server: Server): Catalogue {
   };
 }
 
-export function diaryOf(server: Server): Diary {
+export function incidentSourceOf(server: Server): IncidentSource {
   return {
     since: async (sinceMs) => {
       const query = new URLSearchParams({ since: String(Math.max(0, Math.floor(sinceMs))) });

@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { App } from './app.js';
-import { catalogueOf, diaryOf, followCluster } from './live-cluster.js';
+import { catalogueOf, followCluster, incidentSourceOf } from './live-cluster.js';
 import { connect } from './server.js';
 import { startSimulator } from './simulator.js';
 
@@ -30,7 +30,7 @@ connect().then(
           hasLinks={false}
           mayChange={server.kind === 'live'}
           catalogue={server.kind === 'live' ? catalogueOf(server) : null}
-          diary={diaryOf(server)}
+          diary={incidentSourceOf(server)}
           start={(receive) => followCluster(server, receive)}
         />,
       );

@@ -10,7 +10,7 @@ import {
   type ClusterState,
   type Command,
   isHeldByOther,
-  isSameMachine,
+  isSameHost,
   type NodeRecord,
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
@@ -141,7 +141,7 @@ export class Settling {
       const node = state.nodes[nodeId];
       if (node === undefined || node.state === 'online' || host.up) continue;
       const isHeld =
-        isSameMachine(node.bootId, host.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
+        isSameHost(node.bootId, host.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
       const isLeftThere = (service: ServiceRecord): boolean => service.bootId === node.bootId && !mayRun(service.state);
       const needsOperator = node.unprotected || Object.values(state.services).some(isLeftThere);
       if (verdict.isExcused({ 'operator-confirms-off': isHeld && needsOperator })) {

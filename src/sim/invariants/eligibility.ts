@@ -29,7 +29,7 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
   return waits ? [] : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
 }
 
-/** True if the rules allow the resource on that node, together with all its mates. */
+/** True if the rules allow the resource on that node, together with all its colocated resources. */
 export function couldTake(state: ClusterState, rules: RulesInForce, sid: string, nodeId: number): boolean {
   if (rules.idleIds.includes(nodeId)) return false;
   const mates = matesOf(sid, rules);

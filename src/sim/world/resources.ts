@@ -3,12 +3,12 @@
 import type { NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
+  HealthNeeds,
   MoveWatch,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
-  Supplies,
 } from '../../ports/resource-driver.js';
 import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
@@ -170,7 +170,7 @@ class SimDriver implements ResourceDriver {
     return this.#world.resources.behaviour(sid).monitorIntervalMs;
   }
 
-  async healthNeedsOf({ sid }: ResourceDefinition): Promise<Supplies> {
+  async healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
     return needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] };
   }
 

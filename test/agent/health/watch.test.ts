@@ -6,12 +6,12 @@ import { faultsToReport, healthFaults } from '../../../src/core/manager/health/f
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Rule, ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../../src/ports/guest-networks.js';
-import type { ResourceDriver, Supplies } from '../../../src/ports/resource-driver.js';
+import type { HealthNeeds, ResourceDriver } from '../../../src/ports/resource-driver.js';
 import type { StorageCondition } from '../../../src/ports/storage-watch.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
 
-const supplies: Readonly<Record<string, Supplies>> = {
+const supplies: Readonly<Record<string, HealthNeeds>> = {
   'vm:1': { disks: ['/srv/nas/a.img', '/srv/nas/b.img'], bridges: ['br0'] },
   'vm:2': { disks: ['/dev/vg/c'], bridges: ['br0', 'br1'] },
 };

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { needsDeviceVote, whyDeviceIsLost } from '../../../src/cli/cluster/setup.js';
-import { debianDefault, SetupMachines } from '../../fixtures/corosync/setup-machines.js';
+import { debianDefault, SetupNodes } from '../../fixtures/corosync/setup-machines.js';
 import { needsRoot } from '../../fixtures/needs-root.js';
 
 t.test('a node is removed only if the others keep every vote that they need', async (t) => {
@@ -25,7 +25,7 @@ t.test('a node is removed only if the others keep every vote that they need', as
 });
 
 /** Records every change of the quorum, and returns what was recorded so far. */
-async function recordQuorum(machines: SetupMachines, node: number): Promise<() => string[]> {
+async function recordQuorum(machines: SetupNodes, node: number): Promise<() => string[]> {
   const path = machines.lab.path(node, 'quorum.log');
   await machines.sh(node, `stdbuf -oL corosync-quorumtool -m >${path} 2>&1 &`);
   return () => [...readFileSync(path, 'utf8').matchAll(/^Quorate: +(\w+)/gm)].map(([, word = '']) => word);
@@ -35,7 +35,7 @@ async function recordQuorum(machines: SetupMachines, node: number): Promise<() =
 t.jobs = 3;
 
 t.test('a cluster grows from one node to three, and keeps its quorum from the second on', needsRoot, async (t) => {
-  const machines = await SetupMachines.up(t, 3);
+  const machines = await SetupNodes.up(t, 3);
   t.match(await machines.cluster(1, 'status'), { code: 1, err: /is not in a cluster: run 'holdfast cluster create'/ });
   t.match(await machines.cluster(1, 'create lab node1=10.77.0.1'), { code: 0, out: '' });
   const first = await recordQuorum(machines, 1);
@@ -67,7 +67,7 @@ t.test('a cluster grows from one node to three, and keeps its quorum from the se
 });
 
 t.test('over ssh, a failure rolls back all nodes', needsRoot, async (t) => {
-  const machines = await SetupMachines.up(t, 3);
+  const machines = await SetupNodes.up(t, 3);
   const created = await machines.cluster(1, 'create lab node1=10.77.0.1 node2=10.77.0.2 --ssh');
   t.match(created, { code: 0, out: '', err: /created the cluster lab\nwarning: with two nodes/ });
   const records = [await recordQuorum(machines, 1), await recordQuorum(machines, 2)];
@@ -107,7 +107,7 @@ t.test('over ssh, a failure rolls back all nodes', needsRoot, async (t) => {
 });
 
 t.test('two links, and a host that cannot join keeps its old configuration', needsRoot, async (t) => {
-  const machines = await SetupMachines.up(t, 2);
+  const machines = await SetupNodes.up(t, 2);
   for (const node of [1, 2]) await machines.sh(node, `ip address add 10.78.0.${node}/24 dev eth0`);
   const create = 'create lab node1=10.77.0.1,10.78.0.1 node2=10.77.0.2,10.78.0.2';
   const { out: token } = await machines.cluster(1, create);

@@ -7,7 +7,7 @@ import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
 import type { ArmOptions } from '../../../src/ports/watchdog.js';
-import { EmulatedMachine, emulatorProgram } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode, emulatorProgram } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Slack for a loaded test host on which the emulator may not run in real time. */
 const promptMs = 250;
@@ -21,7 +21,7 @@ function lease(timeoutS: number, leaseMs = 60_000): ArmOptions {
 t.jobs = 4;
 
 t.test('inspect does not open the device', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--kappa', '2', '--min-timeout', '2', '--max-timeout', '9');
+  const lab = await EmulatedNode.start(t, '--kappa', '2', '--min-timeout', '2', '--max-timeout', '9');
   const watchdog = createWatchdog({ emulator: lab.socket });
   t.same(await watchdog.inspect(), {
     device: lab.socket,
@@ -42,7 +42,7 @@ t.test('inspect does not open the device', async (t) => {
 });
 
 t.test('magic close disarms', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.release();
   t.same(lab.events('open'), [], 'there was nothing to release');
@@ -61,7 +61,7 @@ t.test('magic close disarms', async (t) => {
 });
 
 t.test('a watchdog that is handed over has a longer timeout and is not petted', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await t.rejects(watchdog.handOver(3), { code: 'HF_WATCHDOG' }, 'it is not armed');
   await watchdog.arm(lease(1, 5_000));
@@ -82,7 +82,7 @@ t.test('a watchdog that is handed over has a longer timeout and is not petted', 
 });
 
 t.test('a watchdog that cannot be stopped is petted without a lease, and can be armed again', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--nowayout');
+  const lab = await EmulatedNode.start(t, '--nowayout');
   const watchdog = createWatchdog({ emulator: lab.socket });
   const events: KeeperEvent[] = [];
   watchdog.onEvent((event) => events.push(event));
@@ -100,7 +100,7 @@ t.test('a watchdog that cannot be stopped is petted without a lease, and can be 
 });
 
 t.test('without magic close every close stops the watchdog', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--no-magic-close');
+  const lab = await EmulatedNode.start(t, '--no-magic-close');
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   agent.kill('SIGKILL');
   await lab.waitFor('close-stopped');
@@ -108,7 +108,7 @@ t.test('without magic close every close stops the watchdog', async (t) => {
 });
 
 t.test('with kappa 2 the reset comes after twice the timeout', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--kappa', '2');
+  const lab = await EmulatedNode.start(t, '--kappa', '2');
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   agent.kill('SIGSTOP');
   t.match(await lab.control('status'), { timeoutS: 1, kappa: 2 });
@@ -120,7 +120,7 @@ t.test('with kappa 2 the reset comes after twice the timeout', async (t) => {
 });
 
 t.test('a watchdog that starts on the first write is started by arm', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--armed-on-write');
+  const lab = await EmulatedNode.start(t, '--armed-on-write');
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.adopt();
   t.match(await watchdog.inspect(), { active: false });
@@ -132,7 +132,7 @@ t.test('a watchdog that starts on the first write is started by arm', async (t) 
 });
 
 t.test('other watchdogs start when they are opened', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--timeout', '1');
+  const lab = await EmulatedNode.start(t, '--timeout', '1');
   await createWatchdog({ emulator: lab.socket }).adopt();
   const opened = await lab.waitFor('open');
   const expired = await lab.waitFor('expired');
@@ -140,7 +140,7 @@ t.test('other watchdogs start when they are opened', async (t) => {
 });
 
 t.test('only one program can open the device', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const first = createWatchdog({ emulator: lab.socket });
   const second = createWatchdog({ emulator: lab.socket });
   await first.adopt();
@@ -151,7 +151,7 @@ t.test('only one program can open the device', async (t) => {
 });
 
 t.test('a timeout that the driver refuses or rounds', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--min-timeout', '2', '--max-timeout', '9', '--timeout-step', '4');
+  const lab = await EmulatedNode.start(t, '--min-timeout', '2', '--max-timeout', '9', '--timeout-step', '4');
   const watchdog = createWatchdog({ emulator: lab.socket });
   await t.rejects(watchdog.arm(lease(1)), { code: 'HF_WATCHDOG', message: /refuses a timeout of 1 s \(EINVAL\)/ });
   await t.rejects(watchdog.arm(lease(10)), { code: 'HF_WATCHDOG', message: /EINVAL/ });
@@ -163,7 +163,7 @@ t.test('a timeout that the driver refuses or rounds', async (t) => {
 });
 
 t.test('a power-off stops the watchdog', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   await createWatchdog({ emulator: lab.socket }).arm(lease(1));
   process.kill(lab.machinePid, 'SIGKILL');
   t.match(await lab.waitFor('machine-gone'), { cause: 'power-off' });
@@ -179,7 +179,7 @@ t.test('a power-off stops the watchdog', async (t) => {
 });
 
 t.test('the emulator kills only PID 1 of another pid namespace', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const bystander = spawn('sleep', ['60'], { stdio: 'ignore' });
   t.teardown(() => bystander.kill());
   writeFileSync(lab.pidFile, `${bystander.pid}\n`);
@@ -198,7 +198,7 @@ t.test('the emulator kills only PID 1 of another pid namespace', async (t) => {
 });
 
 t.test('with no-reboot the watchdog expires without effect', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--no-reboot');
+  const lab = await EmulatedNode.start(t, '--no-reboot');
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   agent.kill('SIGSTOP');
   await lab.waitFor('no-reboot');
@@ -210,7 +210,7 @@ t.test('with no-reboot the watchdog expires without effect', async (t) => {
 });
 
 t.test('if the emulator dies, pets fail and the agent survives', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.arm(lease(30));
   lab.emulator?.kill('SIGKILL');
@@ -247,7 +247,7 @@ for _ in range(100):
 `;
 
 t.test('hostile clients do not disturb the emulator', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.arm(lease(5));
   await promisify(execFile)('python3', ['-c', hostile, lab.socket]);
@@ -260,7 +260,7 @@ t.test('hostile clients do not disturb the emulator', async (t) => {
 });
 
 t.test('the command line', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const run = promisify(execFile);
   for (const args of [
     [],

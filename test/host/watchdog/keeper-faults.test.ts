@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Returns the page faults of the keeper's thread in this process so far. */
 function keeperFaults(): number {
@@ -14,7 +14,7 @@ function keeperFaults(): number {
 }
 
 t.test('child processes make the keeper fault at most once each', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const leaseDeadlineMs = loadNative().boottimeMs() + 60_000;
   await watchdog.arm({ timeoutS: 30, petIntervalMs: 50, leaseMs: 60_000, leaseDeadlineMs });

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative, type NativeKeeper } from '../../../src/host/os/native.js';
 import { createWatchdog, Lateness } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 
 const { boottimeMs } = loadNative();
 const petIntervalMs = 100;
@@ -27,7 +27,7 @@ async function petted(keeper: Pick<NativeKeeper, 'stats'>, count: number): Promi
 }
 
 /** Stops the emulator for a time, beginning just after a pet. */
-async function stall(lab: EmulatedMachine, keeper: NativeKeeper, ms: number): Promise<void> {
+async function stall(lab: EmulatedNode, keeper: NativeKeeper, ms: number): Promise<void> {
   await petted(keeper, 1);
   lab.emulator?.kill('SIGSTOP');
   await sleep(ms);
@@ -56,7 +56,7 @@ function sum(counts: Float64Array): number {
 }
 
 t.test('a pet that blocks counts as late, with those that were due meanwhile', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const keeper = await armed(lab.socket);
   await stall(lab, keeper, 480);
   const { pets, failedPets, worstLatenessMs } = keeper.stats();
@@ -72,7 +72,7 @@ t.test('a pet that blocks counts as late, with those that were due meanwhile', a
 });
 
 t.test('a pet that blocks began on time', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const keeper = await armed(lab.socket);
   await stall(lab, keeper, 480);
   const { begun, done } = keeper.lateness();
@@ -85,7 +85,7 @@ t.test('a pet that blocks began on time', async (t) => {
 });
 
 t.test('all pets that the keeper sleeps through count as begun late', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const keeper = await armed(lab.socket);
   await sleepThrough(keeper, 480);
   const { worstMs } = keeper.lateness().begun;
@@ -96,7 +96,7 @@ t.test('all pets that the keeper sleeps through count as begun late', async (t) 
 });
 
 t.test('the number of missed pets that are counted at once is limited', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   // This interval is shorter than TypeScript allows, so that 15 000 pets are due in the last 300 ms of the sleep.
   const keeper = await armed(lab.socket, 0.02);
   await sleepThrough(keeper, 600);
@@ -108,7 +108,7 @@ t.test('the number of missed pets that are counted at once is limited', async (t
 });
 
 t.test('pets that fail count as late until one works', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const keeper = await armed(lab.socket);
   await stall(lab, keeper, 1_300);
   const { pets, failedPets, worstLatenessMs } = keeper.stats();
@@ -118,7 +118,7 @@ t.test('pets that fail count as late until one works', async (t) => {
 });
 
 t.test('never more pets are counted than were due', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const beganMs = boottimeMs();
   const keeper = await armed(lab.socket);
   for (const ms of [120, 250, 700]) await stall(lab, keeper, ms);
@@ -128,7 +128,7 @@ t.test('never more pets are counted than were due', async (t) => {
 });
 
 t.test('the bucket of the longest delay is correct', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const keeper = await armed(lab.socket);
   const isTrue = (what: string) => {
     const { worstLatenessMs } = keeper.stats();
@@ -147,7 +147,7 @@ t.test('the bucket of the longest delay is correct', async (t) => {
 });
 
 t.test('a watchdog reports the lateness of its pets', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   t.equal(watchdog.lateness().done.pets, 0);
   await watchdog.arm({ timeoutS: 60, petIntervalMs, leaseMs, leaseDeadlineMs: boottimeMs() + leaseMs });

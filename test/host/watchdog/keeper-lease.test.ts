@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { loadNative } from '../../../src/host/os/native.js';
 import { createWatchdog, type KeeperEvent } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 
 /**
  * Limit for the time from a deadline to its effect in the emulator's log. A real-time thread needs far less than a
@@ -16,7 +16,7 @@ const { boottimeMs } = loadNative();
 t.jobs = 4;
 
 t.test('the keeper pets while the lease is extended, then resets', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const events: KeeperEvent[] = [];
   watchdog.onEvent((event) => events.push(event));
@@ -49,7 +49,7 @@ t.test('the keeper pets while the lease is extended, then resets', async (t) => 
 });
 
 t.test('the keeper wakes at the end of the lease even if no pet is due', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const leaseDeadlineMs = boottimeMs() + 500;
   await createWatchdog({ emulator: lab.socket }).arm({
     timeoutS: 5,
@@ -63,7 +63,7 @@ t.test('the keeper wakes at the end of the lease even if no pet is due', async (
 });
 
 t.test('a lease is never shortened, nor extended too far', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   t.throws(() => watchdog.extend(boottimeMs() + 100, 5_000), { code: 'HF_WATCHDOG' }, 'not armed');
   const leaseDeadlineMs = boottimeMs() + 4_000;
@@ -88,7 +88,7 @@ t.test('a lease is never shortened, nor extended too far', async (t) => {
 });
 
 t.test('arming requires a lease', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const arm = { timeoutS: 10, petIntervalMs: 1_000, leaseMs: 5_000 };
   await t.rejects(watchdog.arm({ ...arm, leaseDeadlineMs: boottimeMs() - 1 }), { code: 'HF_ARGUMENT' });
@@ -104,7 +104,7 @@ t.test('arming requires a lease', async (t) => {
 });
 
 t.test('a refused watchdog is not opened', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   let refusal: string | null = 'it did not reset';
   const watchdog = createWatchdog({ emulator: lab.socket }, loadNative(), async () => refusal);
   const arm = () =>
@@ -119,7 +119,7 @@ t.test('a refused watchdog is not opened', async (t) => {
 });
 
 t.test('a slow release does not disarm a device that is armed after it', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const arm = () =>
     watchdog.arm({ timeoutS: 10, petIntervalMs: 1_000, leaseMs: 5_000, leaseDeadlineMs: boottimeMs() + 4_900 });
@@ -132,7 +132,7 @@ t.test('a slow release does not disarm a device that is armed after it', async (
 });
 
 t.test('extending the lease does not wake the keeper', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.arm({ timeoutS: 4, petIntervalMs: 1_000, leaseMs: 1_500, leaseDeadlineMs: boottimeMs() + 1_400 });
   const before = watchdog.stats();
@@ -148,7 +148,7 @@ t.test('extending the lease does not wake the keeper', async (t) => {
 });
 
 t.test('after a reset request the keeper never pets, and requests the reset every second', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--no-reboot');
+  const lab = await EmulatedNode.start(t, '--no-reboot');
   const watchdog = createWatchdog({ emulator: lab.socket });
   const arm = { timeoutS: 2, petIntervalMs: 100, leaseMs: 60_000 };
   await watchdog.arm({ ...arm, leaseDeadlineMs: boottimeMs() + 60_000 });
@@ -175,14 +175,14 @@ t.test('after a reset request the keeper never pets, and requests the reset ever
 });
 
 t.test('a reset works without an open device', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   createWatchdog({ emulator: lab.socket }).reset('my boot id was declared fenced');
   t.match(await lab.waitFor('machine-gone'), { cause: 'requested', pid: lab.machinePid });
   t.same(lab.petInstants(), []);
 });
 
 t.test('a hung emulator blocks the keeper but not JavaScript', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const events: KeeperEvent[] = [];
   watchdog.onEvent((event) => events.push(event));
@@ -218,7 +218,7 @@ t.test('a hung emulator blocks the keeper but not JavaScript', async (t) => {
 });
 
 t.test('a parked watchdog that cannot be petted is reported each time', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--nowayout', '--max-timeout', '3');
+  const lab = await EmulatedNode.start(t, '--nowayout', '--max-timeout', '3');
   const watchdog = createWatchdog({ emulator: lab.socket });
   const types: string[] = [];
   watchdog.onEvent(({ type }) => types.push(type));
@@ -233,7 +233,7 @@ t.test('a parked watchdog that cannot be petted is reported each time', async (t
 });
 
 t.test('if the emulator is dead, pets and reset requests fail', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   const events: KeeperEvent[] = [];
   watchdog.onEvent((event) => events.push(event));
@@ -245,7 +245,7 @@ t.test('if the emulator is dead, pets and reset requests fail', async (t) => {
 });
 
 t.test('a vanished device is detected, and can be armed again once it is back', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket, kappa: 1 });
   const lease = () => ({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, leaseDeadlineMs: boottimeMs() + 50_000 });
   await watchdog.arm(lease());
@@ -269,7 +269,7 @@ t.test('a vanished device is detected, and can be armed again once it is back', 
 });
 
 t.test('after the release of a vanished device, no lease can reset the node', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
   await watchdog.arm({ timeoutS: 30, petIntervalMs: 100, leaseMs: 1_500, leaseDeadlineMs: boottimeMs() + 1_500 });
   await lab.endEmulator();
@@ -280,7 +280,7 @@ t.test('after the release of a vanished device, no lease can reset the node', as
 });
 
 t.test('a reset is requested before an idle device is opened, because opening can hang', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   createWatchdog({ emulator: lab.socket }).reset('test');
   await lab.waitFor('machine-gone');
   const events = lab.events().map(({ event }) => event);
@@ -288,7 +288,7 @@ t.test('a reset is requested before an idle device is opened, because opening ca
 });
 
 t.test('after a release that failed, the death of the process does not stop the watchdog', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ behave: 'disarm' });
   lab.emulator?.kill('SIGSTOP');
   const answer = once(agent, 'message');

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 
 /** Slack for a loaded test host. Everything here should take less than a millisecond. */
 const promptMs = 250;
@@ -10,7 +10,7 @@ const promptMs = 250;
 t.jobs = 4;
 
 t.test('if JavaScript blocks, the keeper pets until the lease ends, then resets', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   await lab.agent({ timeoutS: 3, petIntervalMs: 100, leaseMs: 1_500, behave: 'block' });
   const asked = await lab.waitFor('reset-requested');
   const pets = lab.petInstants();
@@ -20,7 +20,7 @@ t.test('if JavaScript blocks, the keeper pets until the lease ends, then resets'
 });
 
 t.test('if the agent is killed, closing the device pets it, and it resets one timeout later', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   await sleep(300);
   agent.kill('SIGKILL');
@@ -33,7 +33,7 @@ t.test('if the agent is killed, closing the device pets it, and it resets one ti
 });
 
 t.test('if the agent is stopped, the watchdog resets one timeout after the last pet', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   agent.kill('SIGSTOP');
   const expired = await lab.waitFor('expired');
@@ -44,7 +44,7 @@ t.test('if the agent is stopped, the watchdog resets one timeout after the last 
 });
 
 t.test('adopting a device neither pets it nor sets its timeout', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ timeoutS: 2, petIntervalMs: 100, leaseMs: 60_000, behave: 'wait' });
   agent.kill('SIGKILL');
   const released = await lab.waitFor('release-pet');
@@ -60,7 +60,7 @@ t.test('adopting a device neither pets it nor sets its timeout', async (t) => {
 });
 
 t.test('process.exit while armed does not disarm', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ timeoutS: 1, petIntervalMs: 100, leaseMs: 60_000, behave: 'exit' });
   t.same(await once(agent, 'exit'), [0, null]);
   await lab.waitFor('release-pet');
@@ -69,14 +69,14 @@ t.test('process.exit while armed does not disarm', async (t) => {
 });
 
 t.test('Node can exit while the keeper has a notice for it', async (t) => {
-  const lab = await EmulatedMachine.start(t, '--no-reboot');
+  const lab = await EmulatedNode.start(t, '--no-reboot');
   const agent = await lab.agent({ behave: 'end' });
   t.same(await once(agent, 'exit'), [0, null]);
   t.match(await lab.waitFor('reset-requested'), { reason: 'ending' });
 });
 
 t.test('if a worker thread ends while armed, the process survives and the watchdog stays armed', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ timeoutS: 3, petIntervalMs: 100, leaseMs: 1_500, behave: 'worker' });
   t.equal((await lab.waitFor('reset-requested')).reason, 'lease expired');
   t.equal(agent.exitCode, null, 'the process is alive');
@@ -84,14 +84,14 @@ t.test('if a worker thread ends while armed, the process survives and the watchd
 });
 
 t.test('a worker thread with an idle keeper can end', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   const agent = await lab.agent({ behave: 'idle-worker' });
   t.equal(agent.exitCode, null);
   t.same(lab.events('open'), []);
 });
 
 t.test('after garbage collection idle keepers end, and an armed one continues until its lease ends', async (t) => {
-  const lab = await EmulatedMachine.start(t);
+  const lab = await EmulatedNode.start(t);
   await lab.agent({ behave: 'collect' });
   await lab.agent({ timeoutS: 3, petIntervalMs: 100, leaseMs: 1_500, behave: 'forget' });
   t.equal((await lab.waitFor('reset-requested')).reason, 'lease expired');

@@ -11,7 +11,7 @@ import { AgentClient } from '../../../src/cli/kit/agent-client.js';
 import { readBootId } from '../../../src/host/os/machine.js';
 import type { Begin } from '../../../src/host/watchdog/validation-record.js';
 import { processStart } from '../../../src/host/watchdog/validation-verdict.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 
 const daemon = fileURLToPath(new URL('../../../src/daemon/holdfastd.js', import.meta.url));
 
@@ -23,7 +23,7 @@ const begin: Begin = {
 
 /** Starts an agent with this record of steps and an emulated watchdog that it could use. Returns its status. */
 async function statusAfter(t: Test, run: string): Promise<unknown> {
-  const machine = await EmulatedMachine.start(t);
+  const machine = await EmulatedNode.start(t);
   const directory = t.testdir({});
   const [stateDir, config] = [join(directory, 'state'), join(directory, 'holdfast.conf')];
   mkdirSync(join(stateDir, 'watchdog'), { recursive: true });

@@ -15,13 +15,13 @@ import {
   ValidationFiles,
 } from '../../../src/host/watchdog/validation-record.js';
 import { completeValidation, conclude } from '../../../src/host/watchdog/validation-verdict.js';
-import { EmulatedMachine } from '../../fixtures/watchdog/emulated-machine.js';
+import { EmulatedNode } from '../../fixtures/watchdog/emulated-machine.js';
 import { fakeRoot } from '../../fixtures/watchdog/watchdog-trees.js';
 
 const program = fileURLToPath(new URL('../../fixtures/watchdog/validation-process.js', import.meta.url));
 
 interface Running {
-  readonly machine: EmulatedMachine;
+  readonly machine: EmulatedNode;
   readonly files: ValidationFiles;
   /** The process of nsenter, which waits for the validation. */
   readonly child: ChildProcess;
@@ -34,7 +34,7 @@ function validate(t: Test, ...emulator: string[]): Promise<Running> {
 }
 
 async function validateSaying(t: Test, terminal: 'pipe' | number, ...emulator: string[]): Promise<Running> {
-  const machine = await EmulatedMachine.start(t, ...emulator);
+  const machine = await EmulatedNode.start(t, ...emulator);
   const stateDir = t.testdir({});
   const inside = ['-t', String(machine.machinePid), '-p', process.execPath, program, machine.socket, stateDir];
   const child = spawn('nsenter', inside, { stdio: ['ignore', 'inherit', terminal] });

@@ -80,7 +80,7 @@ export function healthDoubts(
 
 const stillProbing = 'that node has not checked its VM storage and networks yet: wait a moment';
 
-/** A mate that moved to a node would pull the resource after it. */
+/** A colocated resource that moved to a node would pull the resource after it. */
 function withMates(sid: string, { services }: ClusterState, { bundles }: CompiledRules): readonly string[] {
   return (services[sid]?.requested === 'started' ? bundles.get(sid)?.sids : undefined) ?? [sid];
 }

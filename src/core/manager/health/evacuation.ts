@@ -5,11 +5,10 @@
  */
 
 import { selectNode } from '../../placement/placement.js';
-import type { Rescue, ServiceRecord } from '../../state/cluster-state.js';
+import type { EvacuationKind, ServiceRecord } from '../../state/cluster-state.js';
 import { whyNoOtherNode } from '../other-nodes.js';
 import {
   ageMs,
-  hasJustLeft,
   hostOf,
   isHalted,
   isWanted,
@@ -18,6 +17,7 @@ import {
   nameOf,
   presentLoads,
   type Round,
+  wasEvacuated,
 } from '../round.js';
 import { isPausing, matesBeside, moveTo } from '../services/moves.js';
 import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
@@ -58,7 +58,7 @@ interface Lack extends HealthFault {
 /** A resource that can leave its node, and how. */
 interface Departure {
   readonly service: ServiceRecord;
-  readonly rescue: Rescue;
+  readonly rescue: EvacuationKind;
 }
 
 export function evacuateDegradedNodes(round: Round): void {
@@ -95,7 +95,7 @@ function expireEvacuations({ services, input, decided, commands }: Round): void 
   const since = input.memory.evacuatedSince;
   for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
   for (const service of services) {
-    if (!hasJustLeft(service) || service.state !== 'started' || decided.has(service.sid)) continue;
+    if (!wasEvacuated(service) || service.state !== 'started' || decided.has(service.sid)) continue;
     if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
     commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });
   }
@@ -174,8 +174,8 @@ function wayOut(
   service: ServiceRecord,
   own: readonly HealthFault[],
   round: Round,
-): { readonly rescue: Rescue } | { readonly stays: string } {
-  if (hasJustLeft(service))
+): { readonly rescue: EvacuationKind } | { readonly stays: string } {
+  if (wasEvacuated(service))
     return {
       stays: "stays there, because it was already evacuated within the last hour: move it with 'holdfast migrate'",
     };
@@ -202,7 +202,7 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
   // The last node with an uplink hears no beacons, because this one has lost its own uplink.
   const isExplained = ({ kind, name }: Lack): boolean =>
     kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
-  // The target must have everything they need, not only what is missing here.
+  // The target must have everything that these VMs need, not only what is missing here.
   const isFit = (id: number): boolean =>
     here.every(
       ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
@@ -220,7 +220,7 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
 
 /**
  * Returns a suitable node with room; null if there is none. A move may have failed because of its target, so the
- * targets take turns. A resource whose mates have already left follows them.
+ * targets take turns. A resource whose colocated resources have already left follows them.
  */
 function targetOf(
   { sid, nodeId: hostId, failedMoves }: ServiceRecord,

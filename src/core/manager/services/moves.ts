@@ -14,7 +14,6 @@ import { lacksStorage } from '../health/faults.js';
 import {
   ageMs,
   bundleOf,
-  hasJustLeft,
   hostOf,
   isWanted,
   movesLive,
@@ -22,6 +21,7 @@ import {
   nodeOf,
   type Round,
   transition,
+  wasEvacuated,
 } from '../round.js';
 import { resumeAtDeparture } from './pauses.js';
 import { basesOf } from './requirements.js';
@@ -40,7 +40,7 @@ const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
  * When the first node of a preferred class is back, resources wait this long for the next one before they fail back.
  */
 const othersReturnMs = 120_000;
-/** A resource that runs apart from its mates waits this long before it tries their node again. */
+/** A resource that runs apart from its colocated resources waits this long before it tries their node again. */
 const forgiveMs = 120_000;
 
 /**
@@ -196,8 +196,8 @@ function headingOf({ sid }: ServiceRecord, { placement }: Round): number | null 
 }
 
 /**
- * Returns where the resource should be: the node that placement selects, unless one of its mates fails to start there.
- * That mate cannot follow, so this resource stays with it or joins it.
+ * Returns where the resource should be: the node that placement selects, unless one of its colocated resources fails to
+ * start there. That colocated resource cannot follow, so this resource stays with it or joins it.
  */
 function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 'nodeId' | 'reason'> {
   const { sid } = service;
@@ -225,8 +225,8 @@ function destination(service: ServiceRecord, round: Round): Pick<NodeSelection, 
 }
 
 /**
- * True if the resource may move to a node where it once failed to start, because it runs apart from its mates. The
- * cause may be gone, and a failed live migration does no harm.
+ * True if the resource may move to a node where it once failed to start, because it runs apart from its colocated
+ * resources. The cause may be gone, and a failed live migration does no harm.
  */
 function isForgiving(service: ServiceRecord, mates: readonly ServiceRecord[], round: Round): boolean {
   const isApart = mates.some(({ state, nodeId }) => state === 'started' && nodeId !== service.nodeId);
@@ -246,9 +246,10 @@ function returnsLater(service: ServiceRecord, round: Round, targetId: number): b
     choice?.classes.findIndex((names) => names.includes(nameOf(round, nodeId))) ?? -1;
   const preferred = choice?.classes[levelOf(targetId)] ?? [];
   if (levelOf(targetId) >= levelOf(service.nodeId)) return false;
-  // Mates wait for each other. One that has stayed on the target would never follow, so the others go there.
+  // Colocated resources wait for each other. One that has stayed on the target would never follow, so the others go
+  // there.
   const joinsMate = placement.mates(service.sid, bundle).has(targetId);
-  if (!joinsMate && [service, ...matesBeside(service, round)].some(hasJustLeft)) return true;
+  if (!joinsMate && [service, ...matesBeside(service, round)].some(wasEvacuated)) return true;
   const isRival = (sid: string): boolean => separations.some(({ sids }) => sids.includes(sid));
   const needsTarget = (sid: string): boolean => needsNode(placement, placement.bundle(sid), targetId);
   if (separations.length > 0 && roomOf(round).waiting.some((sid) => isRival(sid) && needsTarget(sid))) return true;

@@ -17,7 +17,6 @@ import {
   bundleOf,
   evacuationOf,
   forget,
-  hasJustLeft,
   hostOf,
   ignore,
   isProtected,
@@ -28,6 +27,7 @@ import {
   type Round,
   spreadsStarts,
   transition,
+  wasEvacuated,
 } from '../round.js';
 import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
 import { leaveAfterCrashes } from './crashes.js';
@@ -392,7 +392,7 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
   const target = targetId === null ? null : round.placement.node(targetId);
   const memo = evacuationOf(service);
   // Minutes pass after a kill, in which the target may have become degraded too.
-  if (target === null || target.unavailable !== null || (hasJustLeft(service) && target.lacking.has(service.sid))) {
+  if (target === null || target.unavailable !== null || (wasEvacuated(service) && target.lacking.has(service.sid))) {
     const reason = `its move to ${nameOf(round, targetId)} failed, because that node can no longer take it`;
     return transition(service, 'request_start', service.nodeId, reason, { memo });
   }

@@ -1,7 +1,7 @@
 /** How long another node has been silent here, on every path. Only time in which this node could have heard it counts (§2.7). */
 
 import type { DiskPulse } from '../../links/heartbeat-disk.js';
-import { isSameMachine } from '../../state/cluster-state.js';
+import { isSameHost } from '../../state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../../state/electorate.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 
@@ -42,7 +42,7 @@ export function afterDiskPulse(
   nowMs: number,
 ): void {
   const knownId = log.committed.nodes[fromId]?.bootId;
-  const isOurs = knownId === undefined || knownId === bootId || isSameMachine(knownId, bootId);
+  const isOurs = knownId === undefined || knownId === bootId || isSameHost(knownId, bootId);
   if (isOurs && disk.slots.get(fromId)?.atMs === nowMs) hearing.diskMs.set(fromId, nowMs);
 }
 

@@ -5,7 +5,7 @@
  * because it has succeeded. So the power state is polled afterwards, which is harmless at any time.
  */
 
-import { switchLimitMs } from '../../manager/fence-devices.js';
+import { powerLimitMs } from '../../manager/fence-devices.js';
 import type { FenceDevice } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import { describe, failuresOf, linkOutageMs, send, statusLimitMs } from './calls.js';
@@ -45,7 +45,7 @@ export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
   const isStillOn = failures.some(({ problem }) => problem === null);
   attempt.firstFailed ??= { atMs: nowMs, failures, cameBackOn: isStillOn && attempt.offReadings > 0 };
   if (isStillOn) attempt.offReadings = 0;
-  if (askedAfterMs >= switchLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
+  if (askedAfterMs >= powerLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
 }
 
 function nextReadingMs({ answeredMs, failures }: PowerOff): number {
@@ -64,11 +64,11 @@ export function untilReadingMs({ jobs }: PowerMemory, nowMs: number): number {
 export function whyFailed({ failures, firstFailed, beganMs }: PowerOff): string {
   // A command that timed out shows only that the device is slow.
   const early =
-    firstFailed !== null && firstFailed.atMs - beganMs < switchLimitMs - confirmMs ? firstFailed.failures : [];
+    firstFailed !== null && firstFailed.atMs - beganMs < powerLimitMs - confirmMs ? firstFailed.failures : [];
   const clauses = failures.map((failure) => {
     if (failure.problem !== null) return describe(failure, 'off');
     const { id } = failure.device;
-    const slow = `${id} did not power the node off within ${switchLimitMs / 1_000} s, so it is too slow or ignores the command`;
+    const slow = `${id} did not power the node off within ${powerLimitMs / 1_000} s, so it is too slow or ignores the command`;
     const problem = early.find(({ device }) => device.id === id)?.problem ?? null;
     return problem === null ? slow : `${slow} (it ${problem})`;
   });

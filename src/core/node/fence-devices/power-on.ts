@@ -8,17 +8,17 @@
 
 import { acceptedTail, entriesAfter } from '../../log/log.js';
 import { isInquorate } from '../../log/membership.js';
-import { switchLimitMs } from '../../manager/fence-devices.js';
+import { powerLimitMs } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
 import { deviceTimeoutMs, hasDevice } from '../../state/electorate.js';
 import {
+  controlsSameHost,
   devicesOf,
   type FenceDevice,
   levelsOf,
   type PowerCycle,
   provingLevels,
-  switchesTheSame,
 } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import { awaitsDeviceView } from '../progress.js';
@@ -115,7 +115,7 @@ function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): 
  * to another host. The highest level comes first, because an outlet has to be on before the BMC behind it can answer.
  */
 function levelsToUse({ node }: Turn, nodeId: number, { devices }: PowerOn): FenceDevice[][] {
-  const wasUsable = (device: FenceDevice): boolean => devices.some((old) => switchesTheSame(old, device));
+  const wasUsable = (device: FenceDevice): boolean => devices.some((old) => controlsSameHost(old, device));
   return levelsOf(node.log.committed, nodeId)
     .map((level) => level.filter(wasUsable))
     .filter((level) => level.length > 0)
@@ -174,7 +174,7 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
         nodeId,
       });
     }
-    run.round = send(turn, 'on', devices, switchLimitMs);
+    run.round = send(turn, 'on', devices, powerLimitMs);
   }
 }
 

@@ -3,9 +3,9 @@
  * node vanishes, and comes back in a new boot after power-on.ts has powered it on.
  */
 
-import { switchLimitMs } from '../../manager/fence-devices.js';
+import { powerLimitMs } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
-import { type Command, isSameMachine, type NodeRecord } from '../../state/cluster-state.js';
+import { type Command, isSameHost, type NodeRecord } from '../../state/cluster-state.js';
 import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import { isInView, memberIds } from '../members.js';
@@ -77,7 +77,7 @@ class Validation {
   }
 
   #powerOff(): Command[] {
-    this.#job.attempts = [beginPowerOff(this.#turn, this.#devices, switchLimitMs)];
+    this.#job.attempts = [beginPowerOff(this.#turn, this.#devices, powerLimitMs)];
     return [];
   }
 
@@ -118,7 +118,7 @@ class Validation {
       return isLate ? this.#reject(`${name} has not come back since the devices powered it on`, 'done') : [];
     }
     if (bootId === cycle.bootId) return this.#reject(`${name} came back without having rebooted`, 'undo');
-    if (!isSameMachine(bootId, cycle.bootId)) return this.#reject(`a different host came back as ${name}`, 'undo');
+    if (!isSameHost(bootId, cycle.bootId)) return this.#reject(`a different host came back as ${name}`, 'undo');
     // The previous leader's power-off may still be in progress.
     if (this.#job.isInherited && !hasStayedOn) return [];
     return this.#areOthersHeard() ? [...judge(this.#devices, machineOf(bootId), ''), this.#enter('done')] : [];

@@ -21,7 +21,7 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ClusterOptions } from '../../state/settings.js';
 import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../local-node.js';
 import { memberIds } from '../members.js';
-import { whyItStays } from '../risks.js';
+import { whyShutdownWaits } from '../risks.js';
 
 /** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
 const aloneMs = 5_000;
@@ -149,7 +149,7 @@ export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
  * reset before they have stopped.
  */
 function isNeeded(node: LocalNode, cluster: ClusterPart): boolean {
-  if (whyItStays(node, cluster) !== null) return true;
+  if (whyShutdownWaits(node, cluster) !== null) return true;
   const { peers, selfId } = cluster;
   const others = memberIds(cluster).filter((nodeId) => nodeId !== selfId);
   const heartbeats = others.map((nodeId) => peers.get(nodeId)?.heartbeat ?? null);

@@ -12,7 +12,13 @@ import {
   sizeOfParameters,
 } from '../cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../electorate.js';
-import { type DeviceSettings, devicesOf, type FenceDevice, type PowerStep, switchesTheSame } from '../fence-devices.js';
+import {
+  controlsSameHost,
+  type DeviceSettings,
+  devicesOf,
+  type FenceDevice,
+  type PowerStep,
+} from '../fence-devices.js';
 import { mayRun } from '../service-states.js';
 
 export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'add' | 'set'): ApplyResult {
@@ -31,7 +37,7 @@ export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'ad
   }
   const tooLarge = refuseTooLarge(state, sizeOfParameters(old?.parameters ?? {}), sizeOfParameters(device.parameters));
   if (tooLarge !== null) return tooLarge;
-  if (old !== undefined && switchesTheSame(old, device)) {
+  if (old !== undefined && controlsSameHost(old, device)) {
     state.fenceDevices = { ...devices, [id]: { ...old, ...device } };
     return done;
   }
@@ -70,10 +76,10 @@ function busyWith(state: ClusterState, nodeId: number): ApplyResult | null {
   const node = state.nodes[nodeId];
   // While a lost node is being powered on, a failing device can be corrected.
   const isFree = node?.power === undefined || (node.power.phase === 'on' && node.power.testedLevel === null);
-  return isFree ? null : refuse('HF_BUSY', powerUnderWay(node.name));
+  return isFree ? null : refuse('HF_BUSY', powerCycleInProgress(node.name));
 }
 
-export function powerUnderWay(name: string): string {
+export function powerCycleInProgress(name: string): string {
   return `${name} is being power-cycled by its fence devices: wait until 'holdfast status' no longer shows that`;
 }
 
@@ -102,7 +108,7 @@ export function stepPower(state: ClusterState, { nodeId, bootId, phase, testedLe
     state.nodes[nodeId] = phase === 'done' ? rest : { ...rest, power: { bootId, phase, testedLevel } };
     return done;
   }
-  if (power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
+  if (power !== undefined) return refuse('HF_BUSY', powerCycleInProgress(node.name));
   if (node.bootId !== bootId) return refuse('HF_CONFLICT', `${node.name} is no longer in boot ${bootId}`);
   const refusal =
     testedLevel === null ? whyNotPowerFenced(state, nodeId, bootId) : whyNotTested(state, nodeId, testedLevel);
@@ -139,7 +145,7 @@ export function whyNotTested(state: ClusterState, nodeId: number, level: number)
   const absent = Object.values(state.nodes).find((each) => each.state === 'unknown' || each.state === 'fence');
   if (absent !== undefined) return `${absent.name} is unreachable: bring it back first`;
   const busy = Object.values(state.nodes).find((each) => each.power !== undefined);
-  if (busy !== undefined) return powerUnderWay(busy.name);
+  if (busy !== undefined) return powerCycleInProgress(busy.name);
   const others = Object.values(state.nodes).flatMap((each) =>
     each.nodeId !== nodeId && each.state === 'online' ? each.nodeId : [],
   );

@@ -15,7 +15,7 @@ import {
 import { devicesOf } from '../fence-devices.js';
 import { managesWorkloads } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
-import { powerUnderWay, removeDevice } from './fence-devices.js';
+import { powerCycleInProgress, removeDevice } from './fence-devices.js';
 
 export function noSuchNode(nodeId: number): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}: 'holdfast status' lists the nodes`);
@@ -174,7 +174,7 @@ export function setMaintenance(state: ClusterState, nodeId: number, enabled: boo
   const node = state.nodes[nodeId];
   if (node === undefined) return noSuchNode(nodeId);
   // Resources would move there just before it is powered off.
-  if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerUnderWay(node.name));
+  if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerCycleInProgress(node.name));
   state.nodes[nodeId] = { ...node, maintenance: enabled };
   // An operator who ends maintenance is assumed to have repaired the node.
   return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;

@@ -3,7 +3,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { networkName, parseNetworkName } from '../../../ports/guest-networks.js';
-import type { Supplies } from '../../../ports/resource-driver.js';
+import type { HealthNeeds } from '../../../ports/resource-driver.js';
 import { BlockStacks } from '../../health/block-stack.js';
 import { uplinksOf } from '../../health/bridges.js';
 import { type NetworkDisk, networkDiskName, secretId } from '../../health/network-disks.js';
@@ -17,7 +17,11 @@ const secretsDirectory = '/etc/libvirt/secrets';
 type Coverage = { readonly names: readonly string[] } | { readonly gap: string };
 
 /** @param root prefix of /etc, /run, /dev and /sys, for tests */
-export async function healthNeedsOf(definition: string, requirements: Requirements, root: string): Promise<Supplies> {
+export async function healthNeedsOf(
+  definition: string,
+  requirements: Requirements,
+  root: string,
+): Promise<HealthNeeds> {
   const { disks, nics } = await coverageOf(definition, requirements, root);
   const namesIn = (all: readonly Coverage[]) => [
     ...new Set(all.flatMap((each) => ('names' in each ? each.names : []))),

@@ -18,12 +18,12 @@ import type {
   Finding,
   Flaw,
   FoundResource,
+  HealthNeeds,
   MoveWatch,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
-  Supplies,
   UsageReader,
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../os/process.js';
@@ -220,7 +220,7 @@ export class VmDriver implements ResourceDriver {
     const why = 'libvirt would start it whenever the node boots, even if it runs elsewhere';
     const atBoot = problem(why, `run 'virsh autostart --disable ${domain.name}'`);
     const known = path;
-    return [...missing, { ...atBoot, prevents: false, mend: () => this.#libvirt.keepOffAtBoot(known) }];
+    return [...missing, { ...atBoot, prevents: false, fix: () => this.#libvirt.keepOffAtBoot(known) }];
   }
 
   remarks(resource: ResourceDefinition): Promise<readonly string[]> {
@@ -233,7 +233,7 @@ export class VmDriver implements ResourceDriver {
 
   flawOf(resource: ResourceDefinition): Flaw | null {
     const text = policyFlawOf(resource.definition);
-    return text === null ? null : { text, mend: () => this.definitions.redefine(resource, withPolicy) };
+    return text === null ? null : { text, fix: () => this.definitions.redefine(resource, withPolicy) };
   }
 
   onChange(listener: (sid: string) => void): void {
@@ -336,7 +336,7 @@ export class VmDriver implements ResourceDriver {
     return vmUsage(readDomain(definition), this.#findControlGroup, this.#root);
   }
 
-  async healthNeedsOf({ definition }: ResourceDefinition): Promise<Supplies> {
+  async healthNeedsOf({ definition }: ResourceDefinition): Promise<HealthNeeds> {
     return healthNeedsOf(definition, this.#requirements, this.#root);
   }
 

@@ -8,7 +8,7 @@ export interface BootStart {
   /** How to keep it from starting, usually a command. */
   readonly remedy: string;
   /** Applies the same fix as the command; absent if there is none. */
-  readonly mend?: () => Promise<void>;
+  readonly fix?: () => Promise<void>;
 }
 
 const maxDependents = 200;
@@ -30,16 +30,16 @@ export async function findBootStart(systemd: Systemd, unit: string): Promise<Boo
   const file = await readUnit(systemd, unit);
   if (isEnabled(file)) {
     const remedy = `run 'systemctl disable ${unit}'`;
-    return { reason: 'it is enabled', remedy, mend: () => systemd.disable(unit) };
+    return { reason: 'it is enabled', remedy, fix: () => systemd.disable(unit) };
   }
   const target = await systemd.defaultTarget();
   for (const starter of file.triggers) {
     if (!(await startsAtBoot(systemd, starter, target))) continue;
-    const mend = async () => {
+    const fix = async () => {
       await systemd.disable(starter);
       await systemd.stop(starter);
     };
-    return { reason: `${starter} starts it`, remedy: `run 'systemctl disable --now ${starter}'`, mend };
+    return { reason: `${starter} starts it`, remedy: `run 'systemctl disable --now ${starter}'`, fix };
   }
   for (const starter of file.others) {
     if (!(await startsAtBoot(systemd, starter, target))) continue;

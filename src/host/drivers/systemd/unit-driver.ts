@@ -125,7 +125,7 @@ export class UnitDriver implements ResourceDriver {
       `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason})`,
       start.remedy,
     );
-    return [...twice, { ...atBoot, prevents: false, ...(start.mend === undefined ? {} : { mend: start.mend }) }];
+    return [...twice, { ...atBoot, prevents: false, ...(start.fix === undefined ? {} : { fix: start.fix }) }];
   }
 
   /**

@@ -6,7 +6,7 @@ import { timeText } from '../../text/times.js';
 import type { View } from '../../view.js';
 
 /** The incidents that the cluster remembers. */
-export interface Diary {
+export interface IncidentSource {
   /** Oldest first. */
   readonly since: (sinceMs: number) => Promise<readonly Incident[]>;
   /** Null if this page is read-only. */
@@ -15,7 +15,7 @@ export interface Diary {
 
 const dayMs = 86_400_000;
 
-export function Incidents({ view, diary }: { view: View; diary: Diary }) {
+export function Incidents({ view, diary }: { view: View; diary: IncidentSource }) {
   const [all, setAll] = useState<readonly Incident[] | string | null>(null);
   /** The next view still lacks an acknowledgement that was just made. */
   const [done, setDone] = useState<readonly string[]>([]);

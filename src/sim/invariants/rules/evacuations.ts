@@ -153,7 +153,7 @@ export class EvacuationChecker {
     const isBack = (name: string): boolean =>
       !this.#outages(targetId).has(name) && this.#age(this.#knownMs, targetId, name) < freshMs;
     const isStale = over.length > 0 && over.every(isBack);
-    // A mate may be the reason to move.
+    // A colocated resource may be the reason to move.
     if (isStale && lost.length === 0 && mates.length === 0)
       this.#violate(`${what}, where ${over[0]} has only just come back, too`, pleas);
     const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);

@@ -29,7 +29,7 @@ t.test('a writable disk needs a policy, unless one was chosen explicitly', async
   ];
   for (const [what, definition] of needed) {
     t.same(disksWithoutPolicy(definition), ['vda'], what);
-    t.same(disksWithoutPolicy(withPolicy(definition)), [], `${what}, mended`);
+    t.same(disksWithoutPolicy(withPolicy(definition)), [], `${what}, fixed`);
   }
   const others: readonly (readonly [what: string, definition: string])[] = [
     ['it waits', disk("<driver cache='none' error_policy='stop'/>")],

@@ -308,7 +308,7 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
   const [atBoot, ...others] = await driver.check(vm);
   t.match(atBoot, { text: /whenever the node boots.*: run 'virsh autostart --disable 100'$/, prevents: false });
   t.same(others, []);
-  await atBoot?.mend?.();
+  await atBoot?.fix?.();
   t.notOk(domain.autostart);
   t.same(await driver.check(vm), []);
 });
@@ -602,22 +602,22 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
   t.match(flaw.text, /^if its storage fails, its disk vda would pass the errors to the guest/);
   domain.definition = `${uefi('<driver/>', 8)}\n`;
   const after = stored(uefi(waiting, 8));
-  t.equal(await flaw.mend(), after.definition, 'it keeps its UEFI variables, and what an operator has just changed');
+  t.equal(await flaw.fix(), after.definition, 'it keeps its UEFI variables, and what an operator has just changed');
   t.equal(domain.definition, `${uefi(waiting, 8)}\n`);
   t.same(libvirt.calls, ['Define 100'], 'it runs on');
   for (const each of [driver, newDriver()]) t.equal((await each.run('monitor', after)).definition, undefined);
   t.equal(driver.flawOf(after), null);
   libvirt.definitionRefusal = 'any words';
-  await t.rejects(flaw.mend(), { code: 'HF_ARGUMENT', message: /rejects .*any words/ });
+  await t.rejects(flaw.fix(), { code: 'HF_ARGUMENT', message: /rejects .*any words/ });
 });
 
 t.test('a stopped VM is fixed in its newest definition', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
   const machine = { ...vm, definition: withDisk('<driver/>', 8) };
   const newest = withDisk(waiting, 8);
-  t.equal(await driver.flawOf(machine)?.mend(), newest, 'libvirt here does not know it');
+  t.equal(await driver.flawOf(machine)?.fix(), newest, 'libvirt here does not know it');
   const domain = libvirt.define(withDisk('<driver/>', 2));
-  t.equal(await driver.flawOf(machine)?.mend(), newest, 'it has run here long ago');
+  t.equal(await driver.flawOf(machine)?.fix(), newest, 'it has run here long ago');
   for (const each of [newDriver(), driver]) {
     domain.definition = withDisk('<driver/>', 2);
     t.match(await each.run('start', { ...vm, definition: newest }), { outcome: 'running', definition: undefined });
@@ -627,7 +627,7 @@ t.test('a stopped VM is fixed in its newest definition', async (t) => {
   await driver.run('start', machine);
   await driver.run('stop', machine);
   domain.definition = withDisk('<driver/>', 16);
-  t.equal(await driver.flawOf(machine)?.mend(), withDisk(waiting, 16), 'an operator has changed it here since');
+  t.equal(await driver.flawOf(machine)?.fix(), withDisk(waiting, 16), 'an operator has changed it here since');
   t.equal(domain.definition, withDisk(waiting, 16));
 });
 

@@ -375,7 +375,7 @@ t.test('a check finds units that are missing or masked, and fixes those that sta
   t.match(await units.check(resource('unit:none.service')), [{ text: /^there is no none.service/, prevents: true }]);
   const [atBoot] = await units.check(resource('unit:c.service'));
   t.match(atBoot, { text: /\(it is enabled\): run 'systemctl disable c.service'$/, prevents: false });
-  await atBoot?.mend?.();
+  await atBoot?.fix?.();
   t.same(await units.check(resource('unit:c.service')), []);
   fake.add('a.service', { active: 'active', sub: 'running' });
   t.match(await units.check({ ...resource('unit:a.service'), isElsewhere: true }), [{ text: /so twice/ }]);

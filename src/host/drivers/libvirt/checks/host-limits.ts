@@ -14,7 +14,7 @@ const maxCpus = 8_192;
  */
 export async function missingForTuning(domain: Domain, root: string): Promise<string[]> {
   const { cpuSets, numaSets } = domain.tuning;
-  const remedy = 'change that, or keep it off this node with a rule';
+  const remedy = "change the VM's tuning, or add a rule that keeps the VM off this node";
   const cpu = await firstMissing(cpuSets, join(root, 'sys/devices/system/cpu'), 'possible');
   const node = await firstMissing(numaSets, join(root, 'sys/devices/system/node'), 'online');
   return [
