@@ -23,9 +23,11 @@ t.test('a resource whose health probe fails is restarted, with a growing delay',
   t.equal(times(all, 'ocf:web has started'), 1, 'it runs on while its probe succeeds');
 
   await new Promise((resolve) => server.close(resolve));
-  const reason = `ocf:web no longer runs as it should (its probe ${probe} failed 2 times: connection refused)`;
+  const reason = `ocf:web is no longer running properly (its probe ${probe} failed 2 times: connection refused)`;
   for (const when of ['', ' in 5 s, since this has happened 2 times', ' in 10 s, since this has happened 3 times']) {
-    while (times(all, `${reason}: starting it again${when}`) === 0) await all.settle(1_000);
+    const isLogged = (): boolean => times(all, `${reason}: restarting it${when}`) > 0;
+    for (let waitedS = 0; waitedS < 300 && !isLogged(); waitedS++) await all.settle(1_000);
+    t.ok(isLogged(), `restart${when}`);
   }
   await all.settle(15_000);
   const counts = (): number[] => [times(all, 'ocf:web has started'), times(all, 'ocf:web has stopped')];

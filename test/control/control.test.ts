@@ -360,7 +360,7 @@ t.test(
       nodes: [{ staying: [{ sid: 'ocf:db', ...cause }], empty: false }],
       services: [{ detail: `cannot leave, because ${cause.reason}` }],
     });
-    t.match(control.explain('ocf:db').sentences, ['It runs on node1.', `${text.replace('ocf:db', 'It')}.`]);
+    t.match(control.explain('ocf:db').sentences, ['It is running on node1.', `${text.replace('ocf:db', 'It')}.`]);
     t.match(await control.changes.preview(add('ocf:web')), { staying: [] }, 'what stays anyway is no news');
     await change({ ...maintenance, body: { enabled: false } });
     t.match(report(), { warnings: [], nodes: [{ staying: [] }], services: [{ detail: null }] });
@@ -373,7 +373,7 @@ t.test('an explanation names the dependencies of the resource', async (t) => {
   await change(add('ocf:web', { requires: ['ocf:db'], after: ['ocf:log', 'ocf:db'] }));
   t.match(control.explain('web'), { sid: 'ocf:web', node: 'node1', nodes: [{ name: 'node1', current: true }] });
   t.same(control.explain('ocf:web').sentences.slice(-2), [
-    'It only runs while these services run: ocf:db.',
+    'It runs only while these resources are running: ocf:db.',
     'When it starts together with ocf:log and ocf:db, it starts last.',
   ]);
 });
@@ -405,7 +405,7 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
   const forced = await control.changes.rehearse([...steps, rule('r2', 'negative', ['ocf:a', 'ocf:b'], true)]);
   t.match(forced, { refusal: null, warnings: [[], [], [], [], [/^rules r1 and r2: /]] });
   t.match(await control.changes.rehearse([...steps, rule('r3', 'positive', ['ocf:a'])]), {
-    refusal: { code: 'HF_CONFLICT', message: /^rule r3: a resource-affinity rule needs two resources/ },
+    refusal: { code: 'HF_CONFLICT', message: /^rule r3: a resource-affinity rule needs two existing resources/ },
   });
   t.match(await control.changes.rehearse([add('ocf:a'), add('ocf:a')]), {
     warnings: [[]],

@@ -161,7 +161,7 @@ t.test('a node is powered off for a validation only if that does no harm', async
   const validate = (node = 'node3') => planFenceValidate(cluster.context, node);
   t.throws(() => validate(), /node3 has no fence devices of level 1: add one/);
   await cluster.add('node3', 2);
-  t.throws(() => validate(), /with its services: run 'holdfast maintenance enable node3' first/);
+  t.throws(() => validate(), /with its resources: run 'holdfast maintenance enable node3' first/);
   cluster.apply({ type: 'node-maintenance', nodeId: 3, enabled: true });
   t.match(validate().command, { type: 'node-power', nodeId: 3, bootId: 'm3.b', phase: 'off', testedLevel: 2 });
   const memo = { failedStarts: 0, failedNodeIds: [], maintenanceNodeId: null, failedMoves: 0 };
@@ -169,7 +169,7 @@ t.test('a node is powered off for a validation only if that does no harm', async
   const expectUid = cluster.state.services['vm:1']?.uid ?? 0;
   const place = { sid: 'vm:1', expectUid, state: 'started', nodeId: 3, targetId: null, memo, reason: '' } as const;
   cluster.apply({ type: 'service-state', ...place });
-  t.throws(() => validate(), /vm:1 still runs on node3: wait until it has left/);
+  t.throws(() => validate(), /vm:1 is still running on node3: wait until it has moved/);
   cluster.apply({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'ignored' }, unset: [] });
   cluster.apply({ type: 'node-state', nodeId: 2, state: 'unknown' });
   t.throws(() => validate(), { code: 'HF_CONFLICT' });
@@ -181,7 +181,7 @@ t.test('the status shows which devices are usable, and never a password', async 
   await cluster.add('node2');
   await cluster.add('node3');
   cluster.judge('node2/1', 'm2');
-  cluster.judge('node3/1', null, 'node2 vanished when they switched off node3');
+  cluster.judge('node3/1', null, 'node2 went down when the devices powered off node3');
   const record = { ...blankRecord(false), snapshot: { index: 1, state: cluster.state }, commitIndex: 1 };
   const devices = fenceDeviceStatus(newNode(someOptions, record), null);
   t.strictSame(
@@ -195,7 +195,7 @@ t.test('the status shows which devices are usable, and never a password', async 
   t.notMatch(JSON.stringify(devices), password);
   t.strictSame(textsOf(fenceWarnings(devices)), [
     "the fence devices of node1 are not used, because they have not been validated: run 'holdfast fence validate node1'",
-    "the fence device node3/1 is not used, because node2 vanished when they switched off node3: fix that, then run 'holdfast fence validate node3'",
+    "the fence device node3/1 is not used, because node2 went down when the devices powered off node3: fix that, then run 'holdfast fence validate node3'",
   ]);
   const [first] = devices;
   t.ok(first);

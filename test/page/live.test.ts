@@ -175,7 +175,7 @@ t.test('a lost node that is powered off by its fence device', async (t) => {
     offer: null,
   });
   t.equal(now.nodes[2]?.state, 'Unreachable, being powered off');
-  const silent = seen({ power: 'off' }, [{ node: 'node1', problem: 'has not answered: check the way to it' }]);
+  const silent = seen({ power: 'off' }, [{ node: 'node1', problem: 'did not answer: check the network path to it' }]);
   t.match(silent.story, {
     headline: 'node3 is unreachable. ocf:web starts elsewhere in 55 s',
     more: /^Its fence device does not answer\. /,

@@ -182,7 +182,7 @@ t.test('a full disk: resets are still reported, and an acknowledgement fails', a
   const fillDisk = () => symlink('/dev/full', `${node.historyPath}.new`);
   await fillDisk();
   const history = await node.boot('two');
-  const problem = /^the reset history cannot be stored: .*ENOSPC: free some space/;
+  const problem = /^the reset history cannot be stored: .*ENOSPC: free up space/;
   t.match(history.report(), { resets: [{ endedBootId: 'one' }], problem });
   await fillDisk();
   await t.rejects(history.acknowledge(5), { code: 'HF_STORE', message: problem });

@@ -72,10 +72,10 @@ t.test('lost storage prevents a move to a node, and a lost network only causes a
   const supplies = { ...storage({ silentS: 40, sids: ['vm:1'] }), ...bridge({ downS: 40, sids: ['vm:2'] }) };
   const loads = new Map([[1, { supplies }]]);
   t.same(healthObstacles(loads, 1, 'vm:1'), [
-    { sid: 'vm:1', text: "its storage /srv/nas does not answer: check the node's connection to it", prevents: true },
+    { sid: 'vm:1', text: "its storage /srv/nas is not responding: check the node's connection to it", prevents: true },
   ]);
   t.same(healthObstacles(loads, 1, 'vm:2'), [
-    { sid: 'vm:2', text: 'its network br0 is cut off: check the cable and the switch', prevents: false },
+    { sid: 'vm:2', text: 'its network br0 is down: check the cable and the switch', prevents: false },
   ]);
   t.same(healthObstacles(loads, 2, 'vm:1'), []);
 });

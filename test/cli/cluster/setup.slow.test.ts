@@ -112,7 +112,7 @@ t.test('two links, and a host that cannot join keeps its old configuration', nee
   const create = 'create lab node1=10.77.0.1,10.78.0.1 node2=10.77.0.2,10.78.0.2';
   const { out: token } = await machines.cluster(1, create);
   t.equal((await machines.cluster(1, create)).out, token, 'a repeated command prints the token again');
-  t.match(await machines.cluster(2, 'join', token.slice(0, -20)), { code: 2, err: /this is not a whole token/ });
+  t.match(await machines.cluster(2, 'join', token.slice(0, -20)), { code: 2, err: /the token is incomplete/ });
 
   await machines.sh(2, 'touch /run/broken');
   const failed = await machines.cluster(2, 'join', token);

@@ -420,7 +420,7 @@ t.test('the command', needsRoot, async (t) => {
     exitCode: 1,
     stdout: /^\d problems? \(agent.*\n.*\n\tPROBLEM {2}agent: cannot reach holdfastd.*\n.*-> start/,
   });
-  t.match(off.stdout, /PROBLEM {2}corosync: .*the section totem does not end\n.*-> correct it/);
+  t.match(off.stdout, /PROBLEM {2}corosync: .*the section totem is not closed\n.*-> correct it/);
 
   const log = { warn: () => undefined, error: () => undefined };
   const clientCredentials = () => ({ pid: process.pid, uid: 0, gid: 0 });

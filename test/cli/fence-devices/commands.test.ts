@@ -108,10 +108,10 @@ t.test('validate evacuates the node, follows the cluster, and ends the maintenan
 
 t.test('validate reports what a device did wrong', async (t) => {
   control.devices = [device];
-  control.verdict = { state: 'doubted', problem: 'node3 vanished when they switched off node2' };
+  control.verdict = { state: 'doubted', problem: 'node3 went down when the devices powered off node2' };
   const { exitCode, text } = await captured(() => validateFence('node2', options));
   t.equal(exitCode, 1);
-  t.match(text, /node2\/1 is NOT validated: node3 vanished when they switched off node2/);
+  t.match(text, /node2\/1 is NOT validated: node3 went down when the devices powered off node2/);
 });
 
 t.test('validate refuses what cannot work, before anything happens', async (t) => {

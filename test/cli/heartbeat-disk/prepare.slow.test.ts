@@ -27,7 +27,7 @@ function put(path: string, data: Uint8Array, at: number): void {
 t.test('a directory gets a file, once for each cluster', needsRoot, async (t) => {
   const path = diskDirectory(t, '/var/lib');
   const { type = '' } = mountOf(path, await readMounts('/')) ?? {};
-  const warning = `${path} is on a disk of this machine (${type}), which no other node reaches: mount the shared storage`;
+  const warning = `${path} is on a local disk (${type}), which no other node can reach: mount the shared storage`;
   t.match(await run(path), {
     exitCode: 0,
     stderr: `warning: ${warning}\n`,
@@ -60,7 +60,7 @@ t.test('a directory gets a file, once for each cluster', needsRoot, async (t) =>
 t.test('a path that holdfast-disk cannot see is refused', needsRoot, async (t) => {
   const path = diskDirectory(t);
   const message =
-    /^the heartbeat disk \/var\/tmp\/\S+ is below \/var\/tmp, where holdfast-disk only sees files of its own/;
+    /^the heartbeat disk \/var\/tmp\/\S+ is under \/var\/tmp, where holdfast-disk sees only its own files/;
   await t.rejects(run(path), { code: 'HF_CONFLICT', message });
   t.strictSame(readdirSync(path), []);
   const config = join(path, 'holdfast.conf');
@@ -68,7 +68,7 @@ t.test('a path that holdfast-disk cannot see is refused', needsRoot, async (t) =
     writeFileSync(config, `pulseDisk = "${pulseDisk}"\n`);
     return spawnSync(process.execPath, [daemon, '--config', config, '--check'], { encoding: 'utf8' });
   };
-  t.match(check('/tmp/ha'), { status: 78, stderr: /the heartbeat disk \/tmp\/ha is below \/tmp, where/ });
+  t.match(check('/tmp/ha'), { status: 78, stderr: /the heartbeat disk \/tmp\/ha is under \/tmp, where/ });
   t.match(check('/tmpfs/ha'), { status: 0, stderr: '' });
 });
 
@@ -78,7 +78,7 @@ t.test('a directory may contain the file of an attempt that was killed', needsRo
   writeFileSync(file, Buffer.alloc(4_096));
   await t.rejects(run(path), {
     code: 'HF_CONFLICT',
-    message: `the heartbeat disk ${path} has an unfinished file: delete ${file}, and repeat this`,
+    message: `the heartbeat disk ${path} has an incomplete file: delete ${file}, and try again`,
   });
   writeFileSync(file, Buffer.alloc(diskBytes));
   t.match(await run(path), { exitCode: 0, stdout: /is prepared for/ });
@@ -98,8 +98,8 @@ t.test('a file is used only if it has the right size and is all zero', needsRoot
     await t.rejects(run(path), { code: 'HF_CONFLICT', message: /contains other data, such as / });
     t.ok(readFileSync(path).equals(before), `one byte at ${at}`);
   }
-  await t.rejects(run(file('long', diskBytes + 1)), { code: 'HF_CONFLICT', message: /not one of exactly 4 MiB: / });
-  await t.rejects(run('/dev/null'), { code: 'HF_CONFLICT', message: /neither a block device nor a file/ });
+  await t.rejects(run(file('long', diskBytes + 1)), { code: 'HF_CONFLICT', message: /not exactly 4 MiB: / });
+  await t.rejects(run('/dev/null'), { code: 'HF_CONFLICT', message: /not a block device, a file or/ });
   await t.rejects(run(join(directory, 'none')), { code: 'HF_NOT_FOUND', message: /^.* does not exist: name a block/ });
 });
 
@@ -129,7 +129,7 @@ t.test('a device with data of any kind is left alone', needsLoop, async (t) => {
     [
       'a file system',
       (device) => execFileSync('mkfs.ext4', ['-q', device]),
-      /something else \(ext4\): name an empty disk/,
+      /something else \(ext4\): choose an empty disk/,
     ],
     [
       'RAID, whose mark is at the end',

@@ -64,7 +64,7 @@ t.test('a resource that cannot leave is named with its reason and the remedy', a
 t.test('as long as anything may still leave, there is no answer', async (t) => {
   const there = [service('ocf:db', 'node2'), service('vm:1', 'node2', { state: 'migrate', target: 'node1' })];
   t.match(ask({ staying: [db] }, there), { maySwitchOff: null, answer: 'ocf:db and vm:1 are still on node2' });
-  const again = { sid: 'vm:1', reason: 'its last move failed and is tried again within 10 s' };
+  const again = { sid: 'vm:1', reason: 'its last move failed and is being retried within 10 s' };
   t.match(ask({ staying: [again] }, [service('vm:1', 'node2')]), { maySwitchOff: null });
   const coming = service('vm:1', 'node1', { state: 'migrate', target: 'node2' });
   t.match(ask({}, [coming]), { maySwitchOff: null, remaining: ['vm:1'] }, 'it may arrive');

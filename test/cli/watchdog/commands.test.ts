@@ -197,9 +197,9 @@ t.test('a device in use, or one that cannot reset the node, is refused', async (
   );
   const { watchdogs } = await knownWatchdogs('/nowhere', agent.root);
   t.match(watchdogs.map(refusalOfDevice), [
-    /held by pid 711 \(holdfastd\), which releases it when no resource runs .*do not end that program before/,
+    /held by pid 711 \(holdfastd\), which releases it when no resource runs .*do not kill that program before/,
   ]);
-  t.match(await busyCause('/dev/watchdog0', agent.root), /\(holdfastd\).*do not end that program before/);
+  t.match(await busyCause('/dev/watchdog0', agent.root), /\(holdfastd\).*do not kill that program before/);
   t.match(watchdogs, [{ holder: { pid: 711, program: 'holdfastd' } }]);
   const soft = fakeRoot(t);
   soft.core(0, softdog, 'softdog');
@@ -220,7 +220,7 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   const chosen = async () => choiceOf(configured, (await knownWatchdogs(stateDir, root.root)).watchdogs, root.root);
   t.match(await chosen(), {
     device: '/dev/watchdog0',
-    reason: /^not hardware, but there is no other; it cannot reset a kernel /,
+    reason: /^not hardware, but there is no other; it cannot reset a hung kernel/,
   });
   root.core(1, itco, 'iTCO_wdt', 'platform');
   t.match(await chosen(), { device: '/dev/watchdog1' });
@@ -232,7 +232,7 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   const { device, known, insteadOf } = await found();
   t.match(trustIn(device, known, configured, insteadOf), {
     problem: {
-      text: /record of \/dev\/watchdog1 .*: validate it again; until then the agent uses \/dev\/watchdog0, but \/dev\/watchdog0 was never seen/,
+      text: /record of \/dev\/watchdog1 .*: validate it again; until then the agent uses \/dev\/watchdog0, but \/dev\/watchdog0 has never been seen/,
     },
   });
   const failed = { device: '/dev/watchdog1', driver: 'iTCO_wdt', identity: 'iTCO_wdt', verdict: 'did-not-reset' };
@@ -240,7 +240,7 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   t.match(await chosen(), {
     device: '/dev/watchdog0',
     reason:
-      /hardware watchdog cannot be used \(\/dev\/watchdog1 did not reset this machine .*: fix the cause and validate it again/,
+      /hardware watchdog cannot be used \(\/dev\/watchdog1 did not reset this node .*: fix the cause and validate it again/,
   });
   rmSync(join(root.root, 'dev/watchdog0'));
   rmSync(join(root.root, 'state/watchdog/watchdog1.json'));
@@ -258,7 +258,7 @@ t.test('the list shows why the agent would not use the chosen watchdog', async (
   for (const device of ['auto', '/dev/watchdog1']) {
     t.match(
       await said(device, false),
-      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no resources, because \/dev\/watchdog1 was never seen to reset this machine: run 'holdfast watchdog validate \/dev\/watchdog1'/,
+      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no resources, because \/dev\/watchdog1 has never been seen to reset this node: run 'holdfast watchdog validate \/dev\/watchdog1'/,
     );
     t.match(await said(device, true), /^the agent uses \/dev\/watchdog1: (hardware; not validated yet|named in the c)/);
   }
@@ -622,19 +622,19 @@ t.test('a write error has the remedy for its cause', async (t) => {
   const store = { code: 'HF_STORE' };
   await t.rejects(new ValidationFiles(join(directory, 'full')).writeResult(validation), {
     ...store,
-    message: /cannot write .*full\/watchdog: ENOSPC: free some space on its file system$/,
+    message: /cannot write .*full\/watchdog: ENOSPC: free up space on its file system$/,
   });
   writeFileSync(join(directory, 'file'), '');
   await t.rejects(new ValidationFiles(join(directory, 'file')).writeResult(validation), {
     ...store,
-    message: /: ENOTDIR: remove the file that is in the place of a directory/,
+    message: /: ENOTDIR: remove the file that stands where a directory should be/,
   });
 });
 
 t.test('a watchdog that cannot be stopped and did not reset is not reported as about to', async (t) => {
   const { said, end } = await new World({ kappa: Number.POSITIVE_INFINITY, nowayout: true }).validate();
   t.equal(end, 'outlived');
-  t.match(said.join('\n'), /nowayout set: the watchdog is still counting and may yet reset this machine/);
+  t.match(said.join('\n'), /nowayout set: the watchdog is still counting and may yet reset this node/);
   t.notMatch(said.join('\n'), /going to reset/);
 });
 

@@ -103,7 +103,7 @@ t.test('with nowayout Ctrl-C comes too late, but SIGTERM ends the command', need
   // A later Ctrl-C does not cancel the SIGTERM.
   command.child.kill('SIGINT');
   t.equal(await command.ended, 1);
-  t.match(command.text, /interrupted: ended by SIGTERM.*\n.*nowayout set: the watchdog will reset this machine/);
+  t.match(command.text, /interrupted: ended by SIGTERM.*\n.*nowayout set: the watchdog will reset this node/);
   t.match(await node.machine.control('status'), { state: 'active' });
   t.match(await node.files.results(), [{ verdict: 'unfinished', sentence: /SIGTERM/ }]);
 });

@@ -58,7 +58,7 @@ t.test('while resources run, the user is not told to stop the agent that holds t
   t.equal(await alone.ended, 3);
   t.match(
     alone.text,
-    new RegExp(`cannot validate /dev/watchdog1: held by pid ${agent.child.pid} .holdfastd., which .* do not end that`),
+    new RegExp(`cannot validate /dev/watchdog1: held by pid ${agent.child.pid} .holdfastd., which .* do not kill that`),
   );
   node.control.report = healthyReport;
   await node.startAgent();
