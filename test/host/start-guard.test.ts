@@ -102,7 +102,7 @@ t.test('a managed VM is refused with the reason, and nothing else is', async (t)
   const host = new Host(t);
   t.equal(host.start(), null, 'before any agent has run');
   await host.enforce(web('refuse'));
-  t.match(host.start(), /^it runs on node2: leave it there .*holdfast\(8\)/);
+  t.match(host.start(), /^it runs on node2: leave it there .*holdfast-start-guard\(7\)/);
   t.equal(host.start(otherUuid), null, 'another VM of the same name');
   for (const operation of ['start', 'started', 'restore', 'reconnect', 'attach', 'stopped', 'release']) {
     t.equal(host.call(operation), null, operation);
@@ -123,7 +123,7 @@ t.test('a permission survives the agent, but not the boot', async (t) => {
   await host.enforce(web('keep'));
   t.equal(host.start(), null);
   host.reboot();
-  t.match(host.start(), /Holdfast manages vm:web, and does not know yet/);
+  t.match(host.start(), /Holdfast manages vm:web, and does not yet know/);
   t.equal(host.start(otherUuid), null);
   await host.enforce(web('keep'));
   t.ok(host.start());

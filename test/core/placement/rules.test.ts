@@ -127,7 +127,7 @@ t.test('a keep-apart rule with too few nodes stays in force, with a warning', as
   const { bundles, dropped, warnings } = compileRules(input([apart('s', 'a', 'b', 'c')], ['a', 'b', 'c'], 2));
   t.same(dropped, []);
   t.equal(bundles.get('a')?.separations.length, 1);
-  t.match(warnings[0]?.reason, /the cluster has nodes for only 2 of them, so the others will wait/);
+  t.match(warnings[0]?.reason, /only 2 of them can get a separate node, so the others will wait/);
 });
 
 t.test('a node that was removed from the cluster does not drop a rule', async (t) => {

@@ -296,7 +296,7 @@ t.test('a verdict counts only for the same device, driver, host and firmware', a
     t.match(await trust(stateDir), {
       validated: false,
       kappa: null,
-      problem: { text: /does not count, because it was done / },
+      problem: { text: /does not apply, because it was done / },
     });
     t.match((await knownWatchdogs(stateDir, root.root)).watchdogs, [{ validation: null, foreign: { why } }]);
   }
@@ -316,7 +316,7 @@ t.test('softdog protects less than hardware', async (t) => {
   t.equal(protection, 'protected (not by hardware)');
   t.match(
     protectionWarning(protection, device, problem)?.text,
-    /watchdog0 is not hardware, and cannot reset a kernel that hangs/,
+    /watchdog0 is not hardware, and cannot reset a hung kernel/,
   );
 });
 

@@ -184,8 +184,8 @@ t.test('an operator validates the devices of an empty node', async (t) => {
 t.test('a device of another node, one that lies, and one that fails prove nothing', async (t) => {
   const cases = [
     [2, { switches: 'node2' }, /node2 went down when the devices powered off node3/],
-    [2, { refuses: true }, /node3\/2 has not powered the node off within 60 s.*it did not answer/],
-    [1, {}, /node3\/1 says that the machine is off/],
+    [2, { refuses: true }, /node3\/2 did not power the node off within 60 s.*it did not answer/],
+    [1, {}, /node3\/1 reports that the node is off/],
   ] as const;
   for (const [testedLevel, behaviour, problem] of cases) {
     const { world } = await withDevices(1);
@@ -221,7 +221,7 @@ t.test('a device that reports a running node as off is no longer trusted', async
   world.bmcs.behave('node3', { lies: true });
   await world.runFor(700_000);
   const device = devicesOf(world, 3).find(({ id }) => id === 'node3/2');
-  t.match(device, { machine: null, problem: /says that the machine is off while node3 runs/ });
+  t.match(device, { machine: null, problem: /reports node3 as off although it is running/ });
   world.networkOff(3);
   await world.runFor(30_000);
   t.strictSame(poweredOff, []);

@@ -308,7 +308,7 @@ t.test(
       name: '',
       body: { off: ['node3', 'node2'] },
     });
-    t.match(warnings.join('\n'), /run twice.*changes of the configuration are lost.*could form a quorum/s);
+    t.match(warnings.join('\n'), /run twice.*configuration changes are lost.*could form a quorum/s);
     await world.runFor(20_000);
     t.equal(world.state.forcedIndex, undefined);
   },

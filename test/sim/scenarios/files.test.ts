@@ -143,7 +143,7 @@ t.test('unknown settings are noted with a suggestion, and are not an error', asy
     'datacenter.cfg: "foo" is not supported',
     'datacenter.cfg: crs: "hax" is not supported: did you mean ha?',
     'datacenter.cfg: ha: "shutdown-policy" is not supported: did you mean shutdown_policy?',
-    'datacenter.cfg: not about high availability: keyboard',
+    'datacenter.cfg: unrelated to high availability: keyboard',
     'dynamic_service_stats: vm:1: "memory" is not supported',
     'hardware_status: node1: "maxcpus" is not supported: did you mean maxcpu?',
     'service_config: vm:1: "colour" is not supported',
@@ -171,7 +171,7 @@ t.test('the outcome says why a resource does not run', async (t) => {
   const far = await end({ cmdlist: on, service_config: oneService, rules_config: strictRule });
   t.match(far.services['vm:1'], {
     running: [],
-    reason: /^rule far allows only node9, and no such node can take services now/,
+    reason: /^rule far allows only node9, and no such node can take resources now/,
   });
   t.strictSame(far.unmanaged, {});
   t.equal(far.notes.length, 3);

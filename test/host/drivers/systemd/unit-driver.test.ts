@@ -378,7 +378,7 @@ t.test('a check finds units that are missing or masked, and fixes those that sta
   await atBoot?.fix?.();
   t.same(await units.check(resource('unit:c.service')), []);
   fake.add('a.service', { active: 'active', sub: 'running' });
-  t.match(await units.check({ ...resource('unit:a.service'), isElsewhere: true }), [{ text: /so twice/ }]);
+  t.match(await units.check({ ...resource('unit:a.service'), isElsewhere: true }), [{ text: /so it runs twice/ }]);
   fake.add(webUnit);
   t.match(await containers.check(web), [{ text: /^there is no container web/, prevents: true }]);
 });
