@@ -34,7 +34,7 @@ emulated watchdog each, and measures from outside. Needs root and takes about 70
   --bound MS    the fence bound, 18000 to 600000 (18000)
   --size N      nodes in the clusters of faults that last, 3 to 5 (in turn)
   --labs N      clusters at the same time, 1 to 8 (2)
-  --bmc         faults that last: each node has a BMC, and no healthy one may be switched off
+  --bmc         faults that last: each node has a BMC, and no healthy one may be powered off
   --json FILE   writes the figures of every run to FILE
   --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} nodes
   --seed N      decides the faults of the storm (random)

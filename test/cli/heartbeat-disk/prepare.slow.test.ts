@@ -115,7 +115,7 @@ function loopDevice(t: Test): string {
 t.test('an empty device is used, unless it is already in use', needsLoop, async (t) => {
   const device = loopDevice(t);
   const holder = openSync(device, constants.O_RDWR | constants.O_EXCL);
-  await t.rejects(run(device), { code: 'HF_CONFLICT', message: /is in use, by a mount, LVM, RAID or multipath: / });
+  await t.rejects(run(device), { code: 'HF_CONFLICT', message: /is in use by a mount, LVM, RAID or multipath: / });
   closeSync(holder);
   t.match(await run(device), { exitCode: 0, stdout: /is prepared for/ });
   t.match(await run(device), { exitCode: 0, stdout: /is already prepared/ });
