@@ -276,7 +276,7 @@ t.test('the status names a node that cannot reach the quorum device, and promise
   await world.runFor(120_000);
   for (const nodeId of [1, 4]) {
     const warnings = JSON.stringify(statusOf(world.node(nodeId)).warnings);
-    t.match(warnings, /node4 does not reach the quorum device/);
+    t.match(warnings, /node4 cannot reach the quorum device/);
     t.notMatch(warnings, /force-quorum/);
   }
   t.notMatch(JSON.stringify(statusOf(world.node(1))), /"takeoverInMs":\d/);

@@ -35,8 +35,8 @@ function write(name: string, files: Readonly<Record<string, string>> = {}): void
 t.test('an empty directory name is a wrong argument, and an unusable directory is a failure', async (t) => {
   write('full');
   const cases: readonly (readonly [readonly string[], number, RegExp])[] = [
-    [[''], 2, /the directory must not be empty: name one, or "." for the current one/],
-    [['--init', ''], 2, /the directory must not be empty/],
+    [[''], 2, /the directory name must not be empty: use "." for the current directory/],
+    [['--init', ''], 2, /the directory name must not be empty/],
     [['--init', 'full'], 1, /full is not empty: choose a new directory/],
     [
       ['--init', 'full/cmdlist'],
@@ -54,7 +54,7 @@ t.test('the summary says why a resource does not run, and --json prints notes on
   write('alone');
   const { stdout } = await runHoldfast(['simulate', 'alone']);
   t.match(stdout, /service_config: vm:1: "colour" is not supported/);
-  t.match(stdout, /there was never a leader, so these services are as they were configured:/);
+  t.match(stdout, /there was never a leader, so these resources are as they were configured:/);
   t.match(stdout, /vm:1 +node1 +request_start runs nowhere: there is no leader, so nothing is started/);
   const json = await runHoldfast(['simulate', 'alone', '--json']);
   t.match(JSON.parse(json.stdout), {
