@@ -38,7 +38,7 @@ const layers = {
   ...core,
   ports: allOfCore,
   wire: allOfCore,
-  pve: allOfCore,
+  'proxmox/formats': allOfCore,
   host: [...allOfCore, 'ports', 'wire'],
   resets: [...allOfCore, 'ports', 'host'],
   incidents: [...allOfCore, 'ports'],
@@ -47,10 +47,10 @@ const layers = {
   control: [...allOfCore, 'ports', 'wire', 'resets', 'incidents', 'status', 'agent'],
   notify: [...allOfCore, 'ports', 'resets', 'incidents', 'status', 'agent'],
   api: [...allOfCore, ...running, 'resets', 'incidents'],
-  sim: [...allOfCore, 'ports', 'wire', 'pve', ...running],
+  sim: [...allOfCore, 'ports', 'wire', 'proxmox/formats', ...running],
   page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
   daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api'],
-  cli: [...allOfCore, 'pve', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
+  cli: [...allOfCore, 'proxmox/formats', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
 };
 
 const root = process.argv[2] ?? dirname(dirname(fileURLToPath(import.meta.url)));
@@ -60,10 +60,11 @@ const files = ['src', 'scripts', 'test']
   .filter((file) => /\.tsx?$/.test(file) && !file.endsWith('.d.ts'))
   .sort();
 
-/** The layer of a file in src/. Only core/ has several. */
+/** The layer of a file in src/. core/ has several, and the simulator shares the parsers of proxmox/. */
 function layerOf(path) {
   const [, top, folder, ...rest] = path.split('/');
-  return top === 'core' && rest.length > 0 ? `core/${folder}` : top;
+  const isOwnLayer = top === 'core' ? rest.length > 0 : `${top}/${folder}` in layers;
+  return isOwnLayer ? `${top}/${folder}` : top;
 }
 
 function importsOf(file) {

@@ -9,7 +9,7 @@ import { changing, common, type Finish, isHaManager, namedSocket, run, withConfi
 import { print } from './kit/output.js';
 import { addConfirmOff, addMaintenance } from './nodes/commands.js';
 import { addBalance } from './placement/commands.js';
-import { addCrmCommands, addImport } from './pve/commands.js';
+import { addCrmCommands, addImport } from './proxmox/commands.js';
 import { addSimulate } from './simulate/commands.js';
 import { addUi, addWhy } from './status/commands.js';
 import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';

@@ -10,7 +10,7 @@ import { serviceStates } from '../../src/core/state/service-states.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
 import { parseConfig } from '../../src/host/config.js';
 import type { NotificationEvent } from '../../src/ports/notifier.js';
-import { optionNames } from '../../src/pve/datacenter.js';
+import { optionNames } from '../../src/proxmox/formats/datacenter.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
 

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
-import { optionNames, parseOption, shownOptions } from '../../pve/datacenter.js';
+import { optionNames, parseOption, shownOptions } from '../../proxmox/formats/datacenter.js';
 import type { CommonOptions } from '../kit/agent-client.js';
 import { show } from '../kit/answers.js';
 import { type ExitCode, exitCodes, warn } from '../kit/output.js';

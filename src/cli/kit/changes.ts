@@ -2,7 +2,7 @@
 
 import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
-import { nothingToDo } from '../pve/ha-manager.js';
+import { nothingToDo } from '../proxmox/ha-manager.js';
 import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
 import { printAnswer, printLines } from './answers.js';
 import {

@@ -28,7 +28,7 @@ import {
   withUnset,
 } from '../kit/command-line.js';
 import { readParameters } from '../kit/parameters.js';
-import { checkTyped, isGuest } from '../pve/ha-manager.js';
+import { checkTyped, isGuest } from '../proxmox/ha-manager.js';
 import { check } from './check.js';
 
 /** Each setting, by its name in a request, with the flag that sets it. */

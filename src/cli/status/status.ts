@@ -8,7 +8,7 @@ import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, paintFor, print, printJson, warn, withProgress } from '../kit/output.js';
 import { sidsNamed, withStacks } from '../kit/service-names.js';
-import { renderManagerStatus } from '../pve/ha-manager.js';
+import { renderManagerStatus } from '../proxmox/ha-manager.js';
 import { renderServices, renderStatus } from './render.js';
 
 export const orders = ['name', 'node', 'state'] as const;

@@ -9,9 +9,9 @@ import { type ClusterState, emptyState, type NodePriority, type Rule } from '../
 import { cycleThrough } from '../../core/state/dependencies.js';
 import type { ServiceLoad } from '../../core/state/load.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
-import { parseDatacenter } from '../../pve/datacenter.js';
-import { parseGroups, parseRules } from '../../pve/ha-files.js';
-import { type Note, notSupported } from '../../pve/sections.js';
+import { parseDatacenter } from '../../proxmox/formats/datacenter.js';
+import { parseGroups, parseRules } from '../../proxmox/formats/ha-files.js';
+import { type Note, notSupported } from '../../proxmox/formats/sections.js';
 import { CommandProblem, parseCommand, type ScenarioCommand } from './commands.js';
 import {
   causeOf,

@@ -5,7 +5,7 @@ import type { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { DBusError, type Method } from '../../../../src/host/drivers/dbus/messages.js';
 import { Preflight } from '../../../../src/host/drivers/libvirt/checks/preflight.js';
 import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
-import { DiskReads } from '../../../../src/host/drivers/libvirt/disks/disk-reads.js';
+import { DiskReads } from '../../../../src/host/drivers/disks/disk-reads.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { runChild } from '../../../../src/host/os/process.js';

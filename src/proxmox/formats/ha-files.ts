@@ -1,7 +1,7 @@
 /** Reads the resources, groups and rules in Proxmox VE's resources.cfg, groups.cfg and rules.cfg. */
 
-import { sidPattern } from '../core/names.js';
-import { type Group, limits, type Rule } from '../core/state/cluster-state.js';
+import { sidPattern } from '../../core/names.js';
+import { type Group, limits, type Rule } from '../../core/state/cluster-state.js';
 import {
   type CommonSettings,
   type RequestedState,
@@ -9,7 +9,7 @@ import {
   requestedStates,
   resourceSettings,
   splitList,
-} from '../core/state/settings.js';
+} from '../../core/state/settings.js';
 import {
   isOn,
   type LostSection,

@@ -10,7 +10,7 @@ import {
   clusterOptions,
   parseValue,
   showOption,
-} from '../core/state/settings.js';
+} from '../../core/state/settings.js';
 import { linesOf, type Note, NoteBook, notSupported, quoted } from './sections.js';
 
 export interface DatacenterFile {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { readPveFiles } from '../../src/pve/directory.js';
+import { readPveFiles } from '../../../src/proxmox/formats/directory.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-pve-'));
 t.teardown(() => rmSync(directory, { recursive: true }));

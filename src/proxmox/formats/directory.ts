@@ -2,7 +2,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { HoldfastError } from '../core/errors.js';
+import { HoldfastError } from '../../core/errors.js';
 import { aboutFenceDevices, type DatacenterFile, parseDatacenter } from './datacenter.js';
 import {
   type GroupsFile,

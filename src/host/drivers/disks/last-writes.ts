@@ -8,8 +8,8 @@
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DriverOutcome } from '../../../../ports/resource-driver.js';
-import { stopped } from '../../outcomes.js';
+import type { DriverOutcome } from '../../../ports/resource-driver.js';
+import { stopped } from '../outcomes.js';
 import type { DiskReads } from './disk-reads.js';
 
 export const lastWritesMs = 120_000;

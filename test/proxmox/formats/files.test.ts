@@ -1,9 +1,9 @@
 import t from 'tap';
-import { limits } from '../../src/core/state/cluster-state.js';
-import { defaultOptions } from '../../src/core/state/settings.js';
-import { parseDatacenter, parseOption, shownOptions } from '../../src/pve/datacenter.js';
-import { parseGroups, parseResources, parseRules } from '../../src/pve/ha-files.js';
-import type { Note } from '../../src/pve/sections.js';
+import { limits } from '../../../src/core/state/cluster-state.js';
+import { defaultOptions } from '../../../src/core/state/settings.js';
+import { parseDatacenter, parseOption, shownOptions } from '../../../src/proxmox/formats/datacenter.js';
+import { parseGroups, parseResources, parseRules } from '../../../src/proxmox/formats/ha-files.js';
+import type { Note } from '../../../src/proxmox/formats/sections.js';
 
 function brief(notes: readonly Note[]): string[] {
   return notes.map(({ line, kind, text }) => `${line} ${kind}: ${text}`);

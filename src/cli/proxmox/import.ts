@@ -1,8 +1,8 @@
 /** `holdfast import`: imports the HA configuration of Proxmox VE. It checks everything before it changes anything. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { type PveFiles, readPveFiles } from '../../pve/directory.js';
-import type { Note } from '../../pve/sections.js';
+import { type PveFiles, readPveFiles } from '../../proxmox/formats/directory.js';
+import type { Note } from '../../proxmox/formats/sections.js';
 import { AgentClient } from '../kit/agent-client.js';
 import type { ChangeOptions } from '../kit/changes.js';
 import {

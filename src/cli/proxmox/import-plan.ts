@@ -14,10 +14,10 @@ import { compileRules } from '../../core/placement/compiled-rules.js';
 import { type RuledService, togetherSets } from '../../core/placement/rules.js';
 import type { Group, ResourceAffinityRule, Rule } from '../../core/state/cluster-state.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
-import { shownOptions } from '../../pve/datacenter.js';
-import type { PveFiles } from '../../pve/directory.js';
-import type { PveResource, RulesFile } from '../../pve/ha-files.js';
-import type { LostSection, Note } from '../../pve/sections.js';
+import { shownOptions } from '../../proxmox/formats/datacenter.js';
+import type { PveFiles } from '../../proxmox/formats/directory.js';
+import type { PveResource, RulesFile } from '../../proxmox/formats/ha-files.js';
+import type { LostSection, Note } from '../../proxmox/formats/sections.js';
 
 /** The current configuration of the cluster. */
 export interface PresentConfiguration {

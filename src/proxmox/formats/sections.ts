@@ -6,9 +6,9 @@
  * where the file forbids it.
  */
 
-import { isIdentifier, nearestName, sidPattern } from '../core/names.js';
-import { limits, type NodePriority } from '../core/state/cluster-state.js';
-import { allowedValues, parseBoolean, parseValue, type ResourceSetting, splitList } from '../core/state/settings.js';
+import { isIdentifier, nearestName, sidPattern } from '../../core/names.js';
+import { limits, type NodePriority } from '../../core/state/cluster-state.js';
+import { allowedValues, parseBoolean, parseValue, type ResourceSetting, splitList } from '../../core/state/settings.js';
 
 /**
  * `changed`: the setting is imported in another form. `ignored`: Holdfast does not have the setting, and nothing else

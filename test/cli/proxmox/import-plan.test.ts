@@ -1,10 +1,10 @@
 import t from 'tap';
-import { type ImportPlan, type PresentConfiguration, planImport } from '../../../src/cli/pve/import-plan.js';
+import { type ImportPlan, type PresentConfiguration, planImport } from '../../../src/cli/proxmox/import-plan.js';
 import { parseMutation } from '../../../src/control/changes/table.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
 import { defaultOptions } from '../../../src/core/state/settings.js';
-import { parseDatacenter } from '../../../src/pve/datacenter.js';
-import { parseGroups, parseResources, parseRules } from '../../../src/pve/ha-files.js';
+import { parseDatacenter } from '../../../src/proxmox/formats/datacenter.js';
+import { parseGroups, parseResources, parseRules } from '../../../src/proxmox/formats/ha-files.js';
 import { plainResource } from '../../fixtures/agent/fake-agent-control.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
