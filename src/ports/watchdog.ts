@@ -92,6 +92,8 @@ export type Protection =
   | 'protected (not by hardware)'
   /** The node is a witness, and runs nothing that a watchdog would have to stop. */
   | 'not needed (witness)'
+  /** Proxmox VE's HA manager is in charge, and has the watchdog. */
+  | 'not needed (observing)'
   /** The watchdog is emulated. It resets a lab process, not a host. */
   | 'UNPROTECTED (emulated)'
   /** The device has never been seen to reset this host, but the configuration allows that. */

@@ -10,7 +10,7 @@
 
 import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
-import type { Message } from '../core/protocol/messages.js';
+import { type Message, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { diskHearing } from './disk-hearing.js';
 import { forOlderAgents } from './older-agents.js';
@@ -141,6 +141,19 @@ const healthReport = z.object({
   isLooking: flag,
 });
 
+/** Limits of `ProxmoxReport`, which its sender must respect. */
+export const proxmoxLimits = { problems: 16, textCharacters: 512 } as const;
+const problemText = z.string().max(proxmoxLimits.textCharacters);
+const problems = z
+  .array(z.object({ text: problemText, remedy: z.exactOptional(problemText) }))
+  .max(proxmoxLimits.problems);
+const proxmoxReport = z.object({
+  stage: z.enum(proxmoxStages),
+  version: shortText.nullable(),
+  obstacles: problems,
+  faults: problems,
+});
+
 const nodeReport = z.object({
   sinceIndex: count,
   node: z.object({ cpus: amount, memoryBytes: amount, usedCpus: amount, usedMemoryBytes: amount }),
@@ -164,6 +177,7 @@ const nodeReport = z.object({
   fenceProblems: z.exactOptional(z.array(z.object({ id: shortText, problem: longText })).max(limits.fenceProblems)),
   storage: z.exactOptional(storageReport),
   supplies: z.exactOptional(healthReport),
+  proxmox: z.exactOptional(proxmoxReport),
 });
 
 /** The most members that a group can have (CPG_MEMBERS_MAX of corosync). */

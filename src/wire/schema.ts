@@ -175,6 +175,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     nodeId: count.nullable(),
     ...storedSettings,
     diskLocations: z.exactOptional(diskLocations),
+    mayBeRunning: z.exactOptional(z.literal(true)),
   }),
   z.strictObject({
     type: z.literal('resource-set'),

@@ -249,6 +249,10 @@ function afterMonitor(
     announceFound(local, ours, outcome, effects);
   }
   if (before !== 'running' || local.condition === 'running' || local.hasVanished) return;
+  if (outcome.outcome === 'stopped' && outcome.isRebooting) {
+    notice(effects, 'service', 'info', `${local.sid} has shut down for a reboot`, { sid: local.sid });
+    return;
+  }
   if (nowMs - local.runningSinceMs >= stableMs) local.restarts = 0;
   local.restarts++;
   local.crashedMs = nowMs;

@@ -62,7 +62,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   node.membership.counted = deviceVotes > 0 ? { ...configured, deviceVotes: deviceIsVoting ? deviceVotes : 0 } : null;
   const { lacksPulses = false } = node.cluster.times.budgetInput;
   setBudget(node.cluster.times, budgetInputOf(options, configuration, lacksPulses), effects);
-  if (refusal !== null && refusal !== before) {
+  if (refusal !== null && refusal !== before && !options.isObserving) {
     notice(effects, 'watchdog', 'error', `nothing is started on this node: ${refusal}`);
   }
 }
@@ -127,7 +127,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
  */
 const unsafeOptions = ['auto_tie_breaker', 'last_man_standing', 'allow_downscale', 'device.master_wins'];
 
-function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null {
+export function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null {
   if (quorumOptions.includes('two_node')) {
     const danger = 'so both nodes could continue alone and run the same resource (split brain)';
     // A device that is added after the option never votes. Without the option and without a third vote, the loss of

@@ -141,6 +141,7 @@ function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
 /** Returns a label for how well the watchdog protects this node now. */
 export function protectionOf({ options }: LocalNode, cluster: ClusterPart): string {
   if (isIdleWitness(cluster)) return 'not needed (witness)';
+  if (options.isObserving) return 'not needed (observing)';
   return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
 }
 

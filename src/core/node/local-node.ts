@@ -50,6 +50,8 @@ export interface NodeOptions {
   readonly protectionLabel: string;
   /** Why no resource may run on this node, whatever corosync says; null if they may. */
   readonly refusal: string | null;
+  /** Another HA manager is in charge, which would reset this node if its corosync stopped. Absent if not. */
+  readonly isObserving?: true;
   /** The resource types that this node can migrate live. */
   readonly migratesLive: readonly string[];
   /** Not null if this node had left the ring when its previous agent exited (§2.5). */

@@ -49,6 +49,7 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
   const seq = sendPulses(node, cluster, reports, nowMs, effects);
   logBadLinks(cluster, reports, nowMs, effects);
   logLargePackets(cluster, reports, nowMs, effects);
+  if (node.options.isObserving && aside.state === 'in') return seq;
   const command = considerRing(aside, situation(node, cluster, reports, nowMs));
   if (command === null) return seq;
   notice(effects, 'cluster', 'warn', sentences[command === 'stop' && aside.isRestart ? 'restart' : command]);

@@ -6,6 +6,7 @@
 
 import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
+import type { Problem } from '../problem.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
@@ -244,6 +245,21 @@ export interface NodeReport {
   readonly storage?: StorageReport;
   /** Absent if the node monitors nothing, and from older agents. */
   readonly supplies?: HealthReport;
+  /** For the agents only (src/proxmox). Absent on other hosts. */
+  readonly proxmox?: ProxmoxReport;
+}
+
+/** How far a Proxmox VE host is on the way from its own HA manager to Holdfast. */
+export const proxmoxStages = ['observing', 'switching', 'lrm-stopped', 'daemons-stopped', 'managing'] as const;
+export type ProxmoxStage = (typeof proxmoxStages)[number];
+
+export interface ProxmoxReport {
+  readonly stage: ProxmoxStage;
+  /** That of the package pve-ha-manager; null if it is not known. */
+  readonly version: string | null;
+  /** Why the host could not manage guests. Like the faults, each is a clause that can follow "on NODE,". */
+  readonly obstacles: readonly Problem[];
+  readonly faults: readonly Problem[];
 }
 
 /** The health of VM storage and networks, as one node sees it. */

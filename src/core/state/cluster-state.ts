@@ -238,8 +238,16 @@ export type FencingProof = (typeof fencingProofs)[number];
 
 /** An entry of the log. `proposers.ts` says who may propose which. */
 export type Command =
-  /** `nodeId` is where to start it if the rules allow that; null: anywhere. */
-  | ({ readonly type: 'resource-add'; readonly sid: string; readonly nodeId: number | null } & ResourceSettings &
+  /**
+   * `nodeId` is where to start it if the rules allow that; null: anywhere. `mayBeRunning`: another manager may have left it
+   * running there, so it starts nowhere else until that node has probed it, or has rebooted.
+   */
+  | ({
+      readonly type: 'resource-add';
+      readonly sid: string;
+      readonly nodeId: number | null;
+      readonly mayBeRunning?: true;
+    } & ResourceSettings &
       Pick<ServiceRecord, 'diskLocations'>)
   /** `unset` names parameters to remove. */
   | {

@@ -87,8 +87,11 @@ export function versionNeededBy(command: Command): number {
 function needsOfFields(command: Command): Need[] {
   switch (command.type) {
     case 'resource-add':
-      if (command.diskLocations !== undefined) return [...needsOfSettings(command), diskLocationsNeed];
-      return needsOfSettings(command);
+      return [
+        ...needsOfSettings(command),
+        ...(command.diskLocations === undefined ? [] : [diskLocationsNeed]),
+        ...(command.mayBeRunning ? [{ version: ownershipSince, feature: 'adopting the guests of Proxmox VE' }] : []),
+      ];
     case 'resource-set':
       return newerRows(resourceSettings)
         .filter(([name]) => Object.hasOwn(command.changes, name))

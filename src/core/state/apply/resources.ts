@@ -56,7 +56,7 @@ export function addResource(
   command: Command & { type: 'resource-add' },
   index: number,
 ): ApplyResult {
-  const { type: _, sid, nodeId, ...settings } = command;
+  const { type: _, sid, nodeId, mayBeRunning, ...settings } = command;
   if (state.services[sid] !== undefined) {
     return refuse('HF_EXISTS', `${sid} already exists: change it with 'holdfast set ${sid}'`);
   }
@@ -74,6 +74,7 @@ export function addResource(
     sid,
     state: initialState[settings.requested],
     nodeId,
+    bootId: (mayBeRunning && state.nodes[nodeId ?? 0]?.bootId) || null,
     uid: index,
     addedIndex: index,
   };
