@@ -9,6 +9,7 @@ const { metafile } = await build({
     'src/daemon/holdfastd.ts',
     'src/cli/holdfast.ts',
     'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
+    'src/proxmox/files/file-server.ts', // a child of holdfastd on Proxmox VE hosts
   ],
   entryNames: '[name]',
   outdir: 'dist/bundle/bin',

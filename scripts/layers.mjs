@@ -47,9 +47,10 @@ const layers = {
   control: [...allOfCore, 'ports', 'wire', 'resets', 'incidents', 'status', 'agent'],
   notify: [...allOfCore, 'ports', 'resets', 'incidents', 'status', 'agent'],
   api: [...allOfCore, ...running, 'resets', 'incidents'],
+  proxmox: [...allOfCore, 'proxmox/formats', 'ports', 'wire', 'host', 'incidents', ...running],
   sim: [...allOfCore, 'ports', 'wire', 'proxmox/formats', ...running],
   page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
-  daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api'],
+  daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api', 'proxmox'],
   cli: [...allOfCore, 'proxmox/formats', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
 };
 

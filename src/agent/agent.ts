@@ -9,7 +9,7 @@ import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
 import type { Effect, Notice } from '../core/protocol/effects.js';
-import type { Entry, Message, NodeReport, SharedStorage } from '../core/protocol/messages.js';
+import type { Entry, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import { newRequestId, userOf } from '../core/protocol/origin.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -65,6 +65,8 @@ export interface AgentPorts {
   readonly guestNetworks?: GuestNetworks;
   /** Returns the last result without blocking. If absent, shared storage is not detected. */
   readonly sharedStorage?: () => readonly SharedStorage[];
+  /** Absent unless this is a Proxmox VE host. It returns the same object until the report changes. */
+  readonly proxmox?: () => ProxmoxReport | null;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   readonly log: AgentLog;
@@ -330,6 +332,7 @@ export class Agent {
       }));
       this.#publish(this.#reporter.afterHealthChange());
     }
+    this.#publish(this.#reporter.afterProxmoxChange());
     this.dispatch({ type: 'tick' });
     this.forecast.advance(this.node, this.#ports.clock.bootMs());
     this.#logWaiting();

@@ -2,7 +2,7 @@
 
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import type { NodeReport, SharedStorage } from '../core/protocol/messages.js';
+import type { NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
@@ -18,6 +18,7 @@ export interface ReportPorts {
   readonly pulseDisk: HeartbeatDisk | null;
   readonly incidents?: Pick<IncidentBook, 'news'>;
   readonly sharedStorage?: () => readonly SharedStorage[];
+  readonly proxmox?: () => ProxmoxReport | null;
   readonly log: { warn(detail: object, text: string): void };
 }
 
@@ -69,14 +70,23 @@ export class NodeReporter {
     const measurement = this.#measure(loads, cluster, nowMs);
     if (measurement === null) return null;
     const fenceProblems = deviceProblems(cluster);
+    const proxmox = this.#ports.proxmox?.();
     return {
       storage: storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []),
       ...measurement,
       obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),
       ...(fenceProblems.length > 0 && { fenceProblems }),
       ...(incidents !== undefined && { incidents: incidents.news() }),
+      ...(proxmox && { proxmox }),
       ...this.#health.report(nowMs),
     };
+  }
+
+  /** Returns the last report with that of the back end for Proxmox VE if that has changed; otherwise null. */
+  afterProxmoxChange(): NodeReport | null {
+    const last = this.#node.cluster?.heartbeats.report;
+    const proxmox = this.#ports.proxmox?.();
+    return last && proxmox && proxmox !== last.proxmox ? { ...last, proxmox } : null;
   }
 
   /** Returns the last report with the current health of storage and networks if that has changed; otherwise null. */

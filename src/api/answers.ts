@@ -22,6 +22,7 @@ import type { Group } from '../core/state/cluster-state.js';
 import type { ClusterOptions } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   DiskReport,
   FenceDeviceStatus,
@@ -40,6 +41,7 @@ export interface Reads {
   '/v1/status': StatusReport;
   '/v1/timing': TimingReport;
   '/v1/disks': DiskReport;
+  '/v1/proxmox': ProxmoxStatus;
   '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };
   '/v1/decisions': DecisionAnswer;
@@ -61,7 +63,7 @@ export interface Reads {
   '/v1/nodes/{node}/loss': LossReport;
 }
 
-/** The answers to those POST requests that change nothing in the cluster. */
+/** The answers to those POST requests that add nothing to the log. */
 export interface Acts {
   '/v1/resets/acknowledge': { readonly acknowledged: number };
   '/v1/incidents/acknowledge': { readonly acknowledged: number };
@@ -72,6 +74,8 @@ export interface Acts {
   '/v1/node/shutdown/preview': { readonly staying: ReturnType<AgentControl['previewShutdown']> };
   '/v1/preview': ListPreview;
   '/v1/rehearsal': Rehearsal;
+  '/v1/proxmox/take-over': ProxmoxStatus;
+  '/v1/proxmox/give-back': ProxmoxStatus;
 }
 
 /** The answer to a committed change. The full name of what was changed is in the field for its kind. */

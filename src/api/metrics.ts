@@ -43,7 +43,7 @@ const metrics: readonly Metric[] = [
   [
     'holdfast_protected',
     'Whether this node has a validated, working watchdog. Absent on a witness.',
-    ({ protection }) => (protection === 'not needed (witness)' ? {} : protection.startsWith('protected')),
+    ({ protection }) => (protection.startsWith('not needed') ? {} : protection.startsWith('protected')),
   ],
   ['holdfast_watchdog_armed', 'Whether the watchdog is armed.', ({ watchdog }) => watchdog.state === 'armed'],
   [

@@ -226,6 +226,27 @@ export const routes: readonly Route[] = [
     (body, _control, changes) => rehearse(body, changes),
     { maxBodyBytes: maxRehearsalBytes },
   ),
+  local(
+    '/v1/proxmox',
+    'which HA manager is in charge of a Proxmox VE cluster, and whether Holdfast can take over',
+    (control) => control.proxmox().status(),
+  ),
+  act(
+    '/v1/proxmox/take-over',
+    "begins the take-over from Proxmox VE's HA manager",
+    async (body, control, _changes, user) => {
+      parseNothing(body);
+      return control.proxmox().takeOver(user);
+    },
+  ),
+  act(
+    '/v1/proxmox/give-back',
+    "begins to give the guests back to Proxmox VE's HA manager",
+    async (body, control, _changes, user) => {
+      parseNothing(body);
+      return control.proxmox().giveBack(user);
+    },
+  ),
 ];
 
 function listed(): Reads['/v1']['routes'] {

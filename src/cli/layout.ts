@@ -9,7 +9,7 @@ import { changing, common, type Finish, isHaManager, namedSocket, run, withConfi
 import { print } from './kit/output.js';
 import { addConfirmOff, addMaintenance } from './nodes/commands.js';
 import { addBalance } from './placement/commands.js';
-import { addCrmCommands, addImport } from './proxmox/commands.js';
+import { addCrmCommands, addImport, addProxmoxCommands } from './proxmox/commands.js';
 import { addSimulate } from './simulate/commands.js';
 import { addUi, addWhy } from './status/commands.js';
 import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
@@ -75,6 +75,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
       await reportWhatStops(options, kind);
       finish(await withQuorumWarnings(options, (await import('./nodes/shutdown.js')).shutdown(kind, options)));
     });
+  if (!isHaManager(program)) addProxmoxCommands(program, finish);
   addImport(program, finish);
   addSetupCommands(program, finish);
   addCrmCommands(program, finish);

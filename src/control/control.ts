@@ -3,12 +3,14 @@
 import type { BlockedResource } from '../core/explain/blocked.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Spread } from '../core/explain/spreading.js';
-import type { Group, Rule } from '../core/state/cluster-state.js';
+import type { Problem } from '../core/problem.js';
+import type { ClusterState, Group, Rule } from '../core/state/cluster-state.js';
 import type { ClusterOptions, RequestedState, ResourceSettings } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription } from '../ports/resource-driver.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   AgentEvent,
   DiskReport,
@@ -19,6 +21,7 @@ import type {
 } from '../status/report.js';
 import type { ClusterChanges } from './changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from './changes/forced-quorum.js';
+import type { PlannedChange } from './changes/planned-change.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
@@ -69,6 +72,16 @@ export interface NodeReports {
   acknowledgeResets(): Promise<number>;
 }
 
+/** The back end on a Proxmox VE host. */
+export interface ProxmoxControl {
+  status(): ProxmoxStatus;
+  /** Both resolve once the request is stored. The agents then carry it out. */
+  takeOver(user: string): Promise<ProxmoxStatus>;
+  giveBack(user: string): Promise<ProxmoxStatus>;
+  /** Returns why a user may not make this change through Holdfast; null if they may. */
+  refusal(change: PlannedChange, state: ClusterState): Problem | null;
+}
+
 /** All errors, thrown or rejected, are HoldfastErrors. */
 export interface AgentControl {
   /** While it stays the same, so do all answers, except for elapsed times. */
@@ -77,6 +90,8 @@ export interface AgentControl {
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
   readonly changes: Pick<ClusterChanges, keyof ClusterChanges>;
+  /** @throws HF_CONFLICT unless this is a Proxmox VE host */
+  proxmox(): ProxmoxControl;
   /** @throws HF_NOT_FOUND */
   loss(node: string): LossReport;
   disks(): DiskReport;

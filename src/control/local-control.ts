@@ -24,7 +24,15 @@ import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
 import { ruleInput } from './changes/planned-change.js';
 import { shownGroup, shownRule } from './changes/policies.js';
-import type { AgentControl, History, NodeReports, ResourceConfig, RuleReport, StoredDefinition } from './control.js';
+import type {
+  AgentControl,
+  History,
+  NodeReports,
+  ProxmoxControl,
+  ResourceConfig,
+  RuleReport,
+  StoredDefinition,
+} from './control.js';
 import {
   type ControlledAgent,
   clusterOf,
@@ -50,13 +58,20 @@ export class LocalControl implements AgentControl {
   readonly changes: ClusterChanges;
   readonly #agent: ControlledAgent;
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly #proxmox: ProxmoxControl | null;
   #test: Promise<readonly ChannelReport[]> | null = null;
 
-  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, reports: Reports) {
+  constructor(
+    agent: ControlledAgent,
+    drivers: ReadonlyMap<string, ResourceDriver>,
+    reports: Reports,
+    proxmox: ProxmoxControl | null = null,
+  ) {
     this.#agent = agent;
     this.#drivers = drivers;
     this.reports = reports;
-    this.changes = new ClusterChanges(agent, drivers);
+    this.#proxmox = proxmox;
+    this.changes = new ClusterChanges(agent, drivers, proxmox?.refusal.bind(proxmox));
   }
 
   get revision(): number {
@@ -66,6 +81,12 @@ export class LocalControl implements AgentControl {
   get isCurrent(): boolean {
     const { node } = this.#agent;
     return node.cluster !== null && stallOf(node, node.cluster) === null;
+  }
+
+  proxmox(): ProxmoxControl {
+    if (this.#proxmox !== null) return this.#proxmox;
+    const cause = 'this is not a Proxmox VE host, or Holdfast was already running resources of its own on it';
+    throw new HoldfastError('HF_CONFLICT', `${cause}: see holdfast-proxmox(7)`);
   }
 
   disks(): DiskReport {

@@ -13,7 +13,7 @@ import { packageVersion as version } from '../api/version.js';
 import type { AgentControl } from '../control/control.js';
 import { LocalControl } from '../control/local-control.js';
 import { HoldfastError } from '../core/errors.js';
-import { blankRecord } from '../core/log/log.js';
+import { blankRecord, openLog } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
@@ -24,15 +24,6 @@ import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '.
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
-import { Bus } from '../host/drivers/dbus/bus.js';
-import { withProbes } from '../host/drivers/health-probes.js';
-import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
-import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
-import { OcfDriver } from '../host/drivers/ocf/driver.js';
-import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
-import { Systemd } from '../host/drivers/systemd/systemd.js';
-import { TransientServices } from '../host/drivers/systemd/transient-services.js';
-import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
 import { HostFenceDevices } from '../host/fence-devices/host-fence-devices.js';
 import { HostGuestNetworks } from '../host/health/guest-networks.js';
 import { HostStorageWatch } from '../host/health/storage-watch.js';
@@ -46,8 +37,8 @@ import { publish, writeDurably } from '../host/os/files.js';
 import { createLogger } from '../host/os/logger.js';
 import { createHostClock, endingUnderWay, hypervisorOf, readBootId, volatileWarning } from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
-import { type CommandRunner, runChild, runProcess } from '../host/os/process.js';
-import { isService, reportToSystemd } from '../host/os/systemd-notify.js';
+import { runProcess } from '../host/os/process.js';
+import { reportToSystemd } from '../host/os/systemd-notify.js';
 import { UserNames } from '../host/os/user-names.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
@@ -61,7 +52,9 @@ import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
 import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings.js';
+import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
+import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports, ownResets } from './reports.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
@@ -119,16 +112,30 @@ async function main(argv: readonly string[]): Promise<void> {
   const resetFiles = new ResetFiles(config.stateDir);
   const lastNotes = await resetFiles.loadNotes();
   const notesOfThisBoot = lastNotes?.bootId === readBootId() ? lastNotes : null;
-  const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot);
   const store = new FileStore(config.stateDir);
   const corosync = new HostCorosyncService(config.corosync, config.stateDir);
   const record = await loadRecord(store, config.stateDir, log);
   const startGuard = createStartGuard(config, log);
-  const { drivers, run } = createDrivers(config, startGuard, log);
+  const host = connectHost(config);
+  const { run } = host;
+  const proxmox = await createProxmox({
+    config,
+    state: () => openLog(record).committed,
+    host,
+    isWatchdogIdle: (): boolean => isIdle(watchdog),
+    clock,
+    log,
+  });
+  const isObserving = proxmox?.isManaging === false;
+  const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
+  const drivers = createDrivers(config, host, startGuard, proxmox, log);
+  const fenceDevices = new HostFenceDevices();
+  const foundStorage = followSharedStorage();
 
   // The agent, and the notes from which the next boot learns why this one ended.
   const memory = { aside: await corosync.recall(), lastView: await loadLastView(config.stateDir), lastNotes };
-  const options = nodeOptions(config, watchdog, drivers, clock, memory);
+  const own = nodeOptions(config, watchdog, drivers, clock, memory);
+  const options = isObserving ? asObserver(own) : own;
   const history = await ResetHistory.open(resetFiles);
   const incidents = await IncidentBook.open({
     store: new IncidentFile(config.stateDir),
@@ -148,7 +155,7 @@ async function main(argv: readonly string[]): Promise<void> {
       store,
       watchdog: watchdog.keeper,
       drivers,
-      fenceDevices: new HostFenceDevices(),
+      fenceDevices: isObserving ? withoutPowerOff(fenceDevices) : fenceDevices,
       loads: new HostLoadMeter(drivers),
       incidents,
       storageWatch: new HostStorageWatch({ socket: '/run/holdfast-probe/socket', clock, run }),
@@ -158,7 +165,8 @@ async function main(argv: readonly string[]): Promise<void> {
           if (problem !== null) log.warn({}, problem);
         },
       }),
-      sharedStorage: followSharedStorage(),
+      sharedStorage: () => proxmox?.withStorage(foundStorage()) ?? foundStorage(),
+      ...(proxmox && { proxmox: () => proxmox.report }),
       startGuard,
       log,
       lastWords: async (): Promise<void> => notes.look(),
@@ -190,10 +198,16 @@ async function main(argv: readonly string[]): Promise<void> {
     version,
     resourceTypes,
     hypervisor,
+    proxmox,
   });
   const notifications = new Notifications({ agent, status: reports.status, notifier, incidents, clock, log });
   notifications.start();
-  const control = new LocalControl(agent, drivers, { ...reports, testNotifications: () => notifications.test() });
+  const control = new LocalControl(
+    agent,
+    drivers,
+    { ...reports, testNotifications: () => notifications.test() },
+    proxmox,
+  );
   const adminGroup = new AdminGroup(config.adminGroup, { log });
   const userNames = new UserNames();
   const server = createStatusServer({
@@ -228,6 +242,7 @@ async function main(argv: readonly string[]): Promise<void> {
   );
   for (const warning of watchdogWarnings(watchdog, hypervisor)) log.warn({}, warning);
   agent.start();
+  if (proxmox !== null) startProxmox(proxmox, { agent, drivers, incidents, restart: (why) => stop(0, why) });
   reportToSystemd(native, (why) => log.error({}, `cannot notify systemd that holdfastd is ready: ${why}`));
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);
 
@@ -266,40 +281,6 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
     );
     return { config: loadConfig(copy), problem };
   }
-}
-
-interface Drivers {
-  /** By resource type. */
-  readonly drivers: ReadonlyMap<string, ResourceDriver>;
-  /** Runs programs outside the agent's sandbox. */
-  readonly run: CommandRunner;
-}
-
-/** The connection to D-Bus is made when a resource or a command needs it. */
-function createDrivers({ ocfRoot, migrateUri, socket, stateDir }: Config, guard: HostStartGuard, log: Logger): Drivers {
-  const bus = new Bus();
-  const systemd = new Systemd(bus);
-  // Under systemd, this agent runs in a sandbox.
-  const operationsDirectory = join(dirname(socket), 'operations');
-  const services = isService() ? new TransientServices(systemd, operationsDirectory) : null;
-  const operations = services === null ? {} : { operations: services };
-  const run: CommandRunner = services === null ? runChild : (name, request) => services.run(name, request, true);
-  const drivers = [
-    new OcfDriver({ ocfRoot, ...operations, onLeftover: (text) => log.warn({}, text) }),
-    new UnitDriver(systemd),
-    new ContainerDriver(systemd, bus),
-    new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
-      migrateUri,
-      run,
-      notesDirectory: operationsDirectory,
-      stateDirectory: join(stateDir, 'definitions'),
-      warn: (text) => log.warn({}, text),
-      findControlGroup: (pid) => systemd.controlGroupOf(pid),
-      onPrepared: (sid) => guard.allowPrepared(sid),
-    }),
-  ];
-  const warn = (text: string) => log.warn({}, text);
-  return { drivers: new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)])), run };
 }
 
 /** The guard's script cannot read the configuration, and uses the directories of the unit. */

@@ -1,6 +1,7 @@
 /** Assembles the reports for the status socket that need more than the agent: its watchdog and earlier resets. */
 
 import type { Agent } from '../agent/agent.js';
+import type { ProxmoxControl } from '../control/control.js';
 import type { Reports } from '../control/local-control.js';
 import type { Problem } from '../core/problem.js';
 import type { HostNotifier } from '../host/notifier.js';
@@ -8,6 +9,7 @@ import type { IncidentBook, OwnReset } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResetHistory } from '../resets/history.js';
 import { isIntended, resetWarnings } from '../resets/report.js';
+import { proxmoxWarnings } from '../status/proxmox.js';
 import type { StatusSummary, Warning } from '../status/report.js';
 import { statusReport, statusSummary, timingReport } from '../status/status.js';
 import type { ReportInput } from '../status/warnings.js';
@@ -37,6 +39,7 @@ export interface ReportSources {
   readonly version: string;
   readonly resourceTypes: readonly string[];
   readonly hypervisor: string | null;
+  readonly proxmox: ProxmoxControl | null;
 }
 
 export function createReports(sources: ReportSources): Omit<Reports, 'testNotifications'> {
@@ -66,12 +69,14 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
   const complete = <Report extends StatusSummary>(report: Report): Report => {
     const about = (check: Warning['about'], problems: readonly Problem[]): Warning[] =>
       problems.map((found) => ({ about: check, level: 'warning', ...found }));
+    const proxmox = sources.proxmox?.status();
     const more = [
+      ...(proxmox === undefined ? [] : proxmoxWarnings(proxmox)),
       ...about('agent', configProblem === null ? [] : [configProblem]),
       ...about('notifications', notifier.problems()),
       ...about('resets', resetWarnings(history.unexplained())),
     ];
-    return { ...report, warnings: [...report.warnings, ...more] };
+    return { ...report, ...(proxmox && { proxmox: proxmox.manager }), warnings: [...report.warnings, ...more] };
   };
   return {
     status: () => complete(statusReport(input())),

@@ -36,16 +36,21 @@ export function isIdle({ keeper }: LocalWatchdog): boolean {
 /** The notes of an earlier agent of this boot about the watchdog; null if there are none. */
 type EarlierNotes = Pick<BootNotes, 'armed' | 'parked'> | null;
 
+const observing = "Holdfast only observes until 'holdfast proxmox take-over'";
+
+/** @param isObserving Proxmox VE's HA manager has the watchdog, so it is left alone */
 export async function findWatchdog(
   config: Config,
   native: Native,
   clock: Clock,
   log: Logger,
   earlier: EarlierNotes,
+  isObserving = false,
 ): Promise<LocalWatchdog> {
   const obstacle = await completeLastValidation(config.stateDir, clock, log);
   // Opened before the records are read, so that no later change to them is missed.
   const changes = await ValidationChanges.open(config.stateDir);
+  if (isObserving) return { ...unprotected(observing), protection: 'not needed (observing)', changes };
   if (obstacle !== null) return { ...unprotected(obstacle), changes };
   try {
     const found =

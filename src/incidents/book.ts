@@ -9,7 +9,16 @@ import type { IncidentGossip } from '../core/protocol/messages.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import { type Committed, follow, type Records } from './follow.js';
-import { type IncidentRecord, isFailure, merge, parseRecord, recordLimits, textOf } from './record.js';
+import {
+  earlierOf,
+  type IncidentRecord,
+  isFailure,
+  merge,
+  type Observation,
+  parseRecord,
+  recordLimits,
+  textOf,
+} from './record.js';
 import { type Incident, incidentFrom, isWorthNotifying } from './story.js';
 
 const keptMs = 365 * 86_400_000;
@@ -130,6 +139,11 @@ export class IncidentBook implements Records {
     } else if (known !== undefined) {
       this.put({ ...known, endedMs: this.#options.clock.wallMs(), events: known.events + 1 });
     }
+  }
+
+  observe(id: string, observation: Observation): void {
+    const known = this.#kept.get(id)?.record;
+    if (known !== undefined) this.put({ ...known, observed: earlierOf(known.observed, observation) ?? observation });
   }
 
   /** Only the node that was reset knows why. */

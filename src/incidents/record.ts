@@ -29,6 +29,16 @@ const fateSchema = z.object({
 /** The current state of a resource in an incident. */
 export type Fate = z.infer<typeof fateSchema>;
 
+/** What the two HA managers do about a lost node while Holdfast only observes. Times count from its last sign of life. */
+const observationSchema = z.object({
+  guests: z.int().min(1),
+  provedAfterMs: instant,
+  /** Absent until Proxmox VE's HA manager has recovered all of them. */
+  recoveredAfterMs: z.exactOptional(instant),
+});
+
+export type Observation = z.infer<typeof observationSchema>;
+
 const userSchema = z.object({ user: name, node: name });
 
 /** Later versions may add fields and kinds. They are kept and passed on, so that all nodes have the same. */
@@ -56,6 +66,7 @@ export const recordSchema = z.looseObject({
   /** The cause of its reset, as determined by the node itself. */
   cause: z.exactOptional(text),
   services: z.exactOptional(z.record(z.string().regex(sidPattern), fateSchema)),
+  observed: z.exactOptional(observationSchema),
   /** Resources beyond the limit. */
   uncounted: z.exactOptional(z.int().min(0)),
   /** The change or the fault, as a clause. */
@@ -91,8 +102,10 @@ export function merge(a: IncidentRecord, b: IncidentRecord): IncidentRecord {
   const [base, other] = isNewer(a, b) ? [a, b] : [b, a];
   const cause = base.cause ?? other.cause;
   const acknowledged = firstOf(base.acknowledged, other.acknowledged);
+  const observed = earlierOf(base.observed, other.observed);
   return {
     ...base,
+    ...(observed === undefined ? {} : { observed }),
     ...(cause === undefined ? {} : { cause }),
     ...(acknowledged === undefined ? {} : { acknowledged }),
   };
@@ -102,6 +115,13 @@ function isNewer(a: IncidentRecord, b: IncidentRecord): boolean {
   if (a.events !== b.events) return a.events > b.events;
   if (a.throughIndex !== b.throughIndex) return a.throughIndex > b.throughIndex;
   return textOf(a) >= textOf(b);
+}
+
+/** Each node observes the recovery at a slightly different time. */
+export function earlierOf(a: Observation | undefined, b: Observation | undefined): Observation | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  const order = (a.recoveredAfterMs ?? Number.MAX_VALUE) - (b.recoveredAfterMs ?? Number.MAX_VALUE);
+  return (order || a.provedAfterMs - b.provedAfterMs || b.guests - a.guests) <= 0 ? a : b;
 }
 
 type Acknowledgement = IncidentRecord['acknowledged'];

@@ -2,8 +2,8 @@
 
 import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
-import { durationText, list } from '../core/text.js';
-import { type Fate, type IncidentRecord, isFailure } from './record.js';
+import { counted, durationText, list, plural } from '../core/text.js';
+import { type Fate, type IncidentRecord, isFailure, type Observation } from './record.js';
 
 /** An incident as users and their scripts get it. */
 export interface Incident {
@@ -96,9 +96,17 @@ function outcomeOf(record: IncidentRecord): string | null {
     record.kind === 'trouble' && record.endedMs !== null
       ? `resolved after ${durationText(record.endedMs - record.atMs)}`
       : null,
+    record.observed === undefined ? null : comparison(record.observed),
     record.uncounted === undefined ? null : 'further resources were affected, but not tracked individually',
   ].filter((part) => part !== null);
   return parts.length === 0 ? null : parts.join('; ');
+}
+
+function comparison({ guests, provedAfterMs, recoveredAfterMs }: Observation): string {
+  const inSeconds = (ms: number): string => `${Math.round(ms / 1_000)} s`;
+  const own = `Holdfast would have recovered ${counted(guests, 'guest')} after ${inSeconds(provedAfterMs)}`;
+  if (recoveredAfterMs === undefined) return own;
+  return `${own}, and Proxmox VE's HA manager recovered ${plural(guests, 'it', 'them')} after ${inSeconds(recoveredAfterMs)}`;
 }
 
 function whoRuns(services: readonly [string, Fate][], not?: 'not'): string {

@@ -171,6 +171,7 @@ export interface Warning extends Problem {
     | 'links'
     | 'nodes'
     | 'notifications'
+    | 'proxmox'
     | 'quorum'
     | 'resets'
     | 'services'
@@ -184,6 +185,9 @@ export interface Warning extends Problem {
    */
   readonly level: 'problem' | 'warning' | 'note';
 }
+
+/** During `taking-over` and `giving-back`, neither HA manager recovers a guest. */
+export type ProxmoxManager = 'proxmox' | 'taking-over' | 'holdfast' | 'giving-back' | 'unknown';
 
 /** The progress of a rolling upgrade. */
 export interface VersionStatus {
@@ -235,6 +239,8 @@ export interface StatusReport {
   readonly lostSupplies: readonly HealthFaultStatus[];
   /** Unacknowledged failures, oldest first. */
   readonly incidents: readonly Pick<Incident, 'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome'>[];
+  /** The HA manager that is in charge of a Proxmox VE cluster. Absent on other hosts. */
+  readonly proxmox?: ProxmoxManager;
   /** Must be shown with every status. */
   readonly warnings: readonly Warning[];
   readonly nodes: readonly NodeStatus[];

@@ -65,7 +65,7 @@ export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] 
   const protection = presentProtection(input);
   const failure = cluster?.watchdog.detail ?? null;
   const watchdogProblem = failure === null ? input.watchdogProblem : problem(failure);
-  const needsWatchdog = protection !== 'not needed (witness)';
+  const needsWatchdog = !protection.startsWith('not needed');
   const lines: readonly Line[] = [
     [
       'agent',
@@ -282,6 +282,7 @@ export function protectionWarning(
   switch (protection) {
     case 'protected':
     case 'not needed (witness)':
+    case 'not needed (observing)':
       return null;
     case 'protected (not by hardware)':
       return problem(

@@ -77,9 +77,9 @@ const withoutCorosync = (facts: Facts): string | null =>
 const withoutConf = ({ corosyncConf }: Facts): string | null =>
   corosyncConf === null ? 'corosync.conf cannot be read' : null;
 
-/** A witness needs no watchdog, and may sleep: it runs nothing that could run twice. */
+/** A witness or an observing agent needs no watchdog, and may sleep: it runs nothing that could run twice. */
 function runsResources({ status, isWitness }: Facts): boolean {
-  return status === null ? !isWitness : status.protection !== 'not needed (witness)';
+  return status === null ? !isWitness : !status.protection.startsWith('not needed');
 }
 
 export const checks: Readonly<Record<string, readonly Check[]>> = {
@@ -172,6 +172,14 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       find: checkServices,
     },
     {
+      name: 'proxmox',
+      isNeeded: ({ status }) => status?.proxmox !== undefined,
+      good: ({ status }) =>
+        status?.proxmox === 'holdfast'
+          ? "Holdfast follows Proxmox VE's HA configuration"
+          : "Proxmox VE's files can be read",
+    },
+    {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'this node refuses to start the VMs and containers that it does not own',
@@ -179,7 +187,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'moves',
-      isNeeded: runsResources,
+      isNeeded: (facts) => runsResources(facts) && facts.status?.proxmox === undefined,
       good: () => 'nothing prevents the VMs on this node from migrating',
       unknown: withoutCorosync,
       find: ({ moveProblems }) => moveProblems,

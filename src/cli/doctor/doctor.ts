@@ -91,6 +91,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
 }
 
 async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {
+  if (status?.proxmox !== undefined) return [];
   const self = status?.local.name;
   const nodes = (status?.nodes ?? []).filter(
     ({ name, state, isWitness }) => name !== self && state === 'online' && !isWitness,
@@ -102,6 +103,8 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
 }
 
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
+  // Proxmox VE itself keeps `qm` and `pct` from starting a managed guest.
+  if (status?.proxmox !== undefined) return null;
   const types = status?.services.map(({ sid }) => typeOf(sid)).filter((type) => type === 'vm' || type === 'ct') ?? [];
   // The override is meant for when the agent does not answer.
   if (status === null && existsSync('/var/lib/holdfast/start-guard')) return startGuardProblems(['vm']);

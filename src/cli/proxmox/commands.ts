@@ -1,10 +1,37 @@
-/** Declares the commands for users of Proxmox VE: `import` and `crm-command`. */
+/** Declares the commands for users of Proxmox VE: `proxmox`, `import` and `crm-command`. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { armChange, disarmChange, disarmMode } from '../cluster/commands.js';
-import { changing, common, type Finish, run, withTimeout } from '../kit/command-line.js';
+import { changing, common, type Finish, parseInteger, run, withTimeout } from '../kit/command-line.js';
 import { addMaintenance } from '../nodes/commands.js';
 import { addMoveCommands, stopChange } from '../resources/commands.js';
+
+const switchovers = {
+  'take-over': "check all nodes, and replace Proxmox VE's HA manager; all guests keep running",
+  'give-back': "hand the guests back to Proxmox VE's HA manager; all guests keep running",
+} as const;
+
+export function addProxmoxCommands(program: Command, finish: Finish): void {
+  const proxmox = program.command('proxmox').description("replace Proxmox VE's HA manager (experimental)");
+  proxmox
+    .command('check', { isDefault: true })
+    .description('show which HA manager is in charge, and whether Holdfast can take over')
+    .action(async (_options, command: Command) =>
+      finish(await (await import('./switchover.js')).check(common(command))),
+    );
+  for (const name of ['take-over', 'give-back'] as const) {
+    const timeout = new Option('--timeout <seconds>', 'how long to follow it; it continues after that')
+      .default(600_000, '600')
+      .argParser((text) => 1_000 * parseInteger('--timeout', text, 1, 86_400));
+    proxmox
+      .command(name)
+      .description(switchovers[name])
+      .addOption(timeout)
+      .action(async ({ timeout: timeoutMs }, command: Command) =>
+        finish(await (await import('./switchover.js')).switchOver(name, { ...common(command), timeoutMs })),
+      );
+  }
+}
 
 export function addImport(program: Command, finish: Finish): void {
   withTimeout(

@@ -238,7 +238,7 @@ function leaseLine({ lease }: StatusReport, paint: Paint): string {
 }
 
 function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): string {
-  if (protection === 'not needed (witness)') return `watchdog ${paint('faint', protection)}`;
+  if (protection.startsWith('not needed')) return `watchdog ${paint('faint', protection)}`;
   const healthy = watchdog.state === 'armed' || watchdog.state === 'idle' || watchdog.state === 'open';
   const state = watchdog.state === 'idle' ? 'not armed' : watchdog.state;
   const facts = [paint(watchdog.state === 'armed' ? 'good' : healthy ? 'faint' : 'bad', state)];

@@ -7,6 +7,7 @@ import { placementOf, servicesOf } from '../../core/manager/round.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import { quorumWithout } from '../../core/node/risks.js';
 import { whyTooSmall } from '../../core/placement/reasons.js';
+import type { Problem } from '../../core/problem.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -57,11 +58,16 @@ export interface Refusal {
   readonly message: string;
 }
 
+/** Returns why a change is not Holdfast's to make; null if it is. */
+export type Veto = (change: PlannedChange, state: ClusterState) => Problem | null;
+
 export class ClusterChanges {
   readonly #agent: ControlledAgent;
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly #veto: Veto | undefined;
 
-  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>) {
+  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, veto?: Veto) {
+    this.#veto = veto;
     this.#agent = agent;
     this.#drivers = drivers;
   }
@@ -147,8 +153,8 @@ export class ClusterChanges {
     isReal = false,
   ): Promise<PlannedChange> {
     const change = await changeTable[path].plan(this.#context(state, isReal), name, body);
-    const tooNew = this.#agent.whyTooNew(change.command);
-    if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
+    const refusal = this.#veto?.(change, state) ?? this.#agent.whyTooNew(change.command);
+    if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     return change;
   }
 

@@ -118,7 +118,7 @@ const commented: ReadonlySet<string> = new Set(['resources.cfg', 'groups.cfg']);
  * Proxmox VE writes a comment as Latin-1 if it was typed in its web interface, and as UTF-8 if it was typed in a
  * terminal.
  */
-function decodeLines(bytes: Buffer): string {
+export function decodeLines(bytes: Buffer): string {
   const decode = (line: string): string => {
     const text = Buffer.from(line, 'latin1').toString('utf8');
     return text.includes('\uFFFD') ? line : text;

@@ -28,6 +28,8 @@ import type {
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../os/process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
+import { DiskReads } from '../disks/disk-reads.js';
+import { LastWrites } from '../disks/last-writes.js';
 import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
@@ -35,9 +37,7 @@ import { joinDefinition, splitDefinition } from './definitions/definition.js';
 import { withoutMedia } from './definitions/media.js';
 import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
-import { DiskReads } from '../disks/disk-reads.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
-import { LastWrites } from '../disks/last-writes.js';
 import { type Domain, readDomain } from './domain.js';
 import { classifyStatus, isMoving, orderlyEnds, vanished } from './domain-states.js';
 import { healthNeedsOf } from './health.js';

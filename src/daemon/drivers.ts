@@ -1,0 +1,71 @@
+/** Creates the resource drivers of this node. */
+
+import { dirname, join } from 'node:path';
+import type { Logger } from 'pino';
+import type { Config } from '../host/config.js';
+import { Bus } from '../host/drivers/dbus/bus.js';
+import { withProbes } from '../host/drivers/health-probes.js';
+import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
+import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
+import { OcfDriver } from '../host/drivers/ocf/driver.js';
+import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
+import { Systemd } from '../host/drivers/systemd/systemd.js';
+import { TransientServices } from '../host/drivers/systemd/transient-services.js';
+import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
+import { type CommandRunner, runChild } from '../host/os/process.js';
+import { isService } from '../host/os/systemd-notify.js';
+import type { HostStartGuard } from '../host/start-guard.js';
+import type { ResourceDriver } from '../ports/resource-driver.js';
+
+export interface HostServices {
+  readonly bus: Bus;
+  readonly systemd: Systemd;
+  /** For the files of operations, which outlive the agent. */
+  readonly operationsDirectory: string;
+  /** Null unless this agent runs under systemd, and so in a sandbox. */
+  readonly services: TransientServices | null;
+  /** Runs programs outside the sandbox. */
+  readonly run: CommandRunner;
+}
+
+/** The connection to D-Bus is made when a resource or a command needs it. */
+export function connectHost({ socket }: Config): HostServices {
+  const bus = new Bus();
+  const systemd = new Systemd(bus);
+  const operationsDirectory = join(dirname(socket), 'operations');
+  const services = isService() ? new TransientServices(systemd, operationsDirectory) : null;
+  const run: CommandRunner = services === null ? runChild : (name, request) => services.run(name, request, true);
+  return { bus, systemd, operationsDirectory, services, run };
+}
+
+/**
+ * Returns the drivers by resource type.
+ * @param proxmox its drivers replace those for libvirt and systemd-nspawn
+ */
+export function createDrivers(
+  { ocfRoot, migrateUri, stateDir }: Config,
+  { bus, systemd, operationsDirectory, services, run }: HostServices,
+  guard: HostStartGuard,
+  proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
+  log: Logger,
+): ReadonlyMap<string, ResourceDriver> {
+  const warn = (text: string) => log.warn({}, text);
+  const guestDrivers = proxmox?.drivers ?? [
+    new ContainerDriver(systemd, bus),
+    new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
+      migrateUri,
+      run,
+      notesDirectory: operationsDirectory,
+      stateDirectory: join(stateDir, 'definitions'),
+      warn,
+      findControlGroup: (pid) => systemd.controlGroupOf(pid),
+      onPrepared: (sid) => guard.allowPrepared(sid),
+    }),
+  ];
+  const drivers = [
+    new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
+    new UnitDriver(systemd),
+    ...guestDrivers,
+  ];
+  return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
+}

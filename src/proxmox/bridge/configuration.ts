@@ -1,0 +1,161 @@
+/**
+ * Compares Proxmox VE's HA configuration with the log, and returns the commands that make the log follow. It remembers
+ * nothing, so a new leader continues where the last one stopped.
+ *
+ * No mistake in a file stops a guest: one that is no longer listed is left running, and a section with an error changes
+ * nothing about what it may concern.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import { loggedNodeName } from '../../core/names.js';
+import { type Problem, problem } from '../../core/problem.js';
+import type { ClusterState, Command, NodePriority, Rule, ServiceRecord } from '../../core/state/cluster-state.js';
+import { defaultOptions, resourceSettings, settingDefaults } from '../../core/state/settings.js';
+import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
+import type { Guest, Snapshot } from '../files/snapshot.js';
+import { isGuest } from '../formats/guests.js';
+import type { PveResource } from '../formats/ha-files.js';
+import type { LostSection } from '../formats/sections.js';
+import { isProxmoxRule, proxmoxOptions } from './ownership.js';
+
+export interface ConfigurationPlan {
+  /** Rules and groups precede the guests that they restrict. */
+  readonly commands: readonly Command[];
+  /** The guests that Holdfast cannot manage now, although the files ask for that. */
+  readonly problems: readonly Problem[];
+}
+
+export function planConfiguration(view: ClusterView, files: Snapshot): ConfigurationPlan {
+  const { state } = view;
+  const listed = files.resources.resources.filter(({ sid }) => isGuest(sid));
+  const steps = listed.map((resource) => planGuest(view, files, resource));
+  const sids = new Set(listed.map(({ sid }) => sid));
+  const unlisted = guestsIn(state).filter(({ sid }) => !sids.has(sid) && !mayConcern(files.resources.lost, sid));
+  return {
+    commands: [
+      ...setPolicies(state, files),
+      ...steps.flatMap((step) => (step !== null && 'type' in step ? [step] : [])),
+      ...unlisted.flatMap(release),
+      ...removePolicies(state, files),
+    ],
+    problems: steps.flatMap((step) => (step !== null && 'text' in step ? [step] : [])),
+  };
+}
+
+/** Returns the errors in the files. Each keeps a section from being applied. */
+export function fileErrors({ resources, groups, rules, datacenter }: Snapshot): Problem[] {
+  return [resources, groups, rules, datacenter]
+    .flatMap(({ notes }) => notes.filter(({ kind }) => kind === 'refused'))
+    .map(({ file, line, text }) => problem(`/etc/pve/${file}:${line} is not applied: ${text}`));
+}
+
+/** Returns the next command that takes a guest out of the log without stopping it. */
+export function release({ sid, state, requested, removing }: ServiceRecord): Command[] {
+  if (requested !== 'ignored') return [{ type: 'resource-set', sid, changes: { requested: 'ignored' }, unset: [] }];
+  // In any other state, a removal would stop it.
+  return state === 'ignored' && !removing ? [{ type: 'resource-remove', sid, purge: true }] : [];
+}
+
+function mayConcern(lost: readonly LostSection[], name: string): boolean {
+  return lost.some(({ about }) => about === null || about.includes(name));
+}
+
+// ---- guests ----
+
+function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): Command | Problem | null {
+  const { sid, line: _, state: requested, group: named = null, ...given } = resource;
+  const service = view.state.services[sid];
+  const guest = files.guests.get(sid);
+  if (service?.removing) return null;
+  if (guest === undefined) {
+    return problem(`${sid} is an HA resource, but there is no such guest`, `run 'ha-manager remove ${sid}'`);
+  }
+  const isGroupLost = named !== null && mayConcern(files.groups.lost, named);
+  // As in Proxmox VE, a group that does not exist restricts nothing.
+  const known = files.groups.groups.some(({ group }) => group.name === named) ? named : null;
+  const settings = { ...given, ...sizeOf(guest), requested, group: isGroupLost ? (service?.group ?? null) : known };
+  if (requested !== 'ignored' && (service?.requested ?? 'ignored') === 'ignored') {
+    const obstacle =
+      isGroupLost || mayConcern(files.rules.lost, sid)
+        ? problem(`${sid} is not protected, because a rule or group that may restrict it has an error`, 'correct it')
+        : whyNotAdopted(view, guest);
+    if (obstacle !== null) return obstacle;
+  }
+  if (service === undefined) {
+    const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
+    const blank = { ...settingDefaults, agent: '', parameters: {}, definition: '' };
+    const origin = requested === 'started' ? { nodeId, mayBeRunning: true as const } : { nodeId };
+    return { type: 'resource-add', sid, ...origin, ...blank, ...settings };
+  }
+  // `holdfast retry` disables it for a moment. Enabling it before the error is cleared would undo that.
+  const isClearing = service.state === 'error' && service.requested === 'disabled' && requested !== 'ignored';
+  const changes = changed(isClearing ? { ...settings, requested: service.requested } : settings, service);
+  return changes === null ? null : { type: 'resource-set', sid, changes, unset: [] };
+}
+
+function sizeOf({ cpus, memoryMiB }: Guest) {
+  const most = resourceSettings;
+  return { cpus: Math.min(cpus, most.cpus.max), memoryMiB: Math.min(memoryMiB, most.memoryMiB.max) };
+}
+
+/** An unmanaged guest may be running on its node, and no watchdog ends it there. Only that node's agent can tell. */
+function whyNotAdopted(view: ClusterView, { sid, node, lock }: Guest): Problem | null {
+  if (!isManaging(hostOf(view, node))) {
+    const cause = `${sid} is not protected yet, because Holdfast does not manage its node ${node}`;
+    return problem(cause, `check that ${node} is up and runs holdfastd`);
+  }
+  if (lock !== 'migrate') return null;
+  const remedy = `wait for its migration to end, or unlock it if there is none`;
+  return problem(`${sid} is not protected yet, because it is locked for a migration`, remedy);
+}
+
+/** Returns the values that differ from the present ones; null if none does. */
+function changed<Values extends object>(wanted: Values, present: object): Partial<Values> | null {
+  const entries = Object.entries(wanted).filter(([name, value]) => Reflect.get(present, name) !== value);
+  return entries.length === 0 ? null : (Object.fromEntries(entries) as Partial<Values>);
+}
+
+// ---- groups, rules and options ----
+
+function logged(nodes: readonly NodePriority[]): NodePriority[] {
+  return nodes.map(({ name, priority }) => ({ name: loggedNodeName(name), priority }));
+}
+
+function setPolicies(state: ClusterState, { groups, rules, datacenter }: Snapshot): Command[] {
+  const commands: Command[] = [];
+  for (const { group: typed } of groups.groups) {
+    const group = { ...typed, nodes: logged(typed.nodes) };
+    const present = state.groups[group.name];
+    if (!isDeepStrictEqual(group, present)) commands.push({ type: 'group-set', group, mode: present ? 'set' : 'add' });
+  }
+  for (const { rule: typed } of rules.rules) {
+    const rule: Rule = typed.type === 'node-affinity' ? { ...typed, nodes: logged(typed.nodes) } : typed;
+    const present = state.rules[rule.id];
+    if (!isDeepStrictEqual(rule, present)) commands.push({ type: 'rule-set', rule, mode: present ? 'set' : 'add' });
+  }
+  // With an error in the file, an option that is missing may have been lost with it.
+  const hasError = datacenter.notes.some(({ kind }) => kind === 'refused');
+  const options = { ...(hasError ? state.options : defaultOptions), ...datacenter.options };
+  const changes = changed(Object.fromEntries(proxmoxOptions.map((name) => [name, options[name]])), state.options);
+  return changes === null ? commands : [...commands, { type: 'options-set', changes }];
+}
+
+/** A section with an error may be the rule or the group that seems to be gone. */
+function removePolicies(state: ClusterState, { groups, rules }: Snapshot): Command[] {
+  const ruleIds = new Set(rules.rules.map(({ rule }) => rule.id));
+  const staleRules = Object.values(state.rules).filter(
+    (rule) =>
+      isProxmoxRule(rule) && !ruleIds.has(rule.id) && !rule.resources.some((sid) => mayConcern(rules.lost, sid)),
+  );
+  const usedNames = new Set([
+    ...groups.groups.map(({ group }) => group.name),
+    ...Object.values(state.services).map(({ group }) => group),
+  ]);
+  const staleGroups = Object.keys(state.groups).filter(
+    (name) => !usedNames.has(name) && !mayConcern(groups.lost, name),
+  );
+  return [
+    ...staleRules.map(({ id }): Command => ({ type: 'rule-remove', id })),
+    ...staleGroups.map((name): Command => ({ type: 'group-remove', name })),
+  ];
+}

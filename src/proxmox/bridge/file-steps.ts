@@ -1,0 +1,114 @@
+/**
+ * The rules by which a guest's configuration file follows the log. Proxmox VE runs a guest only on the node that has its
+ * file, but the file proves nothing: a rename can be undone. The log alone decides where a guest may run.
+ *
+ * A node that is up sends a file away itself, because it may be busy with the guest, or have newer data than a replica.
+ * Only the file of a node that is gone is taken from it.
+ */
+
+import { type Problem, problem } from '../../core/problem.js';
+import type { ServiceRecord } from '../../core/state/cluster-state.js';
+import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
+import type { Guest, Snapshot } from '../files/snapshot.js';
+import { localVolumes, missingData } from '../formats/storage.js';
+
+export interface Situation {
+  readonly view: ClusterView;
+  readonly files: Snapshot;
+  readonly guest: Guest;
+  readonly service: ServiceRecord;
+  /** Wall clock. */
+  readonly nowMs: number;
+  readonly bootedMs: number;
+}
+
+export type FileStep =
+  /** Removes a lock whose operation has died. */
+  | { readonly type: 'unlock' }
+  /** Renames the file to this node, without such a lock. */
+  | { readonly type: 'take' }
+  /** Migrates the stopped guest to that node. */
+  | { readonly type: 'send'; readonly node: string };
+
+export type StartStep =
+  | Exclude<FileStep, { type: 'send' }>
+  | { readonly type: 'start' }
+  /** `isLocked`: an operation is in progress, which may take hours. */
+  | { readonly type: 'wait'; readonly why: Problem; readonly isLocked: boolean }
+  | { readonly type: 'unable'; readonly why: Problem };
+
+/** The locks that can be removed once their operation has died. Others, such as `create`, guard an incomplete guest. */
+const removableLocks: readonly string[] =
+  'backup mounted migrate clone rollback snapshot snapshot-delete suspending'.split(' ');
+/** By then, the other end of a migration has either removed the lock or died. */
+const migrationLockMs = 30_000;
+
+export function isRemovable(lock: string | null): boolean {
+  return removableLocks.includes(lock ?? '');
+}
+
+/** True if neither Holdfast nor pmxcfs reaches that node. */
+export function isGone(view: ClusterView, { onlineNodes }: Snapshot, node: string): boolean {
+  return !hostOf(view, node)?.isReachable && !onlineNodes.has(node);
+}
+
+/** For a file on this node. The caller has to make sure that no operation of its own is in progress. */
+function hasDeadLock({ guest, service, nowMs, bootedMs }: Situation): boolean {
+  if (!isRemovable(guest.lock)) return false;
+  if (guest.modifiedMs < bootedMs) return true;
+  // Only Holdfast migrates a managed guest, and the log says when it does.
+  return guest.lock === 'migrate' && service.targetBootId === null && nowMs - guest.modifiedMs > migrationLockMs;
+}
+
+/** Returns what the bridge does about a guest's file outside a start; null for nothing. */
+export function backgroundStep(situation: Situation): FileStep | null {
+  const { view, files, guest, service } = situation;
+  if (!view.isCurrent || view.state.disarm !== null || service.state === 'ignored') return null;
+  const owner = hostOf(view, service.nodeId);
+  const isRunning = service.state === 'started' && service.running;
+  if (guest.node !== view.self.name) {
+    if (owner?.nodeId !== view.self.nodeId) return null;
+    // A rename was undone. Until it is repeated, Proxmox VE can neither stop nor migrate the guest.
+    if (isRunning) return { type: 'take' };
+    // A replica is not used before it has to be, because the node may return with newer data.
+    const isShared = localVolumes(guest.volumes, files.storages).length === 0;
+    const isStranded = service.state === 'stopped' && isShared && isGone(view, files, guest.node);
+    return isStranded && missingData(guest, files.storages, owner.name) === null ? { type: 'take' } : null;
+  }
+  if (hasDeadLock(situation)) return { type: 'unlock' };
+  if (owner === undefined || owner.nodeId === view.self.nodeId || !isManaging(owner)) return null;
+  // Sending the volumes to a node that runs the guest would overwrite its data.
+  const isOff = service.state === 'stopped' || (service.state === 'started' && !service.running);
+  return isOff && canSend(guest, files, owner.name) ? { type: 'send', node: owner.name } : null;
+}
+
+export function canSend(guest: Guest, { storages }: Snapshot, node: string): boolean {
+  return guest.lock === null && missingData(guest, storages, node) === null;
+}
+
+/** Returns what has to happen before this node starts a guest that the log assigns to it. */
+export function startStep(situation: Situation): StartStep {
+  const { view, files, guest } = situation;
+  const { node, lock } = guest;
+  // This comes before any rename: a file that has left its volumes does not return by itself.
+  const missing = missingData(guest, files.storages, view.self.name);
+  if (missing !== null) return { type: 'unable', why: missing };
+  if (node === view.self.name) {
+    if (hasDeadLock(situation)) return { type: 'unlock' };
+    // The start of a hibernated VM resumes it.
+    return lock === null || lock === 'suspended' ? { type: 'start' } : lockWait(guest);
+  }
+  if (isGone(view, files, node)) return { type: 'take' };
+  if (lock !== null && lock !== 'suspended') return lockWait(guest);
+  // Its agent is not running, or the offline migration that would send a hibernated VM refuses it.
+  const willSend = isManaging(hostOf(view, node)) && lock === null;
+  if (!willSend && localVolumes(guest.volumes, files.storages).length === 0) return { type: 'take' };
+  const why = problem(`${node} has not sent it here yet`, `check the journal of holdfastd on ${node}`);
+  return { type: 'wait', why, isLocked: false };
+}
+
+function lockWait({ sid, node, lock }: Guest): StartStep {
+  const unlock = `${sid.startsWith('vm:') ? 'qm' : 'pct'} unlock ${sid.split(':')[1]}`;
+  const why = problem(`it is locked on ${node} (${lock})`, `if no task is running for it there, run '${unlock}'`);
+  return { type: 'wait', why, isLocked: true };
+}

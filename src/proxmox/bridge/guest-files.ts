@@ -1,0 +1,210 @@
+/** Carries out the steps of file-steps.ts: for a start when the driver asks, and otherwise in the background. */
+
+import { uptime } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Problem, prefixed, problem } from '../../core/problem.js';
+import { unable, unclear } from '../../host/drivers/outcomes.js';
+import type { DriverOutcome } from '../../ports/resource-driver.js';
+import { type ClusterView, guestsIn } from '../cluster-view.js';
+import type { Helper } from '../drivers/helper.js';
+import type { ClusterFiles } from '../files/cluster-files.js';
+import type { Guest, Snapshot } from '../files/snapshot.js';
+import { guestFile, withoutLock } from '../formats/guests.js';
+import { localVolumes } from '../formats/storage.js';
+import { backgroundStep, canSend, isRemovable, type Situation, startStep } from './file-steps.js';
+import type { Submitter } from './submitter.js';
+
+export interface GuestFilesPorts {
+  readonly files: ClusterFiles;
+  readonly view: () => ClusterView | null;
+  readonly helper: Pick<Helper, 'run' | 'settle'>;
+  readonly submitter: Pick<Submitter, 'submit'>;
+  /** True if the guest has a process on this node, whatever its state. */
+  readonly isPresent: (sid: string) => Promise<boolean>;
+  readonly log: (level: 'info' | 'warn', text: string) => void;
+}
+
+const pollMs = 500;
+/** A start that waits for another node without a lock gives up after this time, and the LRM repeats it. */
+const patienceMs = 20_000;
+const retryMs = 10_000;
+/** A short wait is normal, and is not reported. */
+const quietMs = 10_000;
+/** An offline migration may copy volumes. */
+const sendMs = 6 * 3_600_000;
+const maxJobs = 4;
+
+export class GuestFiles {
+  readonly #ports: GuestFilesPorts;
+  /** The guests whose files are being changed, by the background or by an operation of the driver. */
+  readonly #busy = new Map<string, Promise<unknown>>();
+  readonly #failures = new Map<string, { readonly atMs: number; readonly why: Problem }>();
+  readonly #waits = new Map<string, { readonly sinceMs: number; readonly why: Problem }>();
+  /** The guests that were last seen unmanaged with their file here. The operator may have moved them by hand. */
+  readonly #unmanaged = new Set<string>();
+  #jobs = 0;
+
+  constructor(ports: GuestFilesPorts) {
+    this.#ports = ports;
+  }
+
+  get faults(): Problem[] {
+    const lasting = [...this.#waits].filter(([, { sinceMs }]) => performance.now() - sinceMs > quietMs);
+    return [
+      ...lasting.map(([sid, { why }]) => prefixed(`${sid} cannot start yet, because `, why)),
+      ...[...this.#failures.values()].map(({ why }) => why),
+    ];
+  }
+
+  /** Begins the background steps that are due. */
+  follow(view: ClusterView, files: Snapshot): void {
+    const due = new Set<string>();
+    for (const { sid, state, nodeId } of guestsIn(view.state)) {
+      const isHere = files.guests.get(sid)?.node === view.self.name;
+      if (state === 'ignored' && isHere) this.#unmanaged.add(sid);
+      else if (!isHere || nodeId === view.self.nodeId) this.#unmanaged.delete(sid);
+      const situation = situationOf(view, files, sid);
+      if (situation !== null && backgroundStep(situation) !== null) due.add(sid);
+    }
+    for (const sid of this.#failures.keys()) if (!due.has(sid)) this.#failures.delete(sid);
+    for (const sid of due) {
+      const isPausing = performance.now() - (this.#failures.get(sid)?.atMs ?? -retryMs) < retryMs;
+      if (this.#jobs >= maxJobs || this.#busy.has(sid) || isPausing) continue;
+      this.#jobs++;
+      this.exclusively(sid, () => this.#step(sid))
+        .catch((error: Error) => {
+          const why = problem(`the configuration file of ${sid} cannot follow the guest: ${error.message}`);
+          if (!this.#failures.has(sid)) this.#ports.log('warn', why.text);
+          this.#failures.set(sid, { atMs: performance.now(), why });
+        })
+        .finally(() => this.#jobs--);
+    }
+  }
+
+  /** Runs `work` once nothing else changes the guest's file, and keeps the background steps out meanwhile. */
+  exclusively<Result>(sid: string, work: () => Promise<Result>): Promise<Result> {
+    const result = (this.#busy.get(sid) ?? Promise.resolve()).then(work);
+    const done = result
+      .catch(() => undefined)
+      .then(() => {
+        if (this.#busy.get(sid) === done) this.#busy.delete(sid);
+      });
+    this.#busy.set(sid, done);
+    return result;
+  }
+
+  /**
+   * Brings the file to this node for a start. Resolves with null once the guest can start, or else with the outcome of
+   * the start. Rejects with HF_BUSY if /etc/pve does not work.
+   * @param hasBackupProcess a QEMU runs here only for a backup, which a start turns into the running VM
+   */
+  async claim(sid: string, uid: number, hasBackupProcess: () => Promise<boolean>): Promise<DriverOutcome | null> {
+    const { files, view: viewNow } = this.#ports;
+    const sinceMs = performance.now();
+    let progressMs = sinceMs;
+    try {
+      for (;;) {
+        const current = await files.readCurrent();
+        const view = viewNow();
+        const service = view?.state.services[sid];
+        if (view?.standing !== 'active' || service?.uid !== uid) return unclear('it is no longer to be started here');
+        if (!current.isLockedOut) return unclear("Proxmox VE's HA manager is not locked out");
+        const situation = situationOf(view, current, sid);
+        if (situation === null) return unable('it has no configuration file in /etc/pve');
+        const { guest } = situation;
+        const step = startStep(situation);
+        if (step.type === 'start') return null;
+        if (step.type === 'unable') return unable(step.why.text);
+        if (step.type === 'unlock') await this.unlock(guest);
+        else if (step.type === 'take') {
+          const missing = await this.#missingReplica(situation);
+          if (missing !== null) return missing;
+          await this.#take(guest, view.self.name);
+        } else {
+          if (guest.lock === 'backup' && guest.node === view.self.name && (await hasBackupProcess())) return null;
+          this.#waits.set(sid, { sinceMs, why: step.why });
+          if (step.isLocked) progressMs = performance.now();
+          if (performance.now() - progressMs > patienceMs) return unclear(step.why.text);
+          await sleep(performance.now() - sinceMs > quietMs ? 4 * pollMs : pollMs);
+        }
+      }
+    } finally {
+      this.#waits.delete(sid);
+    }
+  }
+
+  /** Sends the file of a guest that was just stopped for a move. If that fails, the background tries again. */
+  async sendAfterStop(sid: string, node: string): Promise<void> {
+    const current = await this.#ports.files.readCurrent();
+    const guest = current.guests.get(sid);
+    if (guest?.node === this.#ports.view()?.self.name && guest !== undefined && canSend(guest, current, node))
+      await this.#send(guest, node);
+  }
+
+  async unlock({ sid, node, lock, text }: Guest): Promise<void> {
+    await this.#ports.files.change({ type: 'write', path: guestFile(sid, node), text: withoutLock(text) });
+    this.#ports.log('warn', `${sid} was unlocked, because the operation that had locked it (${lock}) has died`);
+  }
+
+  async #step(sid: string): Promise<void> {
+    const { files, helper, isPresent, submitter } = this.#ports;
+    await helper.settle(sid);
+    const hasProcess = await isPresent(sid);
+    const current = await files.readCurrent();
+    const view = this.#ports.view();
+    const situation = view && situationOf(view, current, sid);
+    const step = situation && backgroundStep(situation);
+    if (view === null || situation === null || step === null) return;
+    const { guest, service } = situation;
+    if (step.type === 'unlock') await this.unlock(guest);
+    else if (step.type === 'take') {
+      if (hasProcess || service.state === 'stopped') await this.#take(guest, view.self.name);
+    } else if (service.state === 'stopped' && this.#unmanaged.delete(sid)) {
+      await submitter.submit([{ type: 'resource-move', sid, kind: 'relocate', nodeId: view.self.nodeId }], 'agent');
+    } else if (!hasProcess && service.order === null) await this.#send(guest, step.node);
+  }
+
+  /** The lock goes first. After the rename, nothing would show that its operation has died. */
+  async #take(guest: Guest, self: string): Promise<void> {
+    const { sid, node, lock } = guest;
+    if (isRemovable(lock)) await this.unlock(guest);
+    await this.#rename(sid, node, self);
+  }
+
+  /** A replication job may not have run yet. */
+  async #missingReplica({ guest, files }: Situation): Promise<DriverOutcome | null> {
+    const volumes = localVolumes(guest.volumes, files.storages).map(({ id }) => id);
+    if (volumes.length === 0) return null;
+    const { end, message } = await this.#ports.helper.run(guest.sid, ['volumes', ...volumes], 60_000);
+    if (end === 'done') return null;
+    return (end === 'failed' ? unable : unclear)(`its replica cannot be found here (${message})`);
+  }
+
+  async #send({ sid, node: self }: Guest, node: string): Promise<void> {
+    const { files, helper, isPresent } = this.#ports;
+    const { end, message } = await helper.run(sid, ['migrate', node, 'offline'], sendMs);
+    if (end === 'done') return;
+    const current = await files.readCurrent();
+    const guest = current.guests.get(sid);
+    if (guest?.node !== self) return;
+    // A broken SSH connection must not keep a guest down that needs nothing but its file.
+    const needsOnlyFile = guest.lock === null && localVolumes(guest.volumes, current.storages).length === 0;
+    if (!needsOnlyFile || (await isPresent(sid)))
+      throw new Error(`its offline migration to ${node} failed (${message})`);
+    this.#ports.log('warn', `the offline migration of ${sid} to ${node} failed (${message}): moving only its file`);
+    await this.#rename(sid, self, node);
+  }
+
+  /** The rename names its source, so of two nodes that try, only one succeeds. */
+  async #rename(sid: string, from: string, to: string): Promise<void> {
+    await this.#ports.files.change({ type: 'rename', path: guestFile(sid, from), to: guestFile(sid, to) });
+    this.#ports.log('info', `the configuration file of ${sid} was moved from ${from} to ${to}`);
+  }
+}
+
+function situationOf(view: ClusterView, files: Snapshot, sid: string): Situation | null {
+  const [guest, service] = [files.guests.get(sid), view.state.services[sid]];
+  if (guest === undefined || service === undefined) return null;
+  const nowMs = Date.now();
+  return { view, files, guest, service, nowMs, bootedMs: nowMs - uptime() * 1_000 };
+}

@@ -1,0 +1,140 @@
+/** Says which HA manager is in charge, what a switchover waits for, and what stands in the way of a take-over. */
+
+import { type Problem, prefixed, problem } from '../core/problem.js';
+import type { ProxmoxStage } from '../core/protocol/messages.js';
+import { tracksOwnership } from '../core/state/needed-version.js';
+import { list } from '../core/text.js';
+import type { ProxmoxFinding, ProxmoxStatus } from '../status/proxmox.js';
+import { fileErrors, planConfiguration } from './bridge/configuration.js';
+import { type ClusterView, guestsIn, type Host, isManaging } from './cluster-view.js';
+import type { Snapshot } from './files/snapshot.js';
+import { isGuest } from './formats/guests.js';
+import { missingData } from './formats/storage.js';
+
+/** The major versions of pve-ha-manager in Proxmox VE 8 and 9. Only the latter has been tried. */
+const versions = { oldest: 4, tested: 5 } as const;
+
+type Progress = Pick<ProxmoxStatus, 'manager' | 'waitsFor'>;
+
+/** @param files null if /etc/pve has never been read */
+export function proxmoxStatus(view: ClusterView | null, files: Snapshot | null): ProxmoxStatus {
+  const nodes = (view?.hosts ?? []).map(({ name, report }) => ({
+    name,
+    stage: report?.stage ?? null,
+    version: report?.version ?? null,
+  }));
+  const faults = (view?.hosts ?? []).flatMap((host) => onHost(host, host.report?.faults ?? []));
+  if (view === null || files === null) {
+    const waitsFor = view === null ? 'corosync does not answer' : '/etc/pve cannot be read';
+    return { manager: 'unknown', waitsFor, nodes, findings: graded('problem', faults) };
+  }
+  const progress = files.isTakenOver ? takeOverProgress(view, files) : giveBackProgress(view, files);
+  const findings = [
+    ...graded('problem', [...faults, ...fileErrors(files)]),
+    ...graded('problem', progress.manager === 'holdfast' ? planConfiguration(view, files).problems : []),
+    ...(progress.manager === 'proxmox' ? readiness(view, files) : []),
+  ];
+  return { ...progress, nodes, findings };
+}
+
+function graded(level: ProxmoxFinding['level'], problems: readonly Problem[]): ProxmoxFinding[] {
+  return problems.map((each) => ({ level, ...each }));
+}
+
+function onHost({ name }: Host, problems: readonly Problem[]): Problem[] {
+  return problems.map((each) => prefixed(`on ${name}, `, each));
+}
+
+/** Returns the names of the hosts that are in one of these stages; `undefined` stands for none. */
+function inStage({ hosts }: ClusterView, ...stages: readonly (ProxmoxStage | undefined)[]): string {
+  return list(hosts.filter(({ report }) => stages.includes(report?.stage)).map(({ name }) => name));
+}
+
+function takeOverProgress(view: ClusterView, files: Snapshot): Progress {
+  const isAdopted = files.isLockedOut && files.managerStatus.isByHoldfast;
+  const late = view.hosts.filter((host) => host.report !== null && !isManaging(host)).map(({ name }) => name);
+  if (isAdopted && late.length === 0) return { manager: 'holdfast', waitsFor: null };
+  const waits = [
+    [files.isLockedOut ? '' : inStage(view, undefined), 'the agent of'],
+    [inStage(view, 'observing', 'switching'), 'pve-ha-lrm to stop on'],
+    [inStage(view, 'lrm-stopped'), 'pve-ha-crm and watchdog-mux to stop on'],
+    [list(late), 'the agent to restart on'],
+  ] as const;
+  const [nodes, what] = waits.find(([names]) => names !== '') ?? [];
+  return { manager: 'taking-over', waitsFor: nodes === undefined ? 'the adoption of the guests' : `${what} ${nodes}` };
+}
+
+function giveBackProgress(view: ClusterView, files: Snapshot): Progress {
+  const guests = guestsIn(view.state);
+  const lost = view.hosts.filter(
+    ({ nodeId, isReachable }) => !isReachable && guests.some((each) => each.nodeId === nodeId),
+  );
+  const waits = [
+    [list(lost.map(({ name }) => name)), 'the fencing or return of', ", or 'holdfast confirm-off'"],
+    [list(Object.keys(view.state.services)), 'Holdfast to let go of', ''],
+    [inStage(view, 'managing'), 'the watchdog to be released on', ''],
+    [files.isLockedOut ? 'its lock' : '', 'the removal of', ''],
+    [inStage(view, 'switching', 'lrm-stopped', 'daemons-stopped'), "Proxmox VE's daemons to start on", ''],
+  ] as const;
+  const wait = waits.find(([names]) => names !== '');
+  if (wait === undefined) return { manager: 'proxmox', waitsFor: null };
+  return { manager: 'giving-back', waitsFor: `${wait[1]} ${wait[0]}${wait[2]}` };
+}
+
+// ---- before a take-over ----
+
+function readiness(view: ClusterView, files: Snapshot): ProxmoxFinding[] {
+  const majors = view.hosts.flatMap(({ report }) =>
+    report?.version == null ? [] : Number.parseInt(report.version, 10),
+  );
+  const problems = [
+    !view.isCurrent && problem('this node is not in a working, quorate cluster', "see 'holdfast status'"),
+    ...view.hosts.flatMap(hostProblems),
+    new Set(majors).size > 1 && problem('the nodes run different releases of Proxmox VE', 'finish the upgrade first'),
+    view.isCurrent &&
+      !tracksOwnership(view.state) &&
+      problem('an upgrade of Holdfast is not finished', "run 'holdfast upgrade finish'"),
+    files.managerStatus.isDisarmed &&
+      problem(
+        "Proxmox VE's HA manager is disarmed",
+        "run 'ha-manager crm-command arm-ha' when the maintenance is over",
+      ),
+  ];
+  const untested =
+    majors.some((major) => major !== versions.tested) &&
+    problem('Holdfast has been tried only with Proxmox VE 9', 'try it on a test cluster first');
+  return [
+    ...graded(
+      'problem',
+      problems.filter((each) => each !== false),
+    ),
+    ...graded('warning', [...(untested ? [untested] : []), ...confinedGuests(view, files)]),
+  ];
+}
+
+function hostProblems(host: Host): Problem[] {
+  const { name, isReachable, report } = host;
+  if (!isReachable) return [problem(`no agent answers on ${name}`, 'start that node, and install Holdfast there')];
+  if (report === null) {
+    const remedy = 'wait ten seconds, or upgrade Holdfast there and remove the resources that it runs';
+    return [problem(`the agent on ${name} has not reported on Proxmox VE`, remedy)];
+  }
+  const isTooOld = Number.parseInt(report.version ?? '', 10) < versions.oldest;
+  const old = problem(`pve-ha-manager ${report.version} is too old`, 'upgrade to Proxmox VE 9');
+  return onHost(host, [...report.obstacles, ...(isTooOld ? [old] : [])]);
+}
+
+/** Names the guests that could not fail over, which Proxmox VE's HA manager would try all the same. */
+function confinedGuests({ hosts }: ClusterView, { resources, guests, storages }: Snapshot): Problem[] {
+  return resources.resources.flatMap(({ sid, state }) => {
+    const guest = guests.get(sid);
+    if (state === 'ignored' || !isGuest(sid)) return [];
+    if (guest === undefined)
+      return [problem(`${sid} is an HA resource, but there is no such guest`, `run 'ha-manager remove ${sid}'`)];
+    const obstacles = hosts
+      .filter(({ name }) => name !== guest.node)
+      .map(({ name }) => missingData(guest, storages, name));
+    const [first] = obstacles;
+    return first == null || obstacles.includes(null) ? [] : [prefixed(`${sid} cannot fail over, because `, first)];
+  });
+}

@@ -1,0 +1,51 @@
+/** The answer to `holdfast proxmox`, and the part of it that every status shows. src/proxmox/report.ts builds it. */
+
+import { type Problem, problem } from '../core/problem.js';
+import type { ProxmoxStage } from '../core/protocol/messages.js';
+import type { ProxmoxManager, Warning } from './report.js';
+
+export interface ProxmoxFinding extends Problem {
+  /** While Proxmox VE is in charge, a `problem` prevents the take-over. */
+  readonly level: 'problem' | 'warning';
+}
+
+export interface ProxmoxStatus {
+  readonly manager: ProxmoxManager;
+  /** What a switchover waits for, as the object of "waiting for"; or why the manager is unknown. Otherwise null. */
+  readonly waitsFor: string | null;
+  readonly nodes: readonly {
+    readonly name: string;
+    /** Null if its agent does not report. */
+    readonly stage: ProxmoxStage | null;
+    /** That of the package pve-ha-manager; null if it is not known. */
+    readonly version: string | null;
+  }[];
+  readonly findings: readonly ProxmoxFinding[];
+}
+
+/** More would hide the other warnings. */
+const mostShown = 8;
+
+export function proxmoxWarnings({ manager, waitsFor, findings }: ProxmoxStatus): Warning[] {
+  const warning = (level: Warning['level'], found: Problem): Warning => ({ about: 'proxmox', level, ...found });
+  if (manager === 'proxmox') {
+    const cause = "Holdfast only observes, and Proxmox VE's HA manager is in charge of the guests";
+    return [warning('note', problem(cause, "'holdfast proxmox check' says whether Holdfast can take over"))];
+  }
+  const unprotected = (what: string, remedy: string): Warning =>
+    warning('problem', problem(`guests may be UNPROTECTED while the ${what} is waiting for ${waitsFor}`, remedy));
+  const headlines: Readonly<Record<typeof manager, Warning[]>> = {
+    holdfast: [],
+    'taking-over': [unprotected('take-over', "wait, or undo it with 'holdfast proxmox give-back'")],
+    'giving-back': [unprotected('give-back', "follow it with 'holdfast proxmox give-back'")],
+    unknown: [warning('warning', problem(`it is not known which HA manager is in charge, because ${waitsFor}`))],
+  };
+  const more = findings.length - mostShown;
+  return [
+    ...headlines[manager],
+    ...findings.slice(0, mostShown).map(({ level, ...found }) => warning(level, found)),
+    ...(more > 0
+      ? [warning('warning', problem(`there are ${more} more findings`, "run 'holdfast proxmox check'"))]
+      : []),
+  ];
+}
