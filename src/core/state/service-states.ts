@@ -103,7 +103,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
     'request_stop', // the same, but meanwhile it is no longer requested to run; or it loses a requirement
     'fence', // its node has not come back within `freezeLimitS`
     'recovery', // the same, or it runs elsewhere; and the node is proved dead
-    'ignored', // disarmed in mode `ignore`
+    'ignored', // disarmed in mode `ignore`; or requested by the operator, once its node is back
   ],
   error: [
     'request_stop', // it is retried, or the operator clears the error: whatever may still be running is stopped first

@@ -111,7 +111,8 @@ function resume(
   reason: string,
   more: { readonly memo?: Partial<ServiceMemo> } = {},
 ): Command {
-  if (isWanted(service)) return transition(service, 'started', nodeId, reason, more);
+  // One that is to be ignored must not be stopped. It is let go in the next round.
+  if (isWanted(service) || isToBeIgnored(service)) return transition(service, 'started', nodeId, reason, more);
   return transition(service, 'request_stop', nodeId, `${reason}; ${asRequested(service)}`, more);
 }
 
@@ -494,6 +495,7 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const managesServices =
     heartbeat?.lrm.mode === 'active' || (heartbeat?.lrm.mode === 'maintenance' && !heartbeat.lrm.leaving);
   if (node?.state === 'online' && heartbeat?.bootId === node.bootId && managesServices && !node.unprotected) {
+    if (isToBeIgnored(service)) return ignore(service);
     return resume(service, service.nodeId, `${node.name} is managing its resources again`);
   }
   if (heartbeat !== undefined) return null;
