@@ -51,7 +51,7 @@ const layers = {
   sim: [...allOfCore, 'ports', 'wire', 'proxmox/formats', ...running],
   page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
   daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api', 'proxmox'],
-  cli: [...allOfCore, 'proxmox/formats', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
+  cli: [...allOfCore, 'proxmox/formats', 'proxmox', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
 };
 
 const root = process.argv[2] ?? dirname(dirname(fileURLToPath(import.meta.url)));

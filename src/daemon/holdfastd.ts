@@ -200,7 +200,15 @@ async function main(argv: readonly string[]): Promise<void> {
     hypervisor,
     proxmox,
   });
-  const notifications = new Notifications({ agent, status: reports.status, notifier, incidents, clock, log });
+  const notifications = new Notifications({
+    agent,
+    status: reports.status,
+    notifier,
+    incidents,
+    ...(proxmox && { proxmox: () => proxmox.status() }),
+    clock,
+    log,
+  });
   notifications.start();
   const control = new LocalControl(
     agent,

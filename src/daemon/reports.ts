@@ -9,7 +9,7 @@ import type { IncidentBook, OwnReset } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResetHistory } from '../resets/history.js';
 import { isIntended, resetWarnings } from '../resets/report.js';
-import { proxmoxWarnings } from '../status/proxmox.js';
+import { aboutCorosyncConf, proxmoxWarnings } from '../status/proxmox.js';
 import type { StatusSummary, Warning } from '../status/report.js';
 import { statusReport, statusSummary, timingReport } from '../status/status.js';
 import type { ReportInput } from '../status/warnings.js';
@@ -81,7 +81,11 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
   return {
     status: () => complete(statusReport(input())),
     summary: () => complete(statusSummary(input())),
-    timing: () => timingReport(agent.node, kappaSource),
+    timing: () => {
+      const report = timingReport(agent.node, kappaSource);
+      if (report.fits || sources.proxmox === null) return report;
+      return { ...report, problems: [...report.problems, aboutCorosyncConf.text] };
+    },
     resets: () => history.report(),
     acknowledgeResets: () => history.acknowledge(clock.wallMs()),
     incidents,

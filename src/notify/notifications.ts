@@ -13,9 +13,11 @@ import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ChannelReport, Notification, NotificationEvent, Notifier } from '../ports/notifier.js';
+import type { ProxmoxStatus } from '../status/proxmox.js';
 import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { duplicateAlert } from './duplicates.js';
+import { proxmoxAlert } from './proxmox.js';
 import { StallDetector } from './stall-detector.js';
 
 export interface NotificationOptions extends Pick<Knowledge, 'status'> {
@@ -23,6 +25,8 @@ export interface NotificationOptions extends Pick<Knowledge, 'status'> {
   readonly notifier: Notifier;
   /** Records what is not in the log. */
   readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf'>;
+  /** Absent unless this is a Proxmox VE host. */
+  readonly proxmox?: () => ProxmoxStatus;
   readonly clock: Clock;
   readonly log: Pick<AgentLog, 'error'>;
 }
@@ -61,12 +65,14 @@ const unlogged: readonly NotificationEvent[] = [
   'supply-lost',
   'resource-duplicate',
   'resource-unknown',
+  'proxmox-problem',
 ];
 
 export class Notifications {
   readonly #options: NotificationOptions;
   readonly #decisions = new StallDetector();
   readonly #known: Knowledge;
+  readonly #proxmoxAlert: Alert | undefined;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];
   #view: AdoptedView | null = null;
@@ -77,6 +83,7 @@ export class Notifications {
   constructor(options: NotificationOptions) {
     this.#options = options;
     this.#known = { node: options.agent.node, status: options.status, decisions: this.#decisions };
+    this.#proxmoxAlert = options.proxmox && proxmoxAlert(options.proxmox, this.#decisions, options.clock);
   }
 
   start(): void {
@@ -139,7 +146,7 @@ export class Notifications {
 
   #checkThisNode(): void {
     const name = this.#name;
-    for (const alert of localAlerts(this.#known, name)) {
+    for (const alert of [...localAlerts(this.#known, name), ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : [])]) {
       const isKnown = this.#followed.some((other) => other.alert.event === alert.event);
       if (isKnown || alert.isOver() || this.#known.node.shutdown !== null) continue;
       this.#follow(`${name}-${this.#options.clock.wallMs()}`, alert, this.#self);

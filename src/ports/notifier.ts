@@ -54,6 +54,8 @@ export type NotificationEvent =
   | 'fence-device-failed'
   /** A node has lost storage or a network that VMs need. */
   | 'supply-lost'
+  /** On Proxmox VE, guests are not protected as configured, or /etc/pve does not work. */
+  | 'proxmox-problem'
   | 'test';
 
 /** The result of sending the test notification through one channel. */

@@ -84,8 +84,7 @@ export class ProxmoxBackend implements ProxmoxControl {
       warn: (text) => log('warn', text),
     });
     const helper = new Helper(ports.helper);
-    const isPresent = async (sid: string) => (await processes.stateOf(sid)) !== 'absent';
-    const guestFiles = new GuestFiles({ files, view, helper, submitter, isPresent, log });
+    const guestFiles = new GuestFiles({ files, view, helper, submitter, processes, log });
     const reads = new DiskReads(ports.helper.run);
     const lastWrites = new LastWrites(ports.helper.directory, reads);
     const isReadable = (path: string) => reads.works(path);
@@ -219,12 +218,13 @@ export class ProxmoxBackend implements ProxmoxControl {
     const [view, host] = [this.#view(), this.#host];
     if (view === null || host === null) return;
     const obstacles = [view.isWitness ? null : host.watchdog, ...networkObstacles(view, this.#ports.pulsePort)];
-    const faults = [this.#files.fault, this.#switchover.fault, ...this.#guestFiles.faults, ...this.#submitter.refusals];
+    const faults = [this.#files.fault, this.#switchover.fault, ...this.#guestFiles.faults];
     const report = {
       stage: this.#switchover.stage,
       version: host.version,
       obstacles: fitting(this.isManaging ? [] : obstacles),
       faults: fitting(faults),
+      refusals: fitting(this.#submitter.refusals),
     };
     if (!isDeepStrictEqual(report, this.#report)) this.#report = report;
   }

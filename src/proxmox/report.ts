@@ -32,6 +32,10 @@ export function proxmoxStatus(view: ClusterView | null, files: Snapshot | null):
   const findings = [
     ...graded('problem', [...faults, ...fileErrors(files)]),
     ...graded('problem', progress.manager === 'holdfast' ? planConfiguration(view, files).problems : []),
+    ...graded(
+      'warning',
+      view.hosts.flatMap(({ report }) => report?.refusals ?? []),
+    ),
     ...(progress.manager === 'proxmox' ? readiness(view, files) : []),
   ];
   return { ...progress, nodes, findings };

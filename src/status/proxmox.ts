@@ -23,6 +23,12 @@ export interface ProxmoxStatus {
   readonly findings: readonly ProxmoxFinding[];
 }
 
+/** Goes with every remedy that changes corosync.conf. */
+export const aboutCorosyncConf = problem(
+  'Proxmox VE overwrites /etc/corosync/corosync.conf',
+  'make any change in /etc/pve/corosync.conf, and raise its config_version',
+);
+
 /** More would hide the other warnings. */
 const mostShown = 8;
 

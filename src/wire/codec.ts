@@ -152,6 +152,7 @@ const proxmoxReport = z.object({
   version: shortText.nullable(),
   obstacles: problems,
   faults: problems,
+  refusals: problems,
 });
 
 const nodeReport = z.object({

@@ -28,6 +28,7 @@ const events: Readonly<Record<NotificationEvent, true>> = {
   'no-quorum': true,
   'no-decisions': true,
   'mtu-mismatch': true,
+  'proxmox-problem': true,
   'resource-error': true,
   'resource-duplicate': true,
   'resource-unknown': true,

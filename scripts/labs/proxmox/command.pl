@@ -13,16 +13,25 @@ socket(my $server, AF_UNIX, SOCK_STREAM, 0) or die "$name: $!\n";
 connect($server, pack_sockaddr_un('/run/proxmox-double/socket')) or die "$name: $!\n";
 syswrite($server, join("\t", 'command', $node, $name, map { tr/\t\n/  /r } @ARGV) . "\n");
 
+sub put {
+    my ($ending, $text) = @_;
+    open(my $file, '>', "$prefix.new") or return;
+    print $file "$text\n";
+    close($file) and rename("$prefix.new", "$prefix.$ending");
+}
+put('task', $$) if defined $prefix;
+
 $| = 1;
 $SIG{PIPE} = 'IGNORE';
 my %verbs = (
     out => sub { print "$_[0]\n" },
     print => sub { print $_[0] },
     err => sub { print STDERR "$_[0]\n" },
-    exit => sub { exit $_[0] },
+    exit => sub { unlink "$prefix.task" if defined $prefix; exit $_[0] },
     crash => sub { kill 'KILL', $$ },
     pass => sub { exec { "/run/proxmox-double/real/$name" } $name, @ARGV or exit 127 },
-    progress => sub { open(my $file, '>', "$prefix.progress") or return; print $file "$_[0]\n" },
+    progress => sub { put('progress', $_[0]) },
+    task => sub { put('task', $_[0]) },
 );
 my ($watched, $input, $is_cancelled) = ('', '', 0);
 vec($watched, fileno($server), 1) = 1;

@@ -18,7 +18,7 @@ export interface Call {
   isGone: boolean;
   isCancelled: boolean;
   /** Sends a verb of `command.pl`. */
-  say(verb: 'out' | 'print' | 'err' | 'progress' | 'crash', text?: string): void;
+  say(verb: 'out' | 'print' | 'err' | 'progress' | 'task' | 'crash', text?: string): void;
 }
 
 /** An exit code, or `pass` if the real program is to run instead. */
@@ -61,6 +61,8 @@ async function helper({ cluster, guests, daemons }: Double, call: Call): Promise
   const canceller = setInterval(() => {
     task.isCancelled ||= call.isCancelled;
   }, 50);
+  await task.process.started;
+  call.say('task', String(task.process.pid));
   if (habit === 'dies') call.say('crash');
   const work = async () => {
     if (verb === 'start') return start(task, guests);

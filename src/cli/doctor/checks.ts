@@ -7,6 +7,7 @@ import type { Problem } from '../../core/problem.js';
 import { prefixed, problem, withoutRemedy } from '../../core/problem.js';
 import { list, plural } from '../../core/text.js';
 import { type CorosyncConf, isDebianDefault } from '../../host/corosync/conf.js';
+import { aboutCorosyncConf } from '../../status/proxmox.js';
 import type { StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
 import { protectionLevel, protectionWarning } from '../../status/warnings.js';
@@ -178,6 +179,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
         status?.proxmox === 'holdfast'
           ? "Holdfast follows Proxmox VE's HA configuration"
           : "Proxmox VE's files can be read",
+      find: () => [['note', aboutCorosyncConf]],
     },
     {
       name: 'start-guard',

@@ -4,10 +4,14 @@ import { access } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { lastIndex, openLog } from '../../core/log/log.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
+import { counted, plural } from '../../core/text.js';
 import { isVolatile } from '../../host/os/machine.js';
+import { runChild } from '../../host/os/process.js';
 import { FileStore } from '../../host/store/file-store.js';
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { heldBy, refusalToArm } from '../../host/watchdog/devices.js';
+import { HostGuestProcesses } from '../../proxmox/drivers/processes.js';
+import { isProxmoxHost } from '../../proxmox/host.js';
 import type { StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
 
@@ -44,8 +48,9 @@ export function refusalOfAgent({ local, services, nodes, watchdog }: StatusRepor
  * Returns why the cluster may start a resource here before the reset, or null if it may not. A cluster without quorum
  * starts nothing, and could not enable maintenance mode. With quorum, only maintenance mode keeps resources away.
  */
-export function refusalOfCluster({ cluster, local, nodes }: StatusReport): string | null {
-  if (!cluster.connected || !cluster.quorate) return null;
+export function refusalOfCluster({ cluster, local, nodes, proxmox }: StatusReport): string | null {
+  // Proxmox VE's HA manager starts nothing on a node whose watchdog is free.
+  if (!cluster.connected || !cluster.quorate || proxmox === 'proxmox') return null;
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own === undefined)
     return 'this node is about to join the cluster, which may then start resources on it: try again in a minute';
@@ -70,12 +75,20 @@ export function refusalOfStore(states: readonly ClusterState[], bootId: string):
   return here.length === 0 ? null : runsHere(here, withoutAgent);
 }
 
+/** Returns why guests of Proxmox VE prevent the validation, whether Holdfast manages them or not; null if none runs. */
+export async function refusalOfGuests(root = '/'): Promise<string | null> {
+  const processes = new HostGuestProcesses(runChild, root);
+  const count = (await processes.count('vm')) + (await processes.count('ct'));
+  if (count === 0) return null;
+  return `${counted(count, 'guest is', 'guests are')} running on this node, which the validation would reset: migrate or stop ${plural(count, 'it', 'them')} first`;
+}
+
 /** @throws HF_CONFLICT if resources are running here, or may be */
 export async function refuseIfInUse(socket: string, stateDir: string, bootId: string): Promise<void> {
   const report = await agentReport(socket);
   const stored = report === null || report.local.name === null;
   const refusal = stored ? refusalOfStore(await storedStates(stateDir), bootId) : refusalOfAgent(report);
-  const later = refusal ?? (report && refusalOfCluster(report));
+  const later = refusal ?? (report && refusalOfCluster(report)) ?? (isProxmoxHost() ? await refusalOfGuests() : null);
   if (later !== null) throw new HoldfastError('HF_CONFLICT', later);
 }
 

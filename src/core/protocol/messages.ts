@@ -260,6 +260,8 @@ export interface ProxmoxReport {
   /** Why the host could not manage guests. Like the faults, each is a clause that can follow "on NODE,". */
   readonly obstacles: readonly Problem[];
   readonly faults: readonly Problem[];
+  /** The requests from Proxmox VE that this node has refused recently. */
+  readonly refusals: readonly Problem[];
 }
 
 /** The health of VM storage and networks, as one node sees it. */

@@ -353,6 +353,11 @@ export function heldBy({ pid, program, setting }: Holder & { readonly setting: s
       `held by pid ${pid} (${program}), which releases it when no resource runs on this node`,
       'evacuate this node, and do not kill that program before it has released the device, or this node will be reset',
     );
+  if (program === 'watchdog-mux')
+    return problem(
+      `held by pid ${pid} (${program}), which belongs to Proxmox VE's HA manager`,
+      "see 'Validate the watchdogs' in holdfast-proxmox(7), because stopping it too early resets this node",
+    );
   if (setting === null)
     return problem(`held by pid ${pid} (${program})`, 'stop that program, or choose another device');
   return problem(

@@ -7,7 +7,7 @@
  */
 
 import { type Problem, problem } from '../../core/problem.js';
-import type { ServiceRecord } from '../../core/state/cluster-state.js';
+import { provedDead, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { localVolumes, missingData } from '../formats/storage.js';
@@ -68,7 +68,8 @@ export function backgroundStep(situation: Situation): FileStep | null {
   const isRunning = service.state === 'started' && service.running;
   if (guest.node !== view.self.name) {
     if (owner?.nodeId !== view.self.nodeId) return null;
-    // A rename was undone. Until it is repeated, Proxmox VE can neither stop nor migrate the guest.
+    // A rename was undone. Until it is repeated, Proxmox VE can neither stop nor migrate the guest. The caller has to see
+    // the guest running here, because it may also have left by a migration that the log does not know of.
     if (isRunning) return { type: 'take' };
     // A replica is not used before it has to be, because the node may return with newer data.
     const isShared = localVolumes(guest.volumes, files.storages).length === 0;
@@ -99,11 +100,17 @@ export function startStep(situation: Situation): StartStep {
     return lock === null || lock === 'suspended' ? { type: 'start' } : lockWait(guest);
   }
   if (isGone(view, files, node)) return { type: 'take' };
-  if (lock !== null && lock !== 'suspended') return lockWait(guest);
-  // Its agent is not running, or the offline migration that would send a hibernated VM refuses it.
-  const willSend = isManaging(hostOf(view, node)) && lock === null;
-  if (!willSend && localVolumes(guest.volumes, files.storages).length === 0) return { type: 'take' };
-  const why = problem(`${node} has not sent it here yet`, `check the journal of holdfastd on ${node}`);
+  if (lock !== null) return lockWait(guest);
+  // That node is up without its agent. It may be busy with the guest, unless it has been reset or has let go of everything.
+  const holder = hostOf(view, node);
+  const isIdle =
+    holder?.isReachable === false &&
+    provedDead(view.state, holder.nodeId, view.state.nodes[holder.nodeId]?.bootId ?? null);
+  if (isIdle && localVolumes(guest.volumes, files.storages).length === 0) return { type: 'take' };
+  const why = problem(
+    `${node} has not sent it here yet`,
+    `check that holdfastd is running on ${node}, and its journal`,
+  );
   return { type: 'wait', why, isLocked: false };
 }
 

@@ -7,6 +7,7 @@ import { unable, unclear } from '../../host/drivers/outcomes.js';
 import type { DriverOutcome } from '../../ports/resource-driver.js';
 import { type ClusterView, guestsIn } from '../cluster-view.js';
 import type { Helper } from '../drivers/helper.js';
+import type { GuestProcesses } from '../drivers/processes.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile, withoutLock } from '../formats/guests.js';
@@ -19,8 +20,7 @@ export interface GuestFilesPorts {
   readonly view: () => ClusterView | null;
   readonly helper: Pick<Helper, 'run' | 'settle'>;
   readonly submitter: Pick<Submitter, 'submit'>;
-  /** True if the guest has a process on this node, whatever its state. */
-  readonly isPresent: (sid: string) => Promise<boolean>;
+  readonly processes: Pick<GuestProcesses, 'stateOf'>;
   readonly log: (level: 'info' | 'warn', text: string) => void;
 }
 
@@ -96,9 +96,8 @@ export class GuestFiles {
   /**
    * Brings the file to this node for a start. Resolves with null once the guest can start, or else with the outcome of
    * the start. Rejects with HF_BUSY if /etc/pve does not work.
-   * @param hasBackupProcess a QEMU runs here only for a backup, which a start turns into the running VM
    */
-  async claim(sid: string, uid: number, hasBackupProcess: () => Promise<boolean>): Promise<DriverOutcome | null> {
+  async claim(sid: string, uid: number): Promise<DriverOutcome | null> {
     const { files, view: viewNow } = this.#ports;
     const sinceMs = performance.now();
     let progressMs = sinceMs;
@@ -121,7 +120,8 @@ export class GuestFiles {
           if (missing !== null) return missing;
           await this.#take(guest, view.self.name);
         } else {
-          if (guest.lock === 'backup' && guest.node === view.self.name && (await hasBackupProcess())) return null;
+          // A start turns the QEMU of a backup into the running VM.
+          if (guest.lock === 'backup' && guest.node === view.self.name && (await this.#hasProcess(sid))) return null;
           this.#waits.set(sid, { sinceMs, why: step.why });
           if (step.isLocked) progressMs = performance.now();
           if (performance.now() - progressMs > patienceMs) return unclear(step.why.text);
@@ -147,10 +147,11 @@ export class GuestFiles {
   }
 
   async #step(sid: string): Promise<void> {
-    const { files, helper, isPresent, submitter } = this.#ports;
+    const { files, helper, processes, submitter } = this.#ports;
     await helper.settle(sid);
-    const hasProcess = await isPresent(sid);
     const current = await files.readCurrent();
+    // After the files: a source pauses its VM before the file leaves.
+    const state = await processes.stateOf(sid);
     const view = this.#ports.view();
     const situation = view && situationOf(view, current, sid);
     const step = situation && backgroundStep(situation);
@@ -158,10 +159,10 @@ export class GuestFiles {
     const { guest, service } = situation;
     if (step.type === 'unlock') await this.unlock(guest);
     else if (step.type === 'take') {
-      if (hasProcess || service.state === 'stopped') await this.#take(guest, view.self.name);
+      if (state === 'running' || service.state === 'stopped') await this.#take(guest, view.self.name);
     } else if (service.state === 'stopped' && this.#unmanaged.delete(sid)) {
       await submitter.submit([{ type: 'resource-move', sid, kind: 'relocate', nodeId: view.self.nodeId }], 'agent');
-    } else if (!hasProcess && service.order === null) await this.#send(guest, step.node);
+    } else if (state === 'absent' && service.order === null) await this.#send(guest, step.node);
   }
 
   /** The lock goes first. After the rename, nothing would show that its operation has died. */
@@ -181,7 +182,7 @@ export class GuestFiles {
   }
 
   async #send({ sid, node: self }: Guest, node: string): Promise<void> {
-    const { files, helper, isPresent } = this.#ports;
+    const { files, helper } = this.#ports;
     const { end, message } = await helper.run(sid, ['migrate', node, 'offline'], sendMs);
     if (end === 'done') return;
     const current = await files.readCurrent();
@@ -189,10 +190,14 @@ export class GuestFiles {
     if (guest?.node !== self) return;
     // A broken SSH connection must not keep a guest down that needs nothing but its file.
     const needsOnlyFile = guest.lock === null && localVolumes(guest.volumes, current.storages).length === 0;
-    if (!needsOnlyFile || (await isPresent(sid)))
+    if (!needsOnlyFile || (await this.#hasProcess(sid)))
       throw new Error(`its offline migration to ${node} failed (${message})`);
     this.#ports.log('warn', `the offline migration of ${sid} to ${node} failed (${message}): moving only its file`);
     await this.#rename(sid, self, node);
+  }
+
+  async #hasProcess(sid: string): Promise<boolean> {
+    return (await this.#ports.processes.stateOf(sid)) !== 'absent';
   }
 
   /** The rename names its source, so of two nodes that try, only one succeeds. */

@@ -28,8 +28,9 @@ export class Submitter {
     this.#ports = ports;
   }
 
+  /** Newest first. */
   get refusals(): Problem[] {
-    return [...this.#recent().values()].map((each) => each.problem);
+    return [...this.#recent().values()].map((each) => each.problem).reverse();
   }
 
   /** Leaves out the commands that were refused recently. */

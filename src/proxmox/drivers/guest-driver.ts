@@ -96,8 +96,19 @@ export class GuestDriver implements ResourceDriver {
     if (result.outcome !== 'stopped') return result;
     const seenMs = this.#seenMs.get(sid);
     this.#seenMs.delete(sid);
-    if (seenMs === undefined || !(await isRebooted(sid, seenMs))) return this.#afterLastWrites(sid, result);
-    return { outcome: 'stopped', isRebooting: true, detail: 'a user has asked for a reboot' };
+    if (seenMs !== undefined && (await isRebooted(sid, seenMs)))
+      return { outcome: 'stopped', isRebooting: true, detail: 'a user has asked for a reboot' };
+    const node = resource.isHere ? await this.#otherNodeWithFile(sid) : null;
+    if (node !== null) return { outcome: 'stopped', hasVanished: true, detail: `its file has moved to ${node}` };
+    return this.#afterLastWrites(sid, result);
+  }
+
+  /** A guest that is gone together with its file may be running there, after a migration that the log does not know of. */
+  async #otherNodeWithFile(sid: string): Promise<string | null> {
+    const { files, view } = this.ports;
+    const snapshot = files.isReadable ? await files.read().catch(() => null) : null;
+    const node = snapshot?.guests.get(sid)?.node ?? null;
+    return node === view()?.self.name ? null : node;
   }
 
   /** Finds out whether the guest runs here, and cleans up after an interrupted migration. */
@@ -128,15 +139,14 @@ export class GuestDriver implements ResourceDriver {
   // ---- start ----
 
   async #start(resource: ResourceDefinition, timeoutMs: number): Promise<DriverOutcome> {
-    const { helper, guestFiles, processes, view, lastWrites } = this.ports;
+    const { helper, guestFiles, view, lastWrites } = this.ports;
     const { sid } = resource;
     const uid = view()?.state.services[sid]?.uid ?? 0;
     await helper.settle(sid);
     const before = await this.look(resource);
     if (before.outcome !== 'stopped') return before;
-    const hasProcess = async () => (await processes.stateOf(sid)) !== 'absent';
     // Nothing has begun yet, so the LRM repeats the start, and no attempt is used up.
-    const refusal = await guestFiles.claim(sid, uid, hasProcess).catch((error: Error) => unclear(error.message));
+    const refusal = await guestFiles.claim(sid, uid).catch((error: Error) => unclear(error.message));
     if (refusal !== null) return refusal;
     await lastWrites.forget(sid);
     const { end, message } = await helper.run(sid, ['start'], timeoutMs);

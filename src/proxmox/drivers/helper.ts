@@ -29,8 +29,6 @@ export interface HelperOptions {
 }
 
 const pollMs = 500;
-/** A process id is reused eventually, so the task of an earlier agent is not waited for beyond this time. */
-const leftoverMs = 60_000;
 
 export class Helper {
   readonly #options: HelperOptions;
@@ -42,11 +40,11 @@ export class Helper {
     this.#options = options;
   }
 
-  /** Waits for the operation that an earlier agent may have begun. It may be about to start the guest. */
+  /** Waits for the operation that an earlier agent may have begun. It may be about to start the guest, or to migrate it. */
   async inherit(sid: string): Promise<void> {
     if (this.#inherited.has(sid)) return;
     await this.#options.settle(`proxmox:${sid}`);
-    await this.#awaitTask(sid, performance.now() + leftoverMs);
+    await this.#awaitTask(sid, Number.POSITIVE_INFINITY);
     await rm(this.#file(sid, '.task'), { force: true });
     this.#inherited.add(sid);
   }
@@ -110,11 +108,16 @@ export class Helper {
     if (line !== '') onProgress(line);
   }
 
-  /** Returns the task's process id if it is still running at that time. */
+  /** Waits for the helper, and then for its task. Returns the id of the process that is still running at that time. */
   async #awaitTask(sid: string, untilMs: number): Promise<number | null> {
-    const pid = Number(await readFile(this.#file(sid, '.task'), 'latin1').catch(() => ''));
-    for (; pid > 1 && (await isLeft({ pid, startTicks: hiddenTicks })); await sleep(pollMs)) {
-      if (performance.now() >= untilMs) return pid;
+    const readPid = async () => Number(await readFile(this.#file(sid, '.task'), 'latin1').catch(() => ''));
+    for (let pid = await readPid(); pid > 1; ) {
+      const isRunning = await isLeft({ pid, startTicks: hiddenTicks });
+      if (isRunning && performance.now() >= untilMs) return pid;
+      if (isRunning) await sleep(pollMs);
+      const next = await readPid();
+      if (!isRunning && next === pid) break;
+      pid = next;
     }
     return null;
   }

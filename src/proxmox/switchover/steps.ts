@@ -98,7 +98,10 @@ export function leaderStep(view: ClusterView, files: Snapshot): LeaderStep | nul
   // The log forgets a guest only when no unreachable node may be running it. Proxmox VE would recover it at once.
   if (guests.length > 0) return submit([...guests.flatMap(release), ...thaw(view)]);
   if (state.disarm !== null) return submit([{ type: 'arm' }]);
-  return files.isLockedOut || files.lockedOutNodes.size > 0 ? { type: 'lift-lock' } : null;
+  if (files.isLockedOut || files.lockedOutNodes.size > 0) return { type: 'lift-lock' };
+  // Proxmox VE has taken these over with the lock, and Holdfast's status would keep showing them.
+  const inMaintenance = Object.values(state.nodes).filter(({ maintenance }) => maintenance);
+  return submit(inMaintenance.map(({ nodeId }) => ({ type: 'node-maintenance', nodeId, enabled: false })));
 }
 
 /** A frozen guest is let go only by a disarm in the mode `ignore`. */

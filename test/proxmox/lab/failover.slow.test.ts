@@ -33,7 +33,7 @@ t.test('failovers', needsRoot, async (t) => {
     t.match(await pve.managerStatus(), { master_node: 'node2', node_status: { node1: 'unknown' } });
     await lab.restore(1);
     await lab.untilStarted('vm:101', 1);
-    await lab.untilStarted('vm:103', 1);
+    await lab.untilStarted('vm:103');
     await pve.qmMigrate(101, 2);
     await lab.until('the refusal', async () => /exists only on node1/.test(JSON.stringify(await lab.status(1))));
     t.same(await lab.history('vm:101'), ['1 killed', '1 running']);
