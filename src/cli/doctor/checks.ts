@@ -155,7 +155,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'nodes',
-      good: () => 'all other nodes are present and protected',
+      good: ({ status }) => `all other nodes are present${status?.proxmox === 'proxmox' ? '' : ' and protected'}`,
       unknown: withoutCorosync,
       find: checkNodes,
     },

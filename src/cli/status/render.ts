@@ -57,7 +57,9 @@ function warningLines(report: StatusReport, paint: Paint): readonly string[] {
 }
 
 function agentWarnings({ warnings }: StatusReport, paint: Paint): readonly string[] {
-  return warnings.map(({ text }) => `${paint('notable', 'WARNING:')} ${printable(text)}`);
+  // The line about fencing says that Holdfast only observes.
+  const shown = warnings.filter(({ about, level }) => about !== 'proxmox' || level !== 'note');
+  return shown.map(({ text }) => `${paint('notable', 'WARNING:')} ${printable(text)}`);
 }
 
 /** Counts those that should run. */
@@ -117,7 +119,9 @@ function leaderLine(report: StatusReport, paint: Paint): string {
 }
 
 function fencingLine(report: StatusReport, paint: Paint): string {
-  const { disarm } = report;
+  const { disarm, proxmox } = report;
+  if (proxmox === 'proxmox')
+    return `fencing ${paint('notable', "left to Proxmox VE's HA manager")} (Holdfast only observes; see 'holdfast proxmox check')`;
   if (disarm === null) {
     const without = report.nodes.filter((node) => hasNoWatchdog(node, report)).map(({ name }) => printable(name));
     if (without.length === 0) return `fencing ${paint('good', 'armed')}`;
@@ -154,11 +158,12 @@ const modes: Readonly<Record<NonNullable<NodeStatus['mode']>, string>> = {
 function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: boolean): string {
   const up = node.state === 'online' || node.state === 'maintenance';
   const state = paint(nodeTones[node.state], node.state);
-  const facts = node.isWitness ? ['witness', ...(up ? [] : [state])] : [up ? node.lrm : state];
+  const isObserving = node.protection === 'not needed (observing)';
+  const facts = node.isWitness ? ['witness', ...(up ? [] : [state])] : [up ? (isObserving ? 'observing' : node.lrm) : state];
   const mode = up && node.mode !== null ? modes[node.mode] : '';
   if (mode !== '') facts.push(paint('notable', mode));
   else if (node.maintenance) facts.push(paint('notable', 'maintenance requested'));
-  if (!node.isWitness && node.protection !== null && node.protection !== 'protected')
+  if (!node.isWitness && !isObserving && node.protection !== null && node.protection !== 'protected')
     facts.push(paint('notable', node.protection));
   // A node that is known to be alive hands its resources over itself, or keeps them.
   if (node.takeoverInMs !== null && !node.heardOnDiskOnly)
@@ -186,7 +191,7 @@ function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): rea
     if (node.heardOnDiskOnly) return ['reachable only over the heartbeat disk'];
     return [node.lastHeardAgoMs === null ? 'not heard yet' : `heard ${seconds(node.lastHeardAgoMs)} ago`];
   }
-  if (node.isWitness && watchdog.state === 'idle') return ['this node'];
+  if ((node.isWitness && watchdog.state === 'idle') || node.protection === 'not needed (observing)') return ['this node'];
   const left = lease.held ? [`lease ${seconds(lease.remainingMs)}`] : [];
   return [`watchdog ${watchdog.state === 'idle' ? 'not armed' : watchdog.state}`, ...left, 'this node'];
 }

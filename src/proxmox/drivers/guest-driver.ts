@@ -24,6 +24,7 @@ import { isGone } from '../bridge/file-steps.js';
 import type { GuestFiles } from '../bridge/guest-files.js';
 import { type ClusterView, hostOf } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
+import type { Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
 import { localVolumes, missingData, pathOf } from '../formats/storage.js';
 import type { Helper } from './helper.js';
@@ -105,21 +106,25 @@ export class GuestDriver implements ResourceDriver {
 
   /** A guest that is gone together with its file may be running there, after a migration that the log does not know of. */
   async #otherNodeWithFile(sid: string): Promise<string | null> {
-    const { files, view } = this.ports;
-    const snapshot = files.isReadable ? await files.read().catch(() => null) : null;
-    const node = snapshot?.guests.get(sid)?.node ?? null;
-    return node === view()?.self.name ? null : node;
+    const node = (await this.#readFiles())?.guests.get(sid)?.node ?? null;
+    return node === this.ports.view()?.self.name ? null : node;
+  }
+
+  /** Returns null, and does not wait, if /etc/pve is known to fail. */
+  async #readFiles(): Promise<Snapshot | null> {
+    const { files } = this.ports;
+    return files.isFailing ? null : files.read().catch(() => null);
   }
 
   /** Finds out whether the guest runs here, and cleans up after an interrupted migration. */
   protected async look(resource: ResourceDefinition): Promise<DriverOutcome> {
     const { sid, isHere = false, isToResume = false } = resource;
-    const { processes, files, view, guestFiles } = this.ports;
+    const { processes, view, guestFiles } = this.ports;
     let state = await processes.stateOf(sid);
     const isAmbiguous = ambiguousStates.has(state);
     // A backup locks the guest before it starts a QEMU, and a migration unlocks it after it has resumed one. So the
     // state has to be the same before and after the file is read.
-    const snapshot = isAmbiguous && files.isReadable ? await files.read().catch(() => null) : null;
+    const snapshot = isAmbiguous ? await this.#readFiles() : null;
     if (isAmbiguous && (await processes.stateOf(sid)) !== state) return this.look(resource);
     // A container's processes may briefly outlive its monitor.
     if (state === 'orphaned') state = await this.#until(sid, termMs, (each) => each !== 'orphaned');
@@ -170,7 +175,7 @@ export class GuestDriver implements ResourceDriver {
       const answers = await Promise.all(this.#disksOf(sid).map((path) => path !== null && isReadable(path)));
       if (!answers.includes(false)) return running;
     }
-    const obstacle = state === 'running' && !isStoppedForStorage && target !== null && this.obstacleToMove(sid, target);
+    const obstacle = state === 'running' && !isStoppedForStorage && target !== null && (await this.obstacleToMove(sid, target));
     if (obstacle) return { outcome: 'running', detail: obstacle };
     this.#seenMs.delete(sid);
 
@@ -188,7 +193,7 @@ export class GuestDriver implements ResourceDriver {
   async #shutDown(sid: string, untilMs: number): Promise<ProcessState> {
     const { helper, processes, files, view } = this.ports;
     const leftMs = (): number => Math.max(0, untilMs - performance.now());
-    const guest = files.isReadable ? files.latest?.guests.get(sid) : undefined;
+    const guest = files.isFailing ? undefined : files.latest?.guests.get(sid);
     const isPossible = guest?.node === view()?.self.name && guest?.lock === null && !helper.isRunning(sid);
     // Proxmox VE also uses the guest agent and runs hook scripts. Where it cannot act, the power button still works.
     const seconds = String(Math.max(1, Math.ceil(leftMs() / 1_000)));
@@ -200,7 +205,7 @@ export class GuestDriver implements ResourceDriver {
     let isPressed = false;
     const state = await this.#until(sid, leftMs(), async (each) => {
       if (each === 'absent' || each === 'shutdown') return true;
-      if (!isPressed && (hasFailed || !files.isReadable)) {
+      if (!isPressed && (hasFailed || files.isFailing)) {
         isPressed = true;
         await processes.powerDown(sid);
       }
@@ -254,14 +259,14 @@ export class GuestDriver implements ResourceDriver {
   }
 
   /** Returns why the guest could not start on the target soon, as a clause; null if it could, or has to leave anyway. */
-  protected obstacleToMove(sid: string, target: string): string | null {
-    const { files, view } = this.ports;
-    const standing = view()?.standing;
+  protected async obstacleToMove(sid: string, target: string): Promise<string | null> {
+    const standing = this.ports.view()?.standing;
     if (standing === 'leaving' || standing === 'isolated') return null;
-    const guest = files.latest?.guests.get(sid);
-    if (!files.isReadable || files.latest === null || guest === undefined) return 'its file in /etc/pve cannot be read';
+    const snapshot = await this.#readFiles();
+    const guest = snapshot?.guests.get(sid);
+    if (snapshot === null || guest === undefined) return 'its file in /etc/pve cannot be read';
     if (guest.lock !== null) return `it is locked (${guest.lock})`;
-    return missingData(guest, files.latest.storages, target)?.text ?? null;
+    return missingData(guest, snapshot.storages, target)?.text ?? null;
   }
 
   /** A node that is shutting down exits as soon as its guests have stopped, so their newest data has to leave first. */
@@ -334,7 +339,7 @@ export class VmDriver extends GuestDriver {
   async #migrate(resource: ResourceDefinition, target: string, watch: MoveWatch | undefined): Promise<DriverOutcome> {
     const { helper, processes, files, view } = this.ports;
     const { sid, timeoutMigrateS = 0 } = resource;
-    const obstacle = helper.isRunning(sid) ? 'its last operation is still ending' : this.obstacleToMove(sid, target);
+    const obstacle = helper.isRunning(sid) ? 'its last operation is still ending' : (await this.obstacleToMove(sid, target));
     if (obstacle !== null) return { outcome: 'running', detail: obstacle };
 
     const cancel = new AbortController();

@@ -57,9 +57,9 @@ export class ClusterFiles {
     return this.#latest;
   }
 
-  /** False if the last attempt to read has failed. */
-  get isReadable(): boolean {
-    return this.#latest !== null && !this.#failures.has('read');
+  /** The last attempt to read has failed. */
+  get isFailing(): boolean {
+    return this.#failures.has('read');
   }
 
   /** A lasting failure, as a clause about this node; null if there is none. */
