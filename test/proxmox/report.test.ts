@@ -1,0 +1,70 @@
+/** Which HA manager is in charge, what a switchover waits for, and what prevents a take-over. */
+
+import t from 'tap';
+import type { ClusterView } from '../../src/proxmox/cluster-view.js';
+import { proxmoxStatus } from '../../src/proxmox/report.js';
+import {
+  guest,
+  type HostSketch,
+  hosts,
+  service,
+  snapshot,
+  stateWith,
+  untouched,
+  view,
+} from '../fixtures/proxmox/builders.js';
+
+t.test('a switchover names the first thing that it waits for', async (t) => {
+  const [unlocked, back] = [{ isLockedOut: false }, { isTakenOver: false }];
+  const state = stateWith([service({ nodeId: 2 })]);
+  for (const [node2, files, manager, waitsFor, seen = {}] of [
+    ['managing', {}, 'holdfast', null],
+    ['unreachable', {}, 'holdfast', null],
+    ['unreachable', unlocked, 'taking-over', /agent of node2/],
+    ['switching', unlocked, 'taking-over', /pve-ha-lrm .* node2/],
+    ['lrm-stopped', unlocked, 'taking-over', /pve-ha-crm .* node2/],
+    ['daemons-stopped', {}, 'taking-over', /restart on node2/],
+    ['unreachable', back, 'giving-back', /node2, or 'holdfast confirm-off'/, { state }],
+    ['managing', back, 'giving-back', /vm:100/, { state }],
+    ['managing', back, 'giving-back', /watchdog/],
+    ['observing', back, 'giving-back', /lock/, { hosts: hosts({}, {}, {}) }],
+    ['observing', untouched, 'giving-back', /start on node3/, { hosts: hosts({}, {}, 'switching') }],
+    ['observing', untouched, 'proxmox', null, { hosts: hosts({}, {}, {}) }],
+  ] as const) {
+    const status = proxmoxStatus(view({ hosts: hosts('managing', node2), ...seen }), snapshot([], files));
+    t.match(status, { manager, waitsFor }, `${manager}: ${waitsFor}`);
+  }
+  t.equal(
+    proxmoxStatus(view(), snapshot([], {}, { managerStatus: '{}' })).manager,
+    'taking-over',
+    'until the adoption',
+  );
+  t.strictSame([proxmoxStatus(null, snapshot()).manager, proxmoxStatus(view(), null).manager], ['unknown', 'unknown']);
+});
+
+t.test('a problem prevents a take-over, and a warning does not', async (t) => {
+  const levels = (node2: HostSketch, seen: Partial<ClusterView> = {}, texts = {}, guests = [guest()]): string => {
+    const files = snapshot(guests, untouched, { resources: 'vm: 100\n', ...texts });
+    const { findings } = proxmoxStatus(view({ hosts: hosts({}, node2, {}), ...seen }), files);
+    return findings.map(({ level }) => level).join();
+  };
+  const all = (version: string) => ({ hosts: hosts({ version }, { version }, { version }) });
+  t.equal(levels({}), '');
+  for (const node2 of [
+    'unreachable',
+    'unreported',
+    { obstacles: [{ text: 'a' }] },
+    { faults: [{ text: 'a' }] },
+  ] as const)
+    t.equal(levels(node2), 'problem', JSON.stringify(node2));
+  t.equal(levels({}, { isCurrent: false }), 'problem');
+  t.equal(levels({}, { state: { ...stateWith(), clusterVersion: 1 } }), 'problem');
+  t.equal(levels({}, {}, { managerStatus: '{"disarm":{}}' }), 'problem');
+  t.equal(levels({}, {}, { resources: 'vm: 100\n\tstate on\n' }), 'problem');
+  t.equal(levels({ version: '4.0.7' }), 'problem,warning');
+  t.equal(levels({}, all('4.0.7')), 'warning');
+  t.equal(levels({}, all('3.6.1')), 'problem,problem,problem,warning');
+  t.equal(levels({}, {}, {}, []), 'warning');
+  t.equal(levels({}, {}, {}, [guest({}, 'local')]), 'warning');
+  t.equal(levels({}, {}, {}, [guest({ replicaNodes: ['node3'] }, 'tank')]), '');
+});
