@@ -180,3 +180,18 @@ t.test('a file of the first format loads completely', async (t) => {
     ],
   );
 });
+
+t.test('all nodes keep the observation with the earliest recovery', async (t) => {
+  const proved = { guests: 2, provedAfterMs: 61_000 };
+  const observations = [proved, { ...proved, recoveredAfterMs: 131_000 }, { ...proved, recoveredAfterMs: 130_000 }];
+  const books = observations.map((observation, at) => {
+    const { book } = newBook();
+    book.put(lost(7, { events: 3 - at }));
+    book.observe('7', observation);
+    book.observe('7', proved);
+    book.observe('8', proved);
+    return book;
+  });
+  exchange(books);
+  for (const book of books) t.has(book.all(), [{ id: '7', events: 3, observed: observations[2] }]);
+});

@@ -475,3 +475,17 @@ t.test('below cluster version 3, a move waits only briefly for a dependant that 
   });
   t.same(begun, [[], [], ['stop']]);
 });
+
+t.test('a resource that has shut down for a reboot is started at once, however often', async (t) => {
+  const { lrm, tick, finish } = world(true);
+  tick(0);
+  finish('running', '', 100);
+  for (const nowMs of [20_000, 40_000, 60_000]) {
+    t.strictSame(tick(nowMs), ['monitor']);
+    const outcome = { outcome: 'stopped', isRebooting: true, detail: '', monitorIntervalMs: 10_000 } as const;
+    onOutcome(lrm, { ...outcome, operationId: lrm.nextOperationId - 1 }, nowMs, []);
+    t.strictSame(tick(nowMs + 100), ['start']);
+    finish('running', '', nowMs + 200);
+  }
+  t.has(lrm.services.get('ocf:a'), { restarts: 0, crashedMs: null });
+});

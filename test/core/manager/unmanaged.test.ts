@@ -236,3 +236,19 @@ t.test('a lost resource is not started on a new node while a manually started co
   const service = world.state.services['vm:1'];
   t.match(service, { state: 'started', nodeId: 2, running: true });
 });
+
+t.test('a resource that another manager has left on a node waits if that node is lost before it probes', async (t) => {
+  const world = newWorld({ seed: 9, nodes: 3 });
+  await world.run(5_000);
+  const host = world.node(3);
+  await isolate(world, host);
+  await ask(world, world.node(1), { ...add('vm:1'), nodeId: host.nodeId, mayBeRunning: true });
+  await world.runFor(60_000);
+  t.same(placesOf(world), []);
+  host.powerOff();
+  host.powerOn();
+  world.heal();
+  await world.runFor(20_000);
+  t.match(world.state.services['vm:1'], { state: 'started', running: true }, 'until the node is back in another boot');
+  t.same(world.violations, []);
+});
