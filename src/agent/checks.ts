@@ -139,9 +139,13 @@ export class Checks {
   /** Returns the latest findings. A resource that runs here can run here, regardless of the check. */
   obstacles(runsHere: (service: ServiceRecord) => boolean, { services }: ClusterState): Obstacle[] {
     const obstacles: Obstacle[] = [];
-    for (const [sid, findings] of this.#found) {
+    const common = new Map([...this.#drivers].map(([type, driver]) => [type, driver.commonObstacle?.() ?? null]));
+    for (const [sid, own] of this.#found) {
       const service = services[sid];
       if (service === undefined) continue;
+      const shared = common.get(typeOf(sid)) ?? null;
+      const findings: readonly Finding[] =
+        shared === null ? own : [...own, { ...shared, prevents: true, isFinal: true }];
       for (const finding of findings) {
         const { text, remedy, prevents, isFinal } = finding;
         if (prevents && !isFinal && dependsOnOthers(service)) continue;

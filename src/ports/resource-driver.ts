@@ -206,6 +206,11 @@ export interface ResourceDriver {
    */
   check?(definition: ResourceDefinition): Promise<readonly Finding[]>;
   /**
+   * Returns what keeps every resource of this type from starting here now; null if nothing does. Unlike a finding of
+   * `check`, it ends for all of them at once. Must not block.
+   */
+  commonObstacle?(): Problem | null;
+  /**
    * Says what will not work as the operator may expect, such as what a resource loses when it moves, as sentences with a
    * remedy. `holdfast add` shows them. Absent if the type has nothing to say.
    */

@@ -84,7 +84,7 @@ export class ProxmoxBackend implements ProxmoxControl {
       warn: (text) => log('warn', text),
     });
     const helper = new Helper(ports.helper);
-    const guestFiles = new GuestFiles({ files, view, helper, submitter, processes, log });
+    const guestFiles = new GuestFiles({ files, view, helper, processes, log });
     const reads = new DiskReads(ports.helper.run);
     const lastWrites = new LastWrites(ports.helper.directory, reads);
     const isReadable = (path: string) => reads.works(path);

@@ -159,7 +159,9 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
   const up = node.state === 'online' || node.state === 'maintenance';
   const state = paint(nodeTones[node.state], node.state);
   const isObserving = node.protection === 'not needed (observing)';
-  const facts = node.isWitness ? ['witness', ...(up ? [] : [state])] : [up ? (isObserving ? 'observing' : node.lrm) : state];
+  const facts = node.isWitness
+    ? ['witness', ...(up ? [] : [state])]
+    : [up ? (isObserving ? 'observing' : node.lrm) : state];
   const mode = up && node.mode !== null ? modes[node.mode] : '';
   if (mode !== '') facts.push(paint('notable', mode));
   else if (node.maintenance) facts.push(paint('notable', 'maintenance requested'));
@@ -191,7 +193,8 @@ function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): rea
     if (node.heardOnDiskOnly) return ['reachable only over the heartbeat disk'];
     return [node.lastHeardAgoMs === null ? 'not heard yet' : `heard ${seconds(node.lastHeardAgoMs)} ago`];
   }
-  if ((node.isWitness && watchdog.state === 'idle') || node.protection === 'not needed (observing)') return ['this node'];
+  if ((node.isWitness && watchdog.state === 'idle') || node.protection === 'not needed (observing)')
+    return ['this node'];
   const left = lease.held ? [`lease ${seconds(lease.remainingMs)}`] : [];
   return [`watchdog ${watchdog.state === 'idle' ? 'not armed' : watchdog.state}`, ...left, 'this node'];
 }

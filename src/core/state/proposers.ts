@@ -42,7 +42,8 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'fence-device-judged': 'leader',
   'service-state': 'leader',
   'service-order-dropped': 'leader',
-  'service-found': 'leader',
+  // On Proxmox VE, the bridge knows where an ignored guest is. The command only keeps it from starting elsewhere.
+  'service-found': 'both',
   'service-running': 'leader',
   'service-rescue-expired': 'leader',
   'service-forget': 'leader',

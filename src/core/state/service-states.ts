@@ -70,7 +70,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   stopped: [
     'request_start', // it is requested to run
-    'stopped', // it gets another node for its next start
+    'stopped', // it gets another node for its next start, or its node has checked that it was not left running
     'request_stop', // it was found running anyway, or parts of it were
     'ignored', // requested by the operator, or disarmed in mode `ignore`
   ],

@@ -9,7 +9,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { loggedNodeName } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
-import type { ClusterState, Command, NodePriority, Rule, ServiceRecord } from '../../core/state/cluster-state.js';
+import {
+  type ClusterState,
+  type Command,
+  type NodePriority,
+  type Rule,
+  type ServiceRecord,
+  unmanagedIsGone,
+} from '../../core/state/cluster-state.js';
 import { defaultOptions, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
@@ -35,8 +42,9 @@ export function planConfiguration(view: ClusterView, files: Snapshot): Configura
     commands: [
       ...setPolicies(state, files),
       ...steps.flatMap((step) => (step !== null && 'type' in step ? [step] : [])),
-      ...unlisted.flatMap(release),
+      // These come first, because the removal of a guest also removes a rule that names no other.
       ...removePolicies(state, files),
+      ...unlisted.flatMap(release),
     ],
     problems: steps.flatMap((step) => (step !== null && 'text' in step ? [step] : [])),
   };
@@ -84,13 +92,29 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   if (service === undefined) {
     const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
     const blank = { ...settingDefaults, agent: '', parameters: {}, definition: '' };
-    const origin = requested === 'started' ? { nodeId, mayBeRunning: true as const } : { nodeId };
-    return { type: 'resource-add', sid, ...origin, ...blank, ...settings };
+    return { type: 'resource-add', sid, nodeId, mayBeRunning: true, ...blank, ...settings };
   }
+  const place = service.state === 'ignored' ? followFile(view, service, guest) : null;
+  if (place !== null) return place;
   // `holdfast retry` disables it for a moment. Enabling it before the error is cleared would undo that.
   const isClearing = service.state === 'error' && service.requested === 'disabled' && requested !== 'ignored';
   const changes = changed(isClearing ? { ...settings, requested: service.requested } : settings, service);
   return changes === null ? null : { type: 'resource-set', sid, changes, unset: [] };
+}
+
+/** An operator may move and start an ignored guest. The log follows, and so knows where it may be running. */
+function followFile(view: ClusterView, service: ServiceRecord, guest: Guest): Command | Problem | null {
+  const { sid, uid, nodeId, bootId } = service;
+  const node = view.state.nodes[hostOf(view, guest.node)?.nodeId ?? 0];
+  if (node === undefined || (node.nodeId === nodeId && node.bootId === bootId)) return null;
+  const former = hostOf(view, nodeId);
+  if (former?.isReachable === false && former.nodeId !== node.nodeId && !unmanagedIsGone(view.state, nodeId, bootId)) {
+    const remedy = `start ${former.name}, or check that it is off and run 'holdfast confirm-off ${former.name}'`;
+    return problem(`${sid} has left ${former.name}, where it may still be running`, remedy);
+  }
+  return isManaging(hostOf(view, node.nodeId))
+    ? { type: 'service-found', sid, expectUid: uid, nodeId: node.nodeId }
+    : null;
 }
 
 function sizeOf({ cpus, memoryMiB }: Guest) {

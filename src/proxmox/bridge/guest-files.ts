@@ -13,13 +13,11 @@ import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile, withoutLock } from '../formats/guests.js';
 import { localVolumes } from '../formats/storage.js';
 import { backgroundStep, canSend, isRemovable, type Situation, startStep } from './file-steps.js';
-import type { Submitter } from './submitter.js';
 
 export interface GuestFilesPorts {
   readonly files: ClusterFiles;
   readonly view: () => ClusterView | null;
   readonly helper: Pick<Helper, 'run' | 'settle'>;
-  readonly submitter: Pick<Submitter, 'submit'>;
   readonly processes: Pick<GuestProcesses, 'stateOf'>;
   readonly log: (level: 'info' | 'warn', text: string) => void;
 }
@@ -40,8 +38,6 @@ export class GuestFiles {
   readonly #busy = new Map<string, Promise<unknown>>();
   readonly #failures = new Map<string, { readonly atMs: number; readonly why: Problem }>();
   readonly #waits = new Map<string, { readonly sinceMs: number; readonly why: Problem }>();
-  /** The guests that were last seen unmanaged with their file here. The operator may have moved them by hand. */
-  readonly #unmanaged = new Set<string>();
   #jobs = 0;
 
   constructor(ports: GuestFilesPorts) {
@@ -59,10 +55,7 @@ export class GuestFiles {
   /** Begins the background steps that are due. */
   follow(view: ClusterView, files: Snapshot): void {
     const due = new Set<string>();
-    for (const { sid, state, nodeId } of guestsIn(view.state)) {
-      const isHere = files.guests.get(sid)?.node === view.self.name;
-      if (state === 'ignored' && isHere) this.#unmanaged.add(sid);
-      else if (!isHere || nodeId === view.self.nodeId) this.#unmanaged.delete(sid);
+    for (const { sid } of guestsIn(view.state)) {
       const situation = situationOf(view, files, sid);
       if (situation !== null && backgroundStep(situation) !== null) due.add(sid);
     }
@@ -147,7 +140,7 @@ export class GuestFiles {
   }
 
   async #step(sid: string): Promise<void> {
-    const { files, helper, processes, submitter } = this.#ports;
+    const { files, helper, processes } = this.#ports;
     await helper.settle(sid);
     const current = await files.readCurrent();
     // After the files: a source pauses its VM before the file leaves.
@@ -160,8 +153,6 @@ export class GuestFiles {
     if (step.type === 'unlock') await this.unlock(guest);
     else if (step.type === 'take') {
       if (state === 'running' || service.state === 'stopped') await this.#take(guest, view.self.name);
-    } else if (service.state === 'stopped' && this.#unmanaged.delete(sid)) {
-      await submitter.submit([{ type: 'resource-move', sid, kind: 'relocate', nodeId: view.self.nodeId }], 'agent');
     } else if (state === 'absent' && service.order === null) await this.#send(guest, step.node);
   }
 

@@ -43,7 +43,7 @@ export class Submitter {
   async submit(commands: readonly Command[], by: 'user' | 'agent' = 'user'): Promise<void> {
     for (let at = 0; at < commands.length; at += batchSize) {
       const answers = commands.slice(at, at + batchSize).map((command) => {
-        const answer = this.#ports.request(command, by === 'user' ? user : null);
+        const answer = this.#ports.request(command, by === 'user' && command.type !== 'service-found' ? user : null);
         return this.#follow(answer, JSON.stringify(command), "a change of Proxmox VE's configuration");
       });
       await Promise.all(answers);

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import { problem } from '../../core/problem.js';
+import { type Problem, problem } from '../../core/problem.js';
 import type { LastWrites } from '../../host/drivers/disks/last-writes.js';
 import { carryOut, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
@@ -175,7 +175,8 @@ export class GuestDriver implements ResourceDriver {
       const answers = await Promise.all(this.#disksOf(sid).map((path) => path !== null && isReadable(path)));
       if (!answers.includes(false)) return running;
     }
-    const obstacle = state === 'running' && !isStoppedForStorage && target !== null && (await this.obstacleToMove(sid, target));
+    const obstacle =
+      state === 'running' && !isStoppedForStorage && target !== null && (await this.obstacleToMove(sid, target));
     if (obstacle) return { outcome: 'running', detail: obstacle };
     this.#seenMs.delete(sid);
 
@@ -303,8 +304,12 @@ export class GuestDriver implements ResourceDriver {
     const [latest, self] = [files.latest, view()?.self.name];
     if (latest === null || self === undefined) throw new HoldfastError('HF_BUSY', '/etc/pve has not been read yet');
     const guest = latest.guests.get(sid);
-    const found = files.fault ?? (guest === undefined ? null : missingData(guest, latest.storages, self));
+    const found = guest === undefined ? null : missingData(guest, latest.storages, self);
     return found === null ? [] : [{ ...found, prevents: true, isFinal: true }];
+  }
+
+  commonObstacle(): Problem | null {
+    return this.ports.files.fault;
   }
 
   async findUsage({ sid, cpus = 0, memoryMiB = 0 }: ResourceDefinition): Promise<UsageReader> {
@@ -339,7 +344,9 @@ export class VmDriver extends GuestDriver {
   async #migrate(resource: ResourceDefinition, target: string, watch: MoveWatch | undefined): Promise<DriverOutcome> {
     const { helper, processes, files, view } = this.ports;
     const { sid, timeoutMigrateS = 0 } = resource;
-    const obstacle = helper.isRunning(sid) ? 'its last operation is still ending' : (await this.obstacleToMove(sid, target));
+    const obstacle = helper.isRunning(sid)
+      ? 'its last operation is still ending'
+      : await this.obstacleToMove(sid, target);
     if (obstacle !== null) return { outcome: 'running', detail: obstacle };
 
     const cancel = new AbortController();

@@ -5,7 +5,14 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { packageFile } from '../../host/package-files.js';
 import { jsonIn } from '../formats/manager-status.js';
-import { answerMs, type FileAnswer, type FileContents, type FileRequest } from './protocol.js';
+import {
+  answerMs,
+  type FileAnswer,
+  type FileContents,
+  type FileRequest,
+  monotonicMs,
+  type TimedRequest,
+} from './protocol.js';
 
 type Server = ChildProcessByStdio<Writable, Readable, null>;
 
@@ -70,7 +77,8 @@ export class FileClient {
         if ('error' in answer) reject(new Error(answer.error));
         else resolve(answer.files);
       };
-      server.stdin.write(`${JSON.stringify(request)}\n`);
+      const timed: TimedRequest = { ...request, untilMs: monotonicMs() + this.#limitMs };
+      server.stdin.write(`${JSON.stringify(timed)}\n`);
     });
   }
 

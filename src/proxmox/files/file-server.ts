@@ -6,7 +6,7 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { answerMs, type FileAnswer, type FileContent, type FileRequest } from './protocol.js';
+import { answerMs, type FileAnswer, type FileContent, monotonicMs, type TimedRequest } from './protocol.js';
 
 const root = process.argv[2] ?? '/etc/pve';
 /** pmxcfs frees a lock after 120 s. Proxmox VE's own programs use one for half of that at most. */
@@ -87,17 +87,17 @@ function unlock(): void {
   held = null;
 }
 
-function carryOut(request: FileRequest): (FileContent | null)[] {
+function carryOut(request: TimedRequest): (FileContent | null)[] {
   if (request.type === 'read') return request.paths.map((path) => read(join(root, path)));
   if (request.type === 'unlock') {
     unlock();
     return [];
   }
   const path = join(root, request.path);
-  // After that time the agent has moved on, and a late write could replace a newer one.
-  const untilMs = performance.now() + answerMs;
+  const { untilMs = monotonicMs() + answerMs } = request;
+  if (monotonicMs() >= untilMs) throw new Error('ETIMEDOUT');
   if (request.type === 'write')
-    write(path, request.text, () => performance.now() < untilMs && (!request.isLocked || holdsLock()));
+    write(path, request.text, () => monotonicMs() < untilMs && (!request.isLocked || holdsLock()));
   else if (request.type === 'rename') fs.renameSync(path, join(root, request.to));
   else if (request.type === 'lock') lock(path);
   else unless(['ENOENT'], () => (fs.statSync(path).isDirectory() ? fs.rmdirSync(path) : fs.unlinkSync(path)));

@@ -14,6 +14,14 @@ export type FileRequest =
   | { readonly type: 'lock'; readonly path: string }
   | { readonly type: 'unlock' };
 
+/** After `untilMs` the agent has given up, and a late change could replace a newer one. See `monotonicMs`. */
+export type TimedRequest = FileRequest & { readonly untilMs?: number };
+
+/** The same clock in all processes. */
+export function monotonicMs(): number {
+  return Number(process.hrtime.bigint() / 1_000_000n);
+}
+
 export interface FileContent {
   readonly text: string;
   readonly modifiedMs: number;

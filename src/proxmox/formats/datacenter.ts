@@ -11,7 +11,7 @@ import {
   parseValue,
   showOption,
 } from '../../core/state/settings.js';
-import { linesOf, type Note, NoteBook, notSupported, quoted } from './sections.js';
+import { isAbove, linesOf, type Note, NoteBook, notSupported, quoted } from './sections.js';
 
 export interface DatacenterFile {
   /** The options that the file sets. */
@@ -205,6 +205,11 @@ export function parseOption(pveName: string, text: string, place: 'file' | 'comm
   if (name === undefined || row === undefined) return null;
   if (name === 'autoRebalanceHoldS') return parseRounds(pveName, text);
   if (row.type === 'number' && row.max === 1) return parseFraction(name, pveName, text, place);
+  if (place === 'file' && name === 'maxWorkers' && row.type === 'integer' && isAbove(row.max, text))
+    return {
+      changes: { [name]: row.max },
+      note: `${pveName} is lowered to ${row.max}, which is the most that Holdfast allows`,
+    };
   const spellings = Object.entries(row.spellings ?? {});
   const value = parseValue(row, spellings.find(([, typed]) => typed === text)?.[0] ?? text);
   const allowed =

@@ -207,6 +207,10 @@ export class SectionReader {
     if (row.type === 'boolean') return this.boolean(key, row.default);
     const property = this.#take(key);
     if (property === null) return row.default;
+    if (row.type === 'integer' && isAbove(row.max, property.value)) {
+      this.changed(key, `${this.name}: ${key} is lowered to ${row.max}, which is the most that Holdfast allows`);
+      return row.max;
+    }
     const value = parseValue(row, property.value);
     if (value === null) this.#refuse(property, `must be ${allowedValues(row)}`);
     return value;
@@ -318,6 +322,11 @@ export class SectionReader {
 /** Reads a setting that is on or off. A key without a value means that it is on. Returns null for anything else. */
 export function isOn(value: string): boolean | null {
   return value === '' || parseBoolean(value);
+}
+
+/** Proxmox VE has no upper limit for its counts. */
+export function isAbove(max: number, text: string): boolean {
+  return /^\d+$/.test(text) && Number(text) > max;
 }
 
 /** Converts the type of a resource to lower case. */

@@ -16,6 +16,8 @@ export interface Storage {
   readonly nodes: readonly string[] | null;
   /** The directory of a storage that holds files; null for other types. */
   readonly path: string | null;
+  /** The directory below `path` that holds the disks of VMs. */
+  readonly imageDirectory: string;
   /** Null unless it is LVM. */
   readonly volumeGroup: string | null;
 }
@@ -43,6 +45,7 @@ export function parseStorages(text: string): Storages {
       isDisabled: isSet('disable'),
       nodes: nodes.length === 0 ? null : nodes,
       path: value('path') ?? (mountedTypes.includes(type) ? `/mnt/pve/${id}` : null),
+      imageDirectory: /(?:^|,)images=\/?([^,]+)/.exec(value('content-dirs') ?? '')?.[1] ?? 'images',
       volumeGroup: value('vgname') ?? null,
     };
     return [id, storage];
@@ -106,6 +109,6 @@ export function pathOf({ id, storage: name }: Volume, storages: Storages): strin
   const storage = storages.get(name);
   // A linked clone is named after its base: `100/base-100-disk-0.qcow2/101/vm-101-disk-0.qcow2`.
   const parts = id.slice(name.length + 1).split('/');
-  if (storage?.path != null) return `${storage.path}/images/${parts.slice(-2).join('/')}`;
+  if (storage?.path != null) return `${storage.path}/${storage.imageDirectory}/${parts.slice(-2).join('/')}`;
   return storage?.volumeGroup == null ? null : `/dev/${storage.volumeGroup}/${parts.at(-1)}`;
 }

@@ -252,3 +252,13 @@ t.test('a resource that another manager has left on a node waits if that node is
   t.match(world.state.services['vm:1'], { state: 'started', running: true }, 'until the node is back in another boot');
   t.same(world.violations, []);
 });
+
+t.test('a stopped resource that its node has probed does not wait for that node later', async (t) => {
+  const world = newWorld({ seed: 9, nodes: 3 });
+  await world.run(5_000);
+  await ask(world, world.node(1), { ...add('vm:1'), requested: 'stopped', nodeId: 3, mayBeRunning: true });
+  await isolate(world, world.node(3));
+  await ask(world, world.node(1), set('started'));
+  t.match(world.state.services['vm:1'], { state: 'started', running: true });
+  t.same(world.violations, []);
+});

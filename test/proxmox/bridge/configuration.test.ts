@@ -27,6 +27,22 @@ t.test('a guest is adopted where its file is, after its rules', async (t) => {
   t.has(planConfiguration(view(), files).commands, [{ type: 'rule-set', mode: 'add' }, added]);
 });
 
+t.test('a guest may be running on its node, whatever state is requested', async (t) => {
+  for (const state of ['stopped', 'ignored']) {
+    const files = snapshot([guest()], {}, { resources: `${resources}\tstate ${state}\n\tmax_restart 1000\n` });
+    t.has(planConfiguration(view(), files).commands, [{ type: 'resource-add', mayBeRunning: true, maxRestart: 100 }]);
+  }
+});
+
+t.test('the log follows an ignored guest to its new node before it is managed again', async (t) => {
+  const state = stateWith([service({ state: 'ignored', requested: 'ignored', nodeId: 2 })]);
+  const files = snapshot([guest({ node: 'node3' })], {}, { resources });
+  const { commands } = planConfiguration(view({ state }), files);
+  t.strictSame(commands, [{ type: 'service-found', sid: 'vm:100', expectUid: 1, nodeId: 3 }]);
+  const held = planConfiguration(view({ state, hosts: hosts('managing', 'unreachable') }), files);
+  t.strictSame([held.commands, held.problems.length], [[], 1], 'unless it may still be running on the old one');
+});
+
 t.test('a guest is not adopted while it could run twice, or break a rule', async (t) => {
   const agentless = hosts('unreachable');
   for (const [name, seen, guests, texts] of [
@@ -143,8 +159,7 @@ t.test('after any edits, the plan converges, and stops only guests that are list
       const isLast = at === edits.length - 1;
       for (let round = 0; round < (isLast ? 20 : rounds); round++) {
         for (const command of plan(files).commands) {
-          const isPurged = command.type === 'rule-remove' && world.state.rules[command.id] === undefined;
-          if (!isPurged) world.run(commandSchema.parse(command));
+          world.run(commandSchema.parse(command));
         }
         const stop = world.round().find(isStop);
         if (stop !== undefined) throw new Error(`a guest is stopped: ${JSON.stringify(stop)}`);

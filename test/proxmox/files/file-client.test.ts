@@ -2,6 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { closeSync, existsSync, openSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { FileClient } from '../../../src/proxmox/files/file-client.js';
 import { configurationLock as lock } from '../../../src/proxmox/files/snapshot.js';
@@ -28,4 +29,13 @@ t.test('a server that cannot start, exits or sends nonsense fails the request, a
       await t.rejects(client.request({ type: 'unlock' }), `${command[0]}, attempt ${attempt}`);
     client.close();
   }
+});
+
+t.test('a server that starts too late does not carry out a request that was given up', async (t) => {
+  const slowStart = 'data:text/javascript,await new Promise((resolve)=>setTimeout(resolve,1500))';
+  const { access, write, path } = pveDirectory(t, 200, ['--import', slowStart]);
+  write('ha/a', 'kept');
+  await t.rejects(access({ type: 'remove', path: 'ha/a' }));
+  await sleep(3_000);
+  t.ok(existsSync(path('ha/a')));
 });

@@ -49,7 +49,13 @@ t.test("another program's lock is respected, and the server's own is released wh
 });
 
 t.test('a late write is dropped, and an expired lock is left alone', async (t) => {
-  const leapingClock = `data:text/javascript,let ms=0;performance.now=()=>ms+=${10 * answerMs}`;
+  const leapingClock = `data:text/javascript,${encodeURIComponent(`
+    let ms = 0;
+    performance.now = () => (ms += ${10 * answerMs});
+    // The second reading of this clock is the one before the rename.
+    const real = process.hrtime.bigint;
+    let calls = 0;
+    process.hrtime.bigint = () => real() + (++calls === 2 ? 10n ** 12n : 0n);`)}`;
   const { access, write, read, path } = pveDirectory(t, answerMs, ['--import', leapingClock]);
   write('ha/a', 'newer');
   await t.rejects(access({ type: 'write', path: 'ha/a', text: 'older' }), { message: 'ETIMEDOUT' });

@@ -1,7 +1,7 @@
 /** storage.cfg and replication.cfg, and which nodes have the data of a guest. */
 
 import t from 'tap';
-import { missingData, parseReplicas, pathOf } from '../../../src/proxmox/formats/storage.js';
+import { missingData, parseReplicas, parseStorages, pathOf } from '../../../src/proxmox/formats/storage.js';
 import { guest, storages } from '../../fixtures/proxmox/builders.js';
 
 t.test('a storage is shared by its type, or because it says so', async (t) => {
@@ -49,4 +49,12 @@ t.test('the path of a volume', async (t) => {
     const paths = guest({ text: `scsi0: ${id}` }).volumes.map((volume) => pathOf(volume, storages));
     t.strictSame(paths, [expected], id);
   }
+});
+
+t.test('the path of a volume on a storage with its own layout', async (t) => {
+  const custom = parseStorages('nfs: nas\n\tcontent-dirs iso=cds,images=guests/disks\n');
+  t.strictSame(
+    guest().volumes.map((volume) => pathOf(volume, custom)),
+    ['/mnt/pve/nas/guests/disks/100/vm-100-disk-0.raw'],
+  );
 });

@@ -96,6 +96,8 @@ t.test('failovers', needsRoot, async (t) => {
     const resets = lab.watchdogEvents(2).filter((event) => event === 'killed');
     await pve.hang(2, 'all');
     await lab.untilWarning(/^on node2, \/etc\/pve cannot be read/);
+    const obstacle = async () => (await lab.holdfast(1, 'migrate', 'vm:106', 'node2', '--dry-run')).err;
+    await lab.until('the obstacle', async () => /cannot be read/.test(await obstacle()));
     await lab.run('agent-kill', 2);
     await pve.qmShutdown(108);
     await pve.qmShutdown(201);

@@ -8,6 +8,7 @@ import {
   type ServiceRecord,
 } from '../../state/cluster-state.js';
 import { lostRequirement } from '../../state/dependencies.js';
+import { managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
 import {
   ageMs,
@@ -307,6 +308,10 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
     const reason = `it was found running on ${nameOf(round, strayOn)}, but ${hindrance}`;
     return transition(service, 'request_stop', strayOn, reason);
   }
+  // Its node has found that it is not running there, so the loss of that node no longer blocks its next start.
+  const isCleared = service.bootId !== null && strayOn === undefined && isKnownToBeStopped(service, round);
+  if (isCleared && round.input.state.disarm === null && managesWorkloads(round.input.state))
+    return transition(service, 'stopped', service.nodeId, service.reason);
   return service.requested === 'stopped' ? rehome(service, round) : null;
 }
 

@@ -16,7 +16,7 @@ import {
   sizeOfResource,
   unmanagedIsGone,
 } from '../cluster-state.js';
-import { tracksOwnership } from '../needed-version.js';
+import { managesWorkloads, tracksOwnership } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
 import { noSuchResource } from './resources.js';
 
@@ -122,6 +122,8 @@ function bootFor(state: ClusterState, service: ServiceRecord, command: Move): st
   const known = isGone(state, service.nodeId, service.bootId) ? null : service.bootId;
   if (command.nodeId === null) return null;
   if (command.state === 'ignored') return known;
+  // The manager keeps a resource stopped only when its node has checked.
+  if (service.state === 'stopped' && command.state === 'stopped' && managesWorkloads(state)) return null;
   // A resource that was ignored may still be running on its node until the node has checked.
   if (!mayRun(command.state)) return mayRun(service.state) || command.nodeId !== service.nodeId ? null : known;
   if (command.state === 'fence') return service.bootId;
