@@ -470,15 +470,21 @@ export class World {
     if (sinceMs === node.cutSinceMs) return;
     node.cutSinceMs = sinceMs;
     this.#watchBound(node, sinceMs);
-    this.#watchResumption(node);
+    this.#watchResumption(node, this.nowMs, sinceMs);
   }
 
-  /** Grants resume if a bad link is detected soon after they have stopped. No event of the world marks that moment. */
-  #watchResumption(node: SimNode): void {
-    for (let afterMs = pulseMs; afterMs <= lastingMs; afterMs += pulseMs)
-      this.#timeline.after(afterMs, () => {
-        if (node.cutSinceMs !== null && this.#isQuorate(node, this.#reachable(node))) this.#noteCut(node);
-      });
+  /**
+   * Grants resume if a bad link is detected soon after they have stopped. Those on the heartbeat disk may resume until
+   * the bound is over, see `mayGrantOnDisk`. No event of the world marks that moment.
+   */
+  #watchResumption(node: SimNode, notedMs: number, sinceMs: number): void {
+    const spanMs = this.pulseDisk === null ? lastingMs : node.longestBoundMs;
+    if (this.nowMs + pulseMs > notedMs + spanMs) return;
+    this.#timeline.after(pulseMs, () => {
+      if (node.cutSinceMs !== sinceMs) return;
+      if (this.#isQuorate(node, this.#reachable(node))) this.#noteCut(node);
+      else this.#watchResumption(node, notedMs, sinceMs);
+    });
   }
 
   /**

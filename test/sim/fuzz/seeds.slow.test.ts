@@ -39,6 +39,11 @@ t.test('no VM is evacuated to a node that has never heard a beacon while another
   t.equal(violation, null);
 });
 
+t.test('the bound begins again when grants resume on the heartbeat disk after a long break', async (t) => {
+  const { violation } = await runPlan(swarmPlan(300_358, { nodes: 3 }));
+  t.equal(violation, null);
+});
+
 const stackSeeds = {
   10641: 'a leader takes no acknowledgement from a node that has a forced log',
   2855: 'the recovery of a requirement does not wait for the last writes of a killed dependant',
