@@ -5,7 +5,7 @@
  * entry has a `uid`, because a `pve-ha-lrm` that still runs somewhere carries out those that have one.
  */
 
-import { isFenced } from '../../core/state/cluster-state.js';
+import { isFenced, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { type ClusterView, guestsIn, type Host, hostOf } from '../cluster-view.js';
 import type { Snapshot } from '../files/snapshot.js';
 
@@ -24,9 +24,16 @@ function nodesOf(view: ClusterView) {
   };
 }
 
+/** A guest that was added as stopped may be running until its node has checked. */
+function shownState({ state, bootId }: ServiceRecord): ServiceRecord['state'] {
+  return state === 'stopped' && bootId !== null ? 'request_stop' : state;
+}
+
 export function managerStatusOf(view: ClusterView, { guests }: Snapshot): object {
   const { disarm } = view.state;
-  const services = guestsIn(view.state).flatMap(({ sid, state, running, nodeId, targetId }) => {
+  const services = guestsIn(view.state).flatMap((service) => {
+    const { sid, running, nodeId, targetId } = service;
+    const state = shownState(service);
     const node = hostOf(view, nodeId)?.name ?? guests.get(sid)?.node;
     if (state === 'ignored' || node === undefined) return [];
     const target = hostOf(view, targetId)?.name;

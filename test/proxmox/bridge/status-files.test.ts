@@ -12,7 +12,7 @@ import { fenced, guest, service, snapshot, stateWith, view } from '../../fixture
 
 const services = [
   service({ state: 'migrate', targetId: 2 }),
-  service({ sid: 'ct:200', state: 'stopped', running: false, nodeId: null }),
+  service({ sid: 'ct:200', state: 'stopped', running: false, nodeId: null, bootId: null }),
   service({ sid: 'vm:101', state: 'ignored' }),
   service({ sid: 'ocf:ip' }),
 ];
@@ -28,6 +28,13 @@ t.test("it lists the managed guests in Proxmox VE's words, without a uid", async
       'vm:100': { node: 'node1', state: 'migrate', running: 1, target: 'node2' },
       'ct:200': { node: 'node3', state: 'stopped' },
     },
+  });
+});
+
+t.test('a guest that was added as stopped is not shown so before its node has checked', async (t) => {
+  const unchecked = stateWith([service({ state: 'stopped', running: false, bootId: 'boot-1' })]);
+  t.match(managerStatusOf(view({ state: unchecked }), snapshot([])), {
+    service_status: { 'vm:100': { state: /^request_stop$/ } },
   });
 });
 
