@@ -61,7 +61,12 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
   t.same(
     files.filter((name) => /^(src|test|scripts\/labs)|^native\/emulator\/.*\.cc$|\.test\./.test(name)).sort(),
     // Installations without the Debian package copy these by hand.
-    ['src', 'src/package', ...['', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`)],
+    [
+      'src',
+      'src/package',
+      'src/package/proxmox-helper',
+      ...['', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`),
+    ],
   );
   const { man, bin } = JSON.parse(readFileSync(join(place, 'package.json'), 'utf8')) as Record<string, object>;
   for (const file of [...Object.values(man ?? {}), ...Object.values(bin ?? {})]) t.ok(files.includes(file), file);

@@ -109,8 +109,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
     file: 'src/control/changes/cluster-changes.ts',
-    code: 'const tooNew = this.#agent.whyTooNew(change.command);',
-    replacement: 'const tooNew = isReal ? this.#agent.whyTooNew(change.command) : null;',
+    code: '?? this.#agent.whyTooNew(change.command);',
+    replacement: '?? (isReal ? this.#agent.whyTooNew(change.command) : null);',
   },
   'shot-machine-left-off': {
     flaw: 'Without a leader that commits, a node is powered on only by nodes that have left their view.',
