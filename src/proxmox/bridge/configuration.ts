@@ -44,7 +44,7 @@ export function planConfiguration(view: ClusterView, files: Snapshot): Configura
       ...steps.flatMap((step) => (step !== null && 'type' in step ? [step] : [])),
       // These come first, because the removal of a guest also removes a rule that names no other.
       ...removePolicies(state, files),
-      ...unlisted.flatMap(release),
+      ...releaseAll(state, unlisted),
     ],
     problems: steps.flatMap((step) => (step !== null && 'text' in step ? [step] : [])),
   };
@@ -55,6 +55,23 @@ export function fileErrors({ resources, groups, rules, datacenter }: Snapshot): 
   return [resources, groups, rules, datacenter]
     .flatMap(({ notes }) => notes.filter(({ kind }) => kind === 'refused'))
     .map(({ file, line, text }) => problem(`/etc/pve/${file}:${line} is not applied: ${text}`));
+}
+
+/**
+ * Returns the next commands that take these guests out of the log without stopping anything. The manager stops a resource
+ * whose requirement is ignored, so a guest is let go only when nothing requires it any more.
+ */
+export function releaseAll({ services }: ClusterState, guests: readonly ServiceRecord[]): Command[] {
+  const leaving = new Set(guests.map(({ sid }) => sid));
+  const dependants = Object.values(services).filter(({ requires }) => requires.some((sid) => leaving.has(sid)));
+  const required = new Set(dependants.flatMap(({ requires }) => requires));
+  const detach = ({ sid, requires }: ServiceRecord): Command => ({
+    type: 'resource-set',
+    sid,
+    changes: { requires: requires.filter((each) => !leaving.has(each)) },
+    unset: [],
+  });
+  return [...dependants.map(detach), ...guests.filter(({ sid }) => !required.has(sid)).flatMap(release)];
 }
 
 /** Returns the next command that takes a guest out of the log without stopping it. */

@@ -116,6 +116,27 @@ t.test('an unlisted guest is let go without a stop, whatever it is doing', async
   }
 });
 
+t.test('what requires an unlisted guest keeps running', async (t) => {
+  const world = new ManagerWorld(3);
+  for (const [sid, requires] of [
+    ['vm:100', []],
+    ['vm:101', ['vm:100']],
+    ['ocf:ip', ['vm:100', 'vm:101']],
+  ] as const)
+    world.state.services[sid] = service({ sid, requires });
+  const files = snapshot([guest(), guest({ sid: 'vm:101' })], {}, { resources: 'vm: 101\n' });
+  const decided: Command[] = [];
+  for (let round = 0; round < 10; round++) {
+    world.run(...planConfiguration(view({ state: world.state }), files).commands);
+    decided.push(...world.round());
+  }
+  t.notOk(decided.some((command) => command.type === 'service-state' && command.state === 'request_stop'));
+  t.strictSame(
+    Object.values(world.state.services).map(({ sid, requires }) => [sid, ...requires]),
+    [['vm:101'], ['ocf:ip', 'vm:101']],
+  );
+});
+
 const sids = ['vm:100', 'vm:101', 'ct:200'];
 const lines = (...choices: readonly string[]) => fc.subarray([...choices]).map((chosen) => chosen.join(''));
 const section = fc.record({
