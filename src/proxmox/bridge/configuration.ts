@@ -91,7 +91,7 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   const { sid, line: _, state: requested, group: named = null, ...given } = resource;
   const service = view.state.services[sid];
   const guest = files.guests.get(sid);
-  if (service?.removing) return null;
+  if (service?.removing) return requested === 'ignored' ? null : whyNotForgotten(view, service);
   if (guest === undefined) {
     return problem(`${sid} is an HA resource, but there is no such guest`, `run 'ha-manager remove ${sid}'`);
   }
@@ -124,14 +124,32 @@ function followFile(view: ClusterView, service: ServiceRecord, guest: Guest): Co
   const { sid, uid, nodeId, bootId } = service;
   const node = view.state.nodes[hostOf(view, guest.node)?.nodeId ?? 0];
   if (node === undefined || (node.nodeId === nodeId && node.bootId === bootId)) return null;
-  const former = hostOf(view, nodeId);
-  if (former?.isReachable === false && former.nodeId !== node.nodeId && !unmanagedIsGone(view.state, nodeId, bootId)) {
-    const remedy = `start ${former.name}, or check that it is off and run 'holdfast confirm-off ${former.name}'`;
-    return problem(`${sid} has left ${former.name}, where it may still be running`, remedy);
-  }
+  const former = node.nodeId === nodeId ? null : unreachableHostOf(view, service);
+  if (former !== null)
+    return problem(`${sid} has left ${former}, where it may still be running`, startOrConfirm(former));
   return isManaging(hostOf(view, node.nodeId))
     ? { type: 'service-found', sid, expectUid: uid, nodeId: node.nodeId }
     : null;
+}
+
+/** A guest that was removed from HA is added again only when the log has forgotten it. */
+function whyNotForgotten(view: ClusterView, service: ServiceRecord): Problem | null {
+  const node = unreachableHostOf(view, service);
+  if (node === null) return null;
+  return problem(
+    `${service.sid} is not protected yet, because it may still be running on ${node}`,
+    startOrConfirm(node),
+  );
+}
+
+/** Returns the name of the unreachable node on which an unmanaged guest may be running; null if there is none. */
+function unreachableHostOf(view: ClusterView, { nodeId, bootId }: ServiceRecord): string | null {
+  const host = hostOf(view, nodeId);
+  return host?.isReachable === false && !unmanagedIsGone(view.state, nodeId, bootId) ? host.name : null;
+}
+
+function startOrConfirm(node: string): string {
+  return `start ${node}, or check that it is off and run 'holdfast confirm-off ${node}'`;
 }
 
 function sizeOf({ cpus, memoryMiB }: Guest) {

@@ -43,6 +43,15 @@ t.test('the log follows an ignored guest to its new node before it is managed ag
   t.strictSame([held.commands, held.problems.length], [[], 1], 'unless it may still be running on the old one');
 });
 
+t.test('a guest that is added again says so if its removal waits for a node', async (t) => {
+  const state = stateWith([service({ state: 'ignored', requested: 'ignored', removing: true, nodeId: 2 })]);
+  const files = snapshot([guest({ node: 'node3' })], {}, { resources });
+  const held = planConfiguration(view({ state, hosts: hosts('managing', 'unreachable') }), files);
+  t.strictSame(held.commands, []);
+  t.match(held.problems[0]?.remedy, 'holdfast confirm-off node2');
+  t.strictSame(planConfiguration(view({ state }), files), { commands: [], problems: [] });
+});
+
 t.test('a guest is not adopted while it could run twice, or break a rule', async (t) => {
   const agentless = hosts('unreachable');
   for (const [name, seen, guests, texts] of [
