@@ -17,7 +17,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../../core/state/cluster-state.js';
-import { defaultOptions, resourceSettings, settingDefaults } from '../../core/state/settings.js';
+import { defaultOptions, type RequestedState, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
@@ -79,6 +79,12 @@ export function release({ sid, state, requested, removing }: ServiceRecord): Com
   if (requested !== 'ignored') return [{ type: 'resource-set', sid, changes: { requested: 'ignored' }, unset: [] }];
   // In any other state, a removal would stop it.
   return state === 'ignored' && !removing ? [{ type: 'resource-remove', sid, purge: true }] : [];
+}
+
+/** Returns the state that resources.cfg requests for a guest; null if an error in the file hides it. */
+export function requestedIn({ resources }: Snapshot, sid: string): RequestedState | null {
+  const listed = resources.resources.find((each) => each.sid === sid);
+  return listed?.state ?? (mayConcern(resources.lost, sid) ? null : 'ignored');
 }
 
 function mayConcern(lost: readonly LostSection[], name: string): boolean {

@@ -11,6 +11,7 @@ import { provedDead, type ServiceRecord } from '../../core/state/cluster-state.j
 import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { localVolumes, missingData } from '../formats/storage.js';
+import { requestedIn } from './configuration.js';
 
 export interface Situation {
   readonly view: ClusterView;
@@ -62,6 +63,12 @@ function hasDeadLock({ guest, service, nowMs, bootedMs }: Situation): boolean {
 
 /** Returns what the bridge does about a guest's file outside a start; null for nothing. */
 export function backgroundStep(situation: Situation): FileStep | null {
+  const step = stepByLog(situation);
+  // The log may lag behind resources.cfg, by which `qm` already acts on the guest itself.
+  return step !== null && requestedIn(situation.files, situation.guest.sid) === 'ignored' ? null : step;
+}
+
+function stepByLog(situation: Situation): FileStep | null {
   const { view, files, guest, service } = situation;
   if (!view.isCurrent || view.state.disarm !== null || service.state === 'ignored') return null;
   const owner = hostOf(view, service.nodeId);
@@ -91,6 +98,9 @@ export function canSend(guest: Guest, { storages }: Snapshot, node: string): boo
 export function startStep(situation: Situation): StartStep {
   const { view, files, guest } = situation;
   const { node, lock } = guest;
+  // The log may lag behind, and the operator may have shut the guest down by hand since.
+  if ((requestedIn(files, guest.sid) ?? 'started') !== 'started')
+    return { type: 'wait', why: problem('resources.cfg no longer requests it to run'), isLocked: false };
   // This comes before any rename: a file that has left its volumes does not return by itself.
   const missing = missingData(guest, files.storages, view.self.name);
   if (missing !== null) return { type: 'unable', why: missing };

@@ -21,18 +21,19 @@ const [bootedMs, nowMs] = [1_000_000, 2_000_000];
 interface Case {
   readonly file?: Partial<Guest>;
   readonly storage?: string;
+  readonly resources?: string;
   readonly log?: Partial<ServiceRecord>;
   readonly seen?: Partial<ClusterView>;
   /** `agentless`: only pmxcfs reaches it. `rebooted`: the same, after it was fenced. `unmounted`: only Holdfast does. */
   readonly node2?: 'gone' | 'agentless' | 'rebooted' | 'unmounted';
 }
 
-function situation({ file, storage, log, seen, node2 }: Case): Situation {
+function situation({ file, storage, log, seen, node2, resources = 'vm: 100\n' }: Case): Situation {
   const isReachable = node2 === undefined || node2 === 'unmounted';
   const state = node2 === 'rebooted' ? stateWith([], fenced(2)) : stateWith();
   return {
     view: view({ state, hosts: hosts('managing', isReachable ? 'managing' : 'unreachable'), ...seen }),
-    files: snapshot([], node2 === 'gone' || node2 === 'unmounted' ? withoutNode2 : {}),
+    files: snapshot([], node2 === 'gone' || node2 === 'unmounted' ? withoutNode2 : {}, { resources }),
     guest: guest({ modifiedMs: nowMs, ...file }, storage),
     ...{ service: service(log), nowMs, bootedMs },
   };
@@ -45,6 +46,9 @@ const oldMigration = { lock: 'migrate', modifiedMs: nowMs - 60_000 };
 t.test('before a start', async (t) => {
   const table: readonly (readonly [string, Case, string])[] = [
     ['the file is here', {}, 'start'],
+    ['the log lags behind a removal from HA', { resources: '' }, 'wait'],
+    ['the log lags behind a stop', { resources: 'vm: 100\n\tstate stopped\n' }, 'wait'],
+    ['its section has an error', { resources: 'vm: 100\n\tstate stoped\n' }, 'start'],
     ['the VM is hibernated', { file: { lock: 'suspended', modifiedMs: 0 } }, 'start'],
     ['a backup is running', { file: { lock: 'backup', modifiedMs: bootedMs + 1 } }, 'wait'],
     ['a backup began before the boot', { file: { lock: 'backup', modifiedMs: 0 } }, 'unlock'],
@@ -81,6 +85,8 @@ t.test('in the background', async (t) => {
     ['its node may return with newer data', { ...replicated, log: stopped, node2: 'gone' }, undefined],
     ['a lock has died', { file: oldMigration }, 'unlock'],
     ['the guest is ignored', { file: oldMigration, log: { state: 'ignored' } }, undefined],
+    ['only the files say so yet', { file: oldMigration, resources: 'vm: 100\n\tstate ignored\n' }, undefined],
+    ['the log lags behind a removal from HA', { log: leaving, resources: '' }, undefined],
     ['a stopped guest belongs elsewhere', { log: leaving }, 'send'],
     ['another node is waiting to start it', { log: { nodeId: 2, running: false } }, 'send'],
     ['another node is running it', { log: { nodeId: 2 } }, undefined],
