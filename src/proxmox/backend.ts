@@ -218,7 +218,12 @@ export class ProxmoxBackend implements ProxmoxControl {
     const [view, host] = [this.#view(), this.#host];
     if (view === null || host === null) return;
     const obstacles = [view.isWitness ? null : host.watchdog, ...networkObstacles(view, this.#ports.pulsePort)];
-    const faults = [this.#files.fault, this.#switchover.fault, ...this.#guestFiles.faults];
+    const faults = [
+      this.#files.fault,
+      this.isManaging ? this.#bridge.fault : null,
+      this.#switchover.fault,
+      ...this.#guestFiles.faults,
+    ];
     const report = {
       stage: this.#switchover.stage,
       version: host.version,

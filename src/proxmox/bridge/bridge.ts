@@ -3,6 +3,8 @@
  * the log, through the leader. The status, and the place of each guest's file, flow back.
  */
 
+import { HoldfastError } from '../../core/errors.js';
+import { type Problem, problem } from '../../core/problem.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { type ClusterView, isManaging } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
@@ -22,18 +24,37 @@ export interface BridgePorts {
 
 /** Proxmox VE calls a status dead after 30 s. Each write reaches the system disk of every node. */
 const statusMs = 10_000;
+/** The lock of the HA configuration is normally held for a moment. */
+const patienceMs = 15_000;
 
 export class Bridge {
   readonly #ports: BridgePorts;
   readonly #written = new Map<string, { readonly text: string; readonly atMs: number }>();
+  readonly #patienceMs: number;
+  /** Since when crm_commands cannot be passed on, and why. */
+  #blocked: { readonly sinceMs: number; readonly why: string } | null = null;
 
-  constructor(ports: BridgePorts) {
+  constructor(ports: BridgePorts, toleratedMs = patienceMs) {
     this.#ports = ports;
+    this.#patienceMs = toleratedMs;
+  }
+
+  /** Why the requests of the whole cluster are not followed, as a clause about this node; null if they are, or it does not lead. */
+  get fault(): Problem | null {
+    if (!this.#ports.view()?.isLeader) return null;
+    const waiting = "no request from the GUI, 'qm' or 'ha-manager' is carried out for any node";
+    if (this.#ports.files.fault !== null)
+      return problem(`${waiting}, because the leader cannot use /etc/pve`, "run 'systemctl restart pve-cluster' there");
+    const blocked = this.#blocked;
+    return blocked !== null && performance.now() - blocked.sinceMs >= this.#patienceMs
+      ? problem(`${waiting}: ${blocked.why}`)
+      : null;
   }
 
   /** One pass. Rejects if /etc/pve or the cluster does not work now. */
   async follow(view: ClusterView, cached: Snapshot): Promise<void> {
     this.#ports.guestFiles.follow(view, cached);
+    if (!view.isLeader || !cached.hasCommands) this.#blocked = null;
     await this.#publish(lrmStatusFile(view.self.name), lrmStatusOf(view));
     if (!view.isLeader) return;
     const isAdopted = cached.managerStatus.isByHoldfast;
@@ -57,8 +78,20 @@ export class Bridge {
     const view = this.#ports.view();
     if (!view?.isLeader || !current.isTakenOver) return false;
     await submitter.submit(this.#changes(view, current));
-    if (current.hasCommands) await drainCommands(files, submitter, () => (this.#ports.view() ?? view).state);
+    if (current.hasCommands) await this.#drain(view);
     return true;
+  }
+
+  /** A leader that has died may have left the lock for two minutes. The GUI has to show the failover all the same. */
+  async #drain(view: ClusterView): Promise<void> {
+    const { files, submitter } = this.#ports;
+    try {
+      await drainCommands(files, submitter, () => (this.#ports.view() ?? view).state);
+      this.#blocked = null;
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      this.#blocked = { sinceMs: this.#blocked?.sinceMs ?? performance.now(), why: error.message };
+    }
   }
 
   async #publish(path: string, status: object): Promise<void> {

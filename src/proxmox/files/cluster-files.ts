@@ -105,7 +105,7 @@ export class ClusterFiles {
         (failure: Error) => failure,
       );
       if (error === null) break;
-      if (performance.now() >= untilMs) throw unavailable('locked', error);
+      if (performance.now() >= untilMs) throw notLocked(error);
     }
     try {
       const read = () => this.#readTogether([paths.commands, paths.resources]);
@@ -214,6 +214,11 @@ export class ClusterFiles {
     this.#parsed.set(name, { text, value });
     return value;
   }
+}
+
+function notLocked({ message }: Error): HoldfastError {
+  const cause = `the lock /etc/pve/${configurationLock} cannot be taken (${message})`;
+  return new HoldfastError('HF_BUSY', problem(cause, 'if its holder has died, it expires within two minutes'));
 }
 
 function unavailable(what: string, { message }: Error): HoldfastError {
