@@ -88,13 +88,19 @@ export function parseResources(text: string, file: string): ResourcesFile {
     most: limits.services,
     nameOf: sidOf,
     parse: parseResource,
-    about: (section) => (section.type === '' ? null : [sidOf(section)]),
+    about: (section) => (section.type === '' ? null : [sidOf(section), ...guestsNamedBy(section)]),
   });
   return { resources: taken, ...rest };
 }
 
 function sidOf({ type, id }: Section): string {
   return `${type}:${id}`;
+}
+
+/** A line that cannot be read may be the heading of another guest, such as `vm 101`. */
+function guestsNamedBy(section: Section): readonly string[] {
+  const ids = section.readable ? [] : wordsIn(section).flatMap((word) => word.match(/\d{3,9}/g) ?? []);
+  return ids.flatMap((id) => [`vm:${id}`, `ct:${id}`]);
 }
 
 function parseResource(section: Section, reader: SectionReader): PveResource {

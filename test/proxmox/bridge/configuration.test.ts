@@ -81,6 +81,7 @@ t.test('a file with an error is reported, and what it had set stays', async (t) 
   for (const broken of [
     { resources: `${resources}\tstate stopped\n${typo}` },
     { resources: '\tstate stopped\n' },
+    { resources: 'ct: 200\n\nvm 100\n' },
     { groups: `group: g1\n${typo}` },
     { rules: rule('r1', 'vm:100', typo) },
     { datacenter: 'crs: ha=statik\n' },
