@@ -31,7 +31,7 @@ import { paths } from './files/snapshot.js';
 import { isGuest } from './formats/guests.js';
 import { withProxmoxStorage } from './heartbeat-disks.js';
 import { Observer } from './observer.js';
-import { proxmoxStatus } from './report.js';
+import { proxmoxStatus, takeOverObstacle } from './report.js';
 import { networkObstacles } from './switchover/readiness.js';
 import { Switchover, type SwitchoverPorts } from './switchover/switchover.js';
 
@@ -134,11 +134,8 @@ export class ProxmoxBackend implements ProxmoxControl {
 
   async takeOver(user: string): Promise<ProxmoxStatus> {
     if ((await this.#files.read()).isTakenOver) return this.status();
-    const { manager, findings } = this.status();
-    // A give-back that is in progress can always be undone.
-    const obstacle = manager === 'giving-back' ? undefined : findings.find(({ level }) => level === 'problem');
-    if (obstacle !== undefined)
-      throw new HoldfastError('HF_CONFLICT', prefixed('Holdfast cannot take over: ', obstacle));
+    const obstacle = takeOverObstacle(this.#view(), this.#files.latest);
+    if (obstacle !== null) throw new HoldfastError('HF_CONFLICT', prefixed('Holdfast cannot take over: ', obstacle));
     this.#refuseWithoutQuorum();
     await this.#files.change({ type: 'write', path: paths.switch, text: switchText });
     this.#ports.log('info', `${user} has asked Holdfast to take over from Proxmox VE's HA manager`);

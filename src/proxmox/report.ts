@@ -87,6 +87,17 @@ function giveBackProgress(view: ClusterView, files: Snapshot): Progress {
 
 // ---- before a take-over ----
 
+/** Returns why a take-over may not begin now; null if it may. */
+export function takeOverObstacle(view: ClusterView | null, files: Snapshot | null): Problem | null {
+  const { manager, waitsFor, findings } = proxmoxStatus(view, files);
+  if (manager !== 'giving-back') return findings.find(({ level }) => level === 'problem') ?? null;
+  // A give-back can be undone at any time, unless the lock was lifted by hand. Proxmox VE's daemons are then running, while
+  // the guests in the log would have them locked out at once.
+  if (view === null || files?.isLockedOut || guestsIn(view.state).length === 0) return null;
+  const cause = `the give-back was done by hand, and Holdfast is still waiting for ${waitsFor}`;
+  return problem(cause, "start holdfastd on all nodes, and run 'holdfast proxmox give-back' first");
+}
+
 function readiness(view: ClusterView, files: Snapshot): ProxmoxFinding[] {
   const majors = view.hosts.flatMap(({ report }) =>
     report?.version == null ? [] : Number.parseInt(report.version, 10),

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { ClusterView } from '../../src/proxmox/cluster-view.js';
-import { proxmoxStatus } from '../../src/proxmox/report.js';
+import { proxmoxStatus, takeOverObstacle } from '../../src/proxmox/report.js';
 import {
   guest,
   type HostSketch,
@@ -67,4 +67,13 @@ t.test('a problem prevents a take-over, and a warning does not', async (t) => {
   t.equal(levels({}, {}, {}, []), 'warning');
   t.equal(levels({}, {}, {}, [guest({}, 'local')]), 'warning');
   t.equal(levels({}, {}, {}, [guest({ replicaNodes: ['node3'] }, 'tank')]), '');
+});
+
+t.test('a give-back can be undone without a check, unless it was done by hand', async (t) => {
+  const seen = { hosts: hosts({}, 'unreachable', {}) };
+  const withGuest = view({ ...seen, state: stateWith([service({ nodeId: 2 })]) });
+  t.equal(takeOverObstacle(withGuest, snapshot([], { isTakenOver: false })), null);
+  t.equal(takeOverObstacle(view({ hosts: hosts({}, 'unreachable', 'switching') }), snapshot([], untouched)), null);
+  t.match(takeOverObstacle(withGuest, snapshot([], untouched))?.text, /by hand/);
+  t.match(takeOverObstacle(view(seen), snapshot([], untouched))?.text, /no agent answers on node2/);
 });
