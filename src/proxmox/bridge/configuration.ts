@@ -75,7 +75,7 @@ export function releaseAll({ services }: ClusterState, guests: readonly ServiceR
 }
 
 /** Returns the next command that takes a guest out of the log without stopping it. */
-export function release({ sid, state, requested, removing }: ServiceRecord): Command[] {
+function release({ sid, state, requested, removing }: ServiceRecord): Command[] {
   if (requested !== 'ignored') return [{ type: 'resource-set', sid, changes: { requested: 'ignored' }, unset: [] }];
   // In any other state, a removal would stop it.
   return state === 'ignored' && !removing ? [{ type: 'resource-remove', sid, purge: true }] : [];

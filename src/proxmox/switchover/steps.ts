@@ -17,7 +17,7 @@
 
 import type { ProxmoxStage } from '../../core/protocol/messages.js';
 import type { Command } from '../../core/state/cluster-state.js';
-import { release } from '../bridge/configuration.js';
+import { releaseAll } from '../bridge/configuration.js';
 import { type ClusterView, guestsIn } from '../cluster-view.js';
 import type { Snapshot } from '../files/snapshot.js';
 import type { Marker } from '../host.js';
@@ -96,7 +96,7 @@ export function leaderStep(view: ClusterView, files: Snapshot): LeaderStep | nul
   const submit = (commands: readonly Command[]): LeaderStep | null =>
     commands.length === 0 ? null : { type: 'submit', commands };
   // The log forgets a guest only when no unreachable node may be running it. Proxmox VE would recover it at once.
-  if (guests.length > 0) return submit([...guests.flatMap(release), ...thaw(view)]);
+  if (guests.length > 0) return submit([...releaseAll(state, guests), ...thaw(view)]);
   if (state.disarm !== null) return submit([{ type: 'arm' }]);
   if (files.isLockedOut || files.lockedOutNodes.size > 0) return { type: 'lift-lock' };
   // Proxmox VE has taken these over with the lock, and Holdfast's status would keep showing them.

@@ -159,3 +159,14 @@ t.test('the leader restores a lost lock, and thaws frozen guests for a give-back
       commands: [command],
     });
 });
+
+t.test('a give-back does not ignore a guest that another one requires, which would stop that one', async (t) => {
+  const state = stateWith([service(), service({ sid: 'vm:101', requires: ['vm:100'] })]);
+  t.same(leaderStep(view({ state }), snapshot([], { isTakenOver: false })), {
+    type: 'submit',
+    commands: [
+      { type: 'resource-set', sid: 'vm:101', changes: { requires: [] }, unset: [] },
+      { type: 'resource-set', sid: 'vm:101', changes: { requested: 'ignored' }, unset: [] },
+    ],
+  });
+});
