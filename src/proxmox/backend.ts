@@ -19,7 +19,7 @@ import type { ProxmoxStatus } from '../status/proxmox.js';
 import { proxmoxLimits } from '../wire/codec.js';
 import { Bridge } from './bridge/bridge.js';
 import { GuestFiles } from './bridge/guest-files.js';
-import { refusalWhileManaging, refusalWhileObserving } from './bridge/ownership.js';
+import { refusalToArm, refusalWhileManaging, refusalWhileObserving } from './bridge/ownership.js';
 import { Submitter, type SubmitterPorts } from './bridge/submitter.js';
 import { type ClusterView, viewOf } from './cluster-view.js';
 import { GuestDriver, VmDriver } from './drivers/guest-driver.js';
@@ -111,7 +111,7 @@ export class ProxmoxBackend implements ProxmoxControl {
     this.#stopped.abort();
   }
 
-  /** What this node tells the others. It stays the same object until it changes. */
+  /** What this node reports to the others. It stays the same object until it changes. */
   get report(): ProxmoxReport | null {
     return this.#report;
   }
@@ -128,8 +128,9 @@ export class ProxmoxBackend implements ProxmoxControl {
   }
 
   refusal(change: PlannedChange, state: ClusterState): Problem | null {
-    const isInCharge = this.isManaging && this.#files.latest?.isTakenOver !== false;
-    return (isInCharge ? refusalWhileManaging : refusalWhileObserving)(change, state);
+    const { latest } = this.#files;
+    if (!this.isManaging || latest?.isTakenOver === false) return refusalWhileObserving(change, state);
+    return refusalWhileManaging(change, state) ?? (latest && refusalToArm(change, state, latest));
   }
 
   async takeOver(user: string): Promise<ProxmoxStatus> {

@@ -26,7 +26,7 @@ export function proxmoxStatus(view: ClusterView | null, files: Snapshot | null):
   const faults = (view?.hosts ?? []).flatMap((host) => onHost(host, host.report?.faults ?? []));
   if (view === null || files === null) {
     const waitsFor = view === null ? 'corosync does not answer' : '/etc/pve cannot be read';
-    return { manager: 'unknown', waitsFor, nodes, findings: graded('problem', faults) };
+    return { manager: 'unknown', waitsFor, nodes, unadopted: [], findings: graded('problem', faults) };
   }
   const progress = files.isTakenOver ? takeOverProgress(view, files) : giveBackProgress(view, files);
   const findings = [
@@ -38,7 +38,14 @@ export function proxmoxStatus(view: ClusterView | null, files: Snapshot | null):
     ),
     ...(progress.manager === 'proxmox' ? readiness(view, files) : []),
   ];
-  return { ...progress, nodes, findings };
+  return { ...progress, nodes, unadopted: unadoptedGuests(view, files), findings };
+}
+
+function unadoptedGuests({ state: { services } }: ClusterView, { resources, guests }: Snapshot): string[] {
+  return resources.resources
+    .filter(({ sid, state }) => guests.has(sid) && state !== 'ignored')
+    .map(({ sid }) => sid)
+    .filter((sid) => services[sid]?.removing !== false || services[sid].requested === 'ignored');
 }
 
 function graded(level: ProxmoxFinding['level'], problems: readonly Problem[]): ProxmoxFinding[] {

@@ -20,6 +20,8 @@ export interface ProxmoxStatus {
     /** That of the package pve-ha-manager; null if it is not known. */
     readonly version: string | null;
   }[];
+  /** The HA resources of Proxmox VE that Holdfast does not manage now. */
+  readonly unadopted: readonly string[];
   readonly findings: readonly ProxmoxFinding[];
 }
 

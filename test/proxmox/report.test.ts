@@ -77,3 +77,13 @@ t.test('a give-back can be undone without a check, unless it was done by hand', 
   t.match(takeOverObstacle(withGuest, snapshot([], untouched))?.text, /by hand/);
   t.match(takeOverObstacle(view(seen), snapshot([], untouched))?.text, /no agent answers on node2/);
 });
+
+t.test('a guest counts as adopted only while the log manages it', async (t) => {
+  const files = snapshot([guest()], {}, { resources: 'vm: 100\n' });
+  const unadopted = (...services: ReturnType<typeof service>[]) =>
+    proxmoxStatus(view({ state: stateWith(services) }), files).unadopted;
+  t.same(unadopted(service()), []);
+  t.same(unadopted(), ['vm:100']);
+  t.same(unadopted(service({ requested: 'ignored' })), ['vm:100']);
+  t.same(unadopted(service({ removing: true })), ['vm:100']);
+});

@@ -130,9 +130,11 @@ function unlessRestarting(error: unknown): null {
 /** Waits until the running guests are protected, and says so. */
 async function adopted(client: AgentClient): Promise<string> {
   for (const untilMs = performance.now() + adoptionMs; ; await sleep(pollMs)) {
+    // After an undone give-back, the guests that it has let go are adopted again.
+    const { unadopted } = await client.get('/v1/proxmox');
     const status = await client.get('/v1/status');
     const { missing } = runningOf(status);
-    if (missing.length > 0 && performance.now() < untilMs) continue;
+    if (missing.length + unadopted.length > 0 && performance.now() < untilMs) continue;
     if (missing.length > 0) warn(`${list(missing.map(({ sid }) => sid))} should be running: see 'holdfast status'`);
     for (const { about, text } of status.warnings) if (about === 'proxmox') warn(text);
     return `Holdfast manages ${counted(status.services.length, 'resource')}; 'holdfast proxmox give-back' undoes that`;

@@ -12,6 +12,8 @@ import {
   type ResourceSetting,
   resourceSettings,
 } from '../../core/state/settings.js';
+import { guestsIn } from '../cluster-view.js';
+import type { Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
 
 export const proxmoxOptions = [
@@ -35,6 +37,20 @@ export function isProxmoxRule({ resources }: Rule): boolean {
 export function refusalWhileManaging({ command, then }: PlannedChange, state: ClusterState): Problem | null {
   // A retry ends with the requested state that the files have.
   return then === undefined ? ownedBy(command, state) : null;
+}
+
+/**
+ * While the guests are ignored, `qm` migrates them itself. Once they are managed again, a migration that the log does not
+ * know of counts as dead, and is ended.
+ */
+export function refusalToArm({ command }: PlannedChange, state: ClusterState, { guests }: Snapshot): Problem | null {
+  if (command.type !== 'arm' || state.disarm?.mode !== 'ignore') return null;
+  const migrating = guestsIn(state).find(
+    ({ sid, requested }) => requested !== 'ignored' && guests.get(sid)?.lock === 'migrate',
+  );
+  if (migrating === undefined) return null;
+  const remedy = 'wait for its migration to end, or unlock it if there is none';
+  return problem(`the cluster cannot be armed while ${migrating.sid} is locked for a migration`, remedy);
 }
 
 function ownedBy(command: Command, state: ClusterState): Problem | null {

@@ -92,7 +92,7 @@ export class GuestDriver implements ResourceDriver {
 
   async #monitor(resource: ResourceDefinition): Promise<DriverOutcome> {
     const { sid } = resource;
-    const result = await this.look(resource);
+    const result = await this.probe(resource);
     if (result.outcome === 'running') this.#seenMs.set(sid, Date.now());
     if (result.outcome !== 'stopped') return result;
     const seenMs = this.#seenMs.get(sid);
@@ -117,7 +117,7 @@ export class GuestDriver implements ResourceDriver {
   }
 
   /** Finds out whether the guest runs here, and cleans up after an interrupted migration. */
-  protected async look(resource: ResourceDefinition): Promise<DriverOutcome> {
+  protected async probe(resource: ResourceDefinition): Promise<DriverOutcome> {
     const { sid, isHere = false, isToResume = false } = resource;
     const { processes, view, guestFiles } = this.ports;
     let state = await processes.stateOf(sid);
@@ -125,7 +125,7 @@ export class GuestDriver implements ResourceDriver {
     // A backup locks the guest before it starts a QEMU, and a migration unlocks it after it has resumed one. So the
     // state has to be the same before and after the file is read.
     const snapshot = isAmbiguous ? await this.#readFiles() : null;
-    if (isAmbiguous && (await processes.stateOf(sid)) !== state) return this.look(resource);
+    if (isAmbiguous && (await processes.stateOf(sid)) !== state) return this.probe(resource);
     // A container's processes may briefly outlive its monitor.
     if (state === 'orphaned') state = await this.#until(sid, termMs, (each) => each !== 'orphaned');
     const verdict = verdictOn(state, { sid, isHere, isToResume, view: view(), files: snapshot });
@@ -148,7 +148,7 @@ export class GuestDriver implements ResourceDriver {
     const { sid } = resource;
     const uid = view()?.state.services[sid]?.uid ?? 0;
     await helper.settle(sid);
-    const before = await this.look(resource);
+    const before = await this.probe(resource);
     if (before.outcome !== 'stopped') return before;
     // Nothing has begun yet, so the LRM repeats the start, and no attempt is used up.
     const refusal = await guestFiles.claim(sid, uid).catch((error: Error) => unclear(error.message));
@@ -157,7 +157,7 @@ export class GuestDriver implements ResourceDriver {
     const { end, message } = await helper.run(sid, ['start'], timeoutMs);
     if (end === 'not-begun') return unclear(message);
     // A VM that is too busy to answer has started if Proxmox VE says so.
-    const after = await this.look({ ...resource, isHere: end === 'done' });
+    const after = await this.probe({ ...resource, isHere: end === 'done' });
     if (after.outcome !== 'running') return { outcome: 'error', detail: end === 'done' ? after.detail : message };
     this.#seenMs.set(sid, Date.now());
     return after;
@@ -357,7 +357,7 @@ export class VmDriver extends GuestDriver {
     for (;;) {
       const end = await Promise.race([task, sleep(pollMs)]);
       if (end !== undefined) {
-        const after = await this.look(resource);
+        const after = await this.probe(resource);
         return after.outcome === 'running' ? { ...after, detail: end.message } : after;
       }
       const [now, latest] = [view(), files.latest];

@@ -1,5 +1,5 @@
 /**
- * Tells a reboot from a crash. "Reboot" in the GUI, and `qm reboot`, shut the guest down and leave its start to the HA
+ * Distinguishes a reboot from a crash. "Reboot" in the GUI, and `qm reboot`, shut the guest down and leave its start to the HA
  * manager. Only the list of tasks shows that a user has asked for it.
  */
 

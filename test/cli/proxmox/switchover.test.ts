@@ -20,7 +20,7 @@ process.env.HOLDFAST_SOCKET = socketPath;
 t.teardown(() => server.close());
 
 const node = { name: 'node1', stage: 'observing', version: '5.2.0' } as const;
-const observing: ProxmoxStatus = { manager: 'proxmox', waitsFor: null, nodes: [node], findings: [] };
+const observing: ProxmoxStatus = { manager: 'proxmox', waitsFor: null, nodes: [node], unadopted: [], findings: [] };
 const managing: ProxmoxStatus = { ...observing, manager: 'holdfast' };
 const takingOver: ProxmoxStatus = { ...observing, manager: 'taking-over', waitsFor: 'a daemon' };
 const finding = (level: 'problem' | 'warning'): ProxmoxStatus => ({
@@ -81,4 +81,17 @@ t.test('a take-over that is refused, undone or unfinished does not succeed', asy
   t.match(await run('take-over', finding('problem')), { exitCode: exitCodes.nothingDone, stderr: /PROBLEM/ });
   t.has(await run('take-over', observing, observing), { exitCode: exitCodes.nothingDone });
   t.has(await run('take-over --timeout 1', observing, takingOver), { exitCode: exitCodes.outcomeUnknown });
+});
+
+t.test('a take-over ends only when the guests are adopted', async (t) => {
+  const answers = [observing, managing, { ...managing, unadopted: ['vm:100'] }, managing, managing];
+  let asked = 0;
+  control.proxmoxControl = {
+    status: () => answers[asked++] ?? managing,
+    takeOver: async () => observing,
+    giveBack: async () => observing,
+    refusal: () => null,
+  };
+  t.has(await runHoldfast(['proxmox', 'take-over']), { exitCode: exitCodes.done });
+  t.equal(asked, 4);
 });

@@ -4,9 +4,9 @@ import t from 'tap';
 import { planned } from '../../../src/control/changes/planned-change.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceSettings } from '../../../src/core/state/settings.js';
-import { refusalWhileManaging, refusalWhileObserving } from '../../../src/proxmox/bridge/ownership.js';
+import { refusalToArm, refusalWhileManaging, refusalWhileObserving } from '../../../src/proxmox/bridge/ownership.js';
 import { add } from '../../fixtures/core/add-resource.js';
-import { fenced, stateWith } from '../../fixtures/proxmox/builders.js';
+import { fenced, guest, service, snapshot, stateWith } from '../../fixtures/proxmox/builders.js';
 
 const set = (changes: Partial<ResourceSettings>, sid = 'vm:100'): Command => ({
   type: 'resource-set',
@@ -64,4 +64,13 @@ t.test("a refusal names Proxmox VE's command, and a retry is not refused", async
   // biome-ignore lint/suspicious/noThenProperty: this is the field's name
   const retry = { ...planned('', set({ requested: 'disabled' })), then: set({ requested: 'started' }) };
   t.equal(refusalWhileManaging(retry, state), null);
+});
+
+t.test('the cluster is not armed while qm migrates an ignored guest', async (t) => {
+  const disarmed = stateWith([service({ state: 'ignored' })], { type: 'disarm', mode: 'ignore' });
+  const refusalWith = (lock: string | null) =>
+    refusalToArm(planned('', { type: 'arm' }), disarmed, snapshot([guest({ lock })]));
+  t.match(refusalWith('migrate')?.text, /vm:100 is locked for a migration/);
+  t.equal(refusalWith('backup'), null);
+  t.equal(refusalWith(null), null);
 });

@@ -112,7 +112,7 @@ function resume(
   reason: string,
   more: { readonly memo?: Partial<ServiceMemo> } = {},
 ): Command {
-  // One that is to be ignored must not be stopped. It is let go in the next round.
+  // If the requested state is `ignored`, it must not be stopped. The next round stops managing it.
   if (isWanted(service) || isToBeIgnored(service)) return transition(service, 'started', nodeId, reason, more);
   return transition(service, 'request_stop', nodeId, `${reason}; ${asRequested(service)}`, more);
 }
