@@ -1,6 +1,6 @@
 /**
  * What the back end assumes about the helper, QEMU and /etc/pve. The double has to keep to it, and so has Proxmox VE: on
- * one of its hosts, this also creates a VM without disks, and removes it again.
+ * one of its hosts, this also creates a VM without disks, and removes it again. TAP_GREP=Proxmox runs only that part.
  */
 
 import { execFile } from 'node:child_process';
@@ -71,7 +71,8 @@ async function contract(t: Test, host: Host): Promise<void> {
   t.match(await helper('volumes', sid, `local:${id}/vm-${id}-disk-9.raw`), refused);
 }
 
-t.test('the double', needsRoot, async (t) => {
+// tap writes a filter's `skip` into the options, so the two tests must not share them.
+t.test('the double', { ...needsRoot }, async (t) => {
   const lab = new ProxmoxLab('holdfast-test', { NOAGENT: '1' });
   t.teardown(() => lab.down());
   await lab.up();
