@@ -47,7 +47,7 @@ export interface AgentPorts {
   readonly clock: Clock;
   readonly cluster: Cluster;
   readonly pulses: Pulses;
-  /** Null if none is configured. */
+  /** Null if this node cannot have one. */
   readonly pulseDisk: HeartbeatDisk | null;
   readonly corosync: CorosyncService;
   readonly store: Store;
@@ -169,6 +169,7 @@ export class Agent {
     this.#definitions.start();
     pulses.start((fromId, pulse) => this.dispatch({ type: 'pulse', fromId, pulse }));
     pulseDisk?.start((fromId, pulse) => this.dispatch({ type: 'disk-pulse', fromId, pulse }));
+    pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
     if (aside === null) connect();
     else {
       log.warn({}, 'this node left the ring because of bad links: corosync stays stopped until they recover');
@@ -221,6 +222,7 @@ export class Agent {
     try {
       const now = { bootMs: Math.floor(clock.bootMs()), wallMs: clock.wallMs() };
       const effects = step(this.node, event, now);
+      this.#ports.pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
       this.#startRulings?.follow(this.node, effects, now.bootMs);
       for (const effect of effects) this.#carryOut(effect);
       const tickAtMs = now.bootMs + nextTickMs(this.node, now.bootMs);

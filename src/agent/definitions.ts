@@ -53,7 +53,7 @@ export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDef
 }
 
 function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody {
-  const { state, nodeId, targetId, targetBootId, lastRun } = service;
+  const { state, nodeId, targetId, targetBootId, lastRun, definedIndex = 0 } = service;
   const selfId = cluster?.selfId;
   const isMigrating = targetBootId !== null && (nodeId === selfId || targetId === selfId);
   const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating;
@@ -63,7 +63,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
   return {
     role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
     index: log.record.commitIndex,
-    ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
+    ranElsewhereIndex: Math.max(definedIndex, lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid),
     lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
   };
 }

@@ -5,7 +5,7 @@ import type { Command } from '../core/state/cluster-state.js';
 import type { Votes } from '../core/state/electorate.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import { type ClusterOption, clusterOptions } from '../core/state/settings.js';
-import { list } from '../core/text.js';
+import { counted, list } from '../core/text.js';
 
 type Name = (nodeId: number | null) => string;
 
@@ -41,6 +41,10 @@ export function describe(command: Command, name: Name): string {
             `${row.pveName} ${row.spellings?.[Reflect.get(command.changes, name)] ?? Reflect.get(command.changes, name)}`,
         )
         .join(', ')}`;
+    case 'channels-set':
+      return 'the notification channels were changed';
+    case 'batch':
+      return describeBatch(command.parts, name);
     case 'disarm':
       return `disarming was requested (${command.mode}): operations in progress are finished first`;
     case 'disarmed':
@@ -72,6 +76,14 @@ export function describe(command: Command, name: Name): string {
     default:
       return describeNode(command, name);
   }
+}
+
+const partsDescribed = 10;
+
+function describeBatch(parts: readonly Command[], name: Name): string {
+  const described = parts.slice(0, partsDescribed).map((part) => describe(part, name));
+  const rest = parts.length - described.length;
+  return `a configuration was applied: ${[...described, ...(rest > 0 ? [counted(rest, 'more change')] : [])].join('; ')}`;
 }
 
 function describeVerdict({ ids, machine, problem }: Command & { type: 'fence-device-judged' }): string {

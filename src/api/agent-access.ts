@@ -44,6 +44,8 @@ export interface Changes {
   preview(mutation: Mutation): Promise<Preview>;
   previewAll(mutations: readonly Mutation[]): Promise<ListPreview>;
   rehearse(mutations: readonly Mutation[]): Promise<Rehearsal>;
+  /** Counts other work as a change in progress. */
+  limited<Answer>(task: () => Promise<Answer>): Promise<Answer>;
   /** Executes a resource agent, as a change that uses this agent would. */
   describeAgent(agent: string): Promise<AgentDescription>;
 }
@@ -80,6 +82,7 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
     preview: (mutation) => limited(() => control.changes.preview(mutation)),
     previewAll: (mutations) => limited(() => control.changes.previewAll(mutations)),
     rehearse: (mutations) => limited(() => control.changes.rehearse(mutations)),
+    limited,
     describeAgent: (agent) => limited(() => control.describeAgent(agent)),
   };
 }

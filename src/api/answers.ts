@@ -5,6 +5,8 @@
 
 import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from '../control/changes/forced-quorum.js';
+import type { Applied, ApplyPreview } from '../control/configuration/configuration.js';
+import type { Exported } from '../control/configuration/export.js';
 import type {
   AgentControl,
   AgentDescription,
@@ -59,11 +61,13 @@ export interface Reads {
   '/v1/rules': { readonly rules: readonly RuleReport[] };
   '/v1/rules/{rule}': RuleReport;
   '/v1/options': ClusterOptions;
+  '/v1/notifications': { readonly channels: readonly string[] };
+  '/v1/configuration': Exported & { readonly isCurrent: boolean };
   '/v1/nodes': { readonly nodes: readonly NodeStatus[] };
   '/v1/nodes/{node}/loss': LossReport;
 }
 
-/** The answers to those POST requests that add nothing to the log. */
+/** The answers to those POST requests that are not in the table of changes. */
 export interface Acts {
   '/v1/resets/acknowledge': { readonly acknowledged: number };
   '/v1/incidents/acknowledge': { readonly acknowledged: number };
@@ -72,6 +76,8 @@ export interface Acts {
   '/v1/check': CheckReport;
   '/v1/node/shutdown': { readonly prepared: boolean };
   '/v1/node/shutdown/preview': { readonly staying: ReturnType<AgentControl['previewShutdown']> };
+  '/v1/configuration/preview': ApplyPreview;
+  '/v1/configuration/apply': Applied;
   '/v1/preview': ListPreview;
   '/v1/rehearsal': Rehearsal;
   '/v1/proxmox/take-over': ProxmoxStatus;

@@ -11,8 +11,10 @@ import {
   parseMutation,
   targetOf,
 } from '../control/changes/table.js';
+import { applyRequest } from '../control/configuration/configuration.js';
+import { maxConfigurationBytes } from '../control/configuration/document.js';
 import type { AgentControl, History, ShownResource, StoredDefinition } from '../control/control.js';
-import { quoted } from '../control/parse-body.js';
+import { parseBody, quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { ResetsReport } from '../resets/report.js';
@@ -190,7 +192,27 @@ export const routes: readonly Route[] = [
   read('/v1/rules/{rule}', 'one rule', (control, id) => control.rule(id)),
   ...changeRoutes('/v1/rules', '/v1/options'),
   read('/v1/options', 'the cluster options', (control) => control.options()),
+  read('/v1/notifications', "the cluster's notification channels, without secrets", (control) => ({
+    channels: control.channelNames(),
+  })),
   ...changeRoutes('/v1/options', '/v1/nodes/{node}/maintenance'),
+  ask('/v1/configuration', 'the whole configuration, and the secrets that it refers to', async (control, changes) => ({
+    ...(await changes.limited(() => control.configuration.export())),
+    isCurrent: control.isCurrent,
+  })),
+  act(
+    '/v1/configuration/preview',
+    'compares a configuration with the cluster: {configuration, secrets, prune, fix}',
+    (body, control, changes) => changes.limited(() => control.configuration.preview(parseBody(applyRequest, body))),
+    { maxBodyBytes: maxConfigurationBytes },
+  ),
+  act(
+    '/v1/configuration/apply',
+    'applies a configuration as a whole, or not at all: {configuration, secrets, prune, fix, digest}',
+    (body, control, changes, user) =>
+      changes.limited(() => control.configuration.apply(parseBody(applyRequest, body), user)),
+    { maxBodyBytes: maxConfigurationBytes },
+  ),
   read('/v1/nodes', 'the nodes, as in the status', (control) => ({ nodes: control.reports.status().nodes })),
   read('/v1/nodes/{node}/loss', 'the nodes on which its resources would start if it failed now', (control, name) =>
     control.loss(name),

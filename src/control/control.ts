@@ -22,6 +22,7 @@ import type {
 import type { ClusterChanges } from './changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from './changes/forced-quorum.js';
 import type { PlannedChange } from './changes/planned-change.js';
+import type { Configuration } from './configuration/configuration.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
@@ -89,7 +90,8 @@ export interface AgentControl {
   /** False if this node may have missed changes, because it is in no view or has no quorum. */
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
-  readonly changes: Pick<ClusterChanges, keyof ClusterChanges>;
+  readonly changes: Pick<ClusterChanges, 'mutate' | 'preview' | 'previewAll' | 'rehearse'>;
+  readonly configuration: Pick<Configuration, keyof Configuration>;
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;
   /** @throws HF_NOT_FOUND */
@@ -110,6 +112,8 @@ export interface AgentControl {
   /** @throws HF_NOT_FOUND with the most similar name */
   rule(id: string): RuleReport;
   options(): ClusterOptions;
+  /** Returns the names of the cluster's notification channels, without secrets. */
+  channelNames(): readonly string[];
   /** @throws HF_NOT_FOUND; HF_NO_QUORUM while this node knows nothing of the cluster */
   explain(sid: string): Explanation;
   /** Plans the moves that would rebalance the nodes. @throws HF_NO_QUORUM; HF_CONFLICT while disarmed */

@@ -5,6 +5,7 @@ import {
   bareNamePattern,
   identifierRule,
   isIdentifier,
+  isWebhook,
   nodeNamePattern,
   parameterNamePattern,
   sidPattern,
@@ -83,6 +84,14 @@ export const state = word([...requestedStates, 'enabled']).transform((value) =>
   value === 'enabled' ? 'started' : value,
 );
 
+const commandRule = 'must be a list with the absolute path of a program and its arguments';
+export const command = z
+  .array(text, { error: commandRule })
+  .max(limits.commandWords, { error: `must have at most ${limits.commandWords} items` })
+  .refine(([program = '']) => program.startsWith('/'), { error: commandRule })
+  .readonly();
+export const webhook = text.refine(isWebhook, { error: 'must be a URL that begins with https:// or http://' });
+
 const deviceRule = 'must be the name of a node, a slash and a number, such as node3/1';
 const device = z.string({ error: deviceRule }).regex(/^[^/]+\/\d{1,6}$/, { error: deviceRule });
 const fenceAgentRule = 'must be the name of a fence agent, such as fence_ipmilan';
@@ -97,7 +106,7 @@ export function optionalShapeOf<Table extends Readonly<Record<string, Setting>>>
   ) as Shape;
 }
 
-function schemaOf(row: Setting): z.ZodType {
+export function schemaOf(row: Setting): z.ZodType {
   switch (row.type) {
     case 'integer':
       return integer(row.min, row.max);
@@ -108,7 +117,6 @@ function schemaOf(row: Setting): z.ZodType {
     case 'choice':
       return word(row.words);
     case 'text':
-      return text;
     case 'probe':
       return text.refine((value) => parseValue(row, value) !== null, { error: `must be ${allowedValues(row)}` });
     case 'group':

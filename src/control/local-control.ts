@@ -8,6 +8,7 @@ import { compareText, typeOf } from '../core/names.js';
 import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
+import { channelNames } from '../core/secrets.js';
 import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
 import { capitalized } from '../core/text.js';
@@ -24,6 +25,7 @@ import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
 import { ruleInput } from './changes/planned-change.js';
 import { shownGroup, shownRule } from './changes/policies.js';
+import { Configuration } from './configuration/configuration.js';
 import type {
   AgentControl,
   History,
@@ -56,6 +58,7 @@ export interface Reports extends NodeReports {
 export class LocalControl implements AgentControl {
   readonly reports: Reports;
   readonly changes: ClusterChanges;
+  readonly configuration: Configuration;
   readonly #agent: ControlledAgent;
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
   readonly #proxmox: ProxmoxControl | null;
@@ -72,6 +75,7 @@ export class LocalControl implements AgentControl {
     this.reports = reports;
     this.#proxmox = proxmox;
     this.changes = new ClusterChanges(agent, drivers, proxmox?.refusal.bind(proxmox));
+    this.configuration = new Configuration(agent, drivers, this.changes);
   }
 
   get revision(): number {
@@ -141,6 +145,10 @@ export class LocalControl implements AgentControl {
 
   options(): ClusterOptions {
     return this.#state.options;
+  }
+
+  channelNames(): readonly string[] {
+    return channelNames(this.#state.channels);
   }
 
   explain(sid: string): Explanation {

@@ -69,6 +69,11 @@ export function isIdentifier(name: string): boolean {
   return identifierPattern.test(name) && !(name in {});
 }
 
+/** The URL of a notification channel. */
+export function isWebhook(url: string): boolean {
+  return /^https?:\/\/[\x21-\x7e]+$/.test(url) && URL.canParse(url);
+}
+
 /** Longer names are not compared. */
 const maxComparedLength = 128;
 /** More edits than this are not a typo. The limit also keeps the search among thousands of names short. */

@@ -2,6 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import type { Logger } from 'pino';
+import { type ClusterOptions, migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { withProbes } from '../host/drivers/health-probes.js';
@@ -44,6 +45,7 @@ export function connectHost({ socket }: Config): HostServices {
  */
 export function createDrivers(
   { ocfRoot, migrateUri, stateDir }: Config,
+  options: () => ClusterOptions,
   { bus, systemd, operationsDirectory, services, run }: HostServices,
   guard: HostStartGuard,
   proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
@@ -53,7 +55,7 @@ export function createDrivers(
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus),
     new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
-      migrateUri,
+      migrateUri: () => migrateUriOf(migrateUri, options()),
       run,
       notesDirectory: operationsDirectory,
       stateDirectory: join(stateDir, 'definitions'),

@@ -19,6 +19,7 @@ import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
 import { prefixed, textsOf } from '../core/problem.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
 import { protocolVersion } from '../core/versions.js';
 import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '../host/config.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
@@ -128,7 +129,8 @@ async function main(argv: readonly string[]): Promise<void> {
   });
   const isObserving = proxmox?.isManaging === false;
   const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
-  const drivers = createDrivers(config, host, startGuard, proxmox, log);
+  const committed = (): ClusterState => agent.node.log.committed;
+  const drivers = createDrivers(config, () => committed().options, host, startGuard, proxmox, log);
   const fenceDevices = new HostFenceDevices();
   const foundStorage = followSharedStorage();
 
@@ -186,7 +188,7 @@ async function main(argv: readonly string[]): Promise<void> {
   // The status socket.
   const resourceTypes = [...drivers.keys()];
   const hypervisor = hypervisorOf();
-  const notifier = new HostNotifier(config.notify, { log, run });
+  const notifier = new HostNotifier(config.notify, { log, run, clusterChannels: () => committed().channels });
   const reports = createReports({
     agent,
     configProblem,
@@ -300,9 +302,9 @@ function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartG
   });
 }
 
-function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHeartbeatDisk | null {
+function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHeartbeatDisk {
   const { heartbeatDisk: path, heartbeatDiskSocket: socket, stateDir } = config;
-  return path === null ? null : new HostHeartbeatDisk({ path, socket, stateDir, clock, log });
+  return new HostHeartbeatDisk({ path, socket, stateDir, clock, log });
 }
 
 function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog, hypervisor: string | null): string[] {
@@ -391,7 +393,7 @@ function nodeOptions(
     refusal: problem?.text ?? null,
     migratesLive: [...drivers.values()].filter(({ migrate }) => migrate !== undefined).map(({ type }) => type),
     aside,
-    pulseDisk: config.heartbeatDisk === null ? null : { lastView },
+    pulseDisk: { lastView, ...(config.heartbeatDisk === null && { followsOption: true }) },
     selfResets: earlierResets.map(({ sid, atMs }) => ({ sid, atMs: startedMs - agoMs(atMs) })),
   };
 }

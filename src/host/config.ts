@@ -4,10 +4,11 @@ import { closeSync, constants, fstatSync, openSync, readFileSync, readSync } fro
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
-import { nearestName } from '../core/names.js';
+import { isWebhook, nearestName } from '../core/names.js';
 import type { Problem } from '../core/problem.js';
 import { prefixed, problem } from '../core/problem.js';
-import { limits } from '../core/state/cluster-state.js';
+import { type Channels, limits } from '../core/state/cluster-state.js';
+import { clusterOptions } from '../core/state/settings.js';
 
 export const defaultConfigFile = '/etc/holdfast/holdfast.conf';
 
@@ -25,27 +26,20 @@ export interface Config {
   readonly ocfRoot: string;
   /** UDP port for direct heartbeats (pulses); 1 to 65 535. The same on all nodes. */
   readonly pulsePort: number;
-  /** The heartbeat disk, which carries pulses when the network fails: a device, a file or a directory; null: none. */
+  /** The heartbeat disk, which carries pulses when the network fails: a device, a file or a directory; null: the cluster's. */
   readonly heartbeatDisk: string | null;
   /** The socket of holdfast-disk. */
   readonly heartbeatDiskSocket: string;
-  /** The libvirt URI of a migration target. `{node}` stands for the node's name. */
-  readonly migrateUri: string;
+  /** The libvirt URI of a migration target. `{node}` stands for the node's name. Null: the cluster's. */
+  readonly migrateUri: string | null;
   /** The metrics file for node_exporter's textfile collector; null: none. */
   readonly metricsFile: string | null;
   /** False: this node sends no beacons on the networks of its VMs, and monitors only the carrier of their uplinks. */
   readonly beacons: boolean;
   readonly corosync: CorosyncCommands;
-  readonly notify: NotifyConfig;
+  /** Notifications go to these as well as to the cluster's. */
+  readonly notify: Channels;
   readonly watchdog: WatchdogConfig;
-}
-
-/** Notification targets. Null: none of that kind. */
-export interface NotifyConfig {
-  /** A program with its arguments. */
-  readonly command: readonly string[] | null;
-  /** A URL that accepts JSON. The whole URL may be a secret. */
-  readonly webhook: string | null;
 }
 
 /** The commands that stop and start corosync, each a program with its arguments. */
@@ -110,7 +104,7 @@ const watchdogTable = z
   })
   .describe('a table: [watchdog]');
 
-const program = z.array(z.string().min(1).max(maxPathBytes)).min(1).max(32);
+const program = z.array(z.string().min(1).max(maxPathBytes)).min(1).max(limits.commandWords);
 const programRule = 'a program and its arguments, such as ["systemctl", "stop", "corosync"]';
 
 const corosyncTable = z
@@ -129,7 +123,7 @@ const notifyTable = z
     webhook: z
       .string()
       .max(maxPathBytes)
-      .refine((url) => /^https?:\/\/[\x21-\x7e]+$/.test(url) && URL.canParse(url))
+      .refine(isWebhook)
       .nullable()
       .default(null)
       .describe('a URL that begins with https:// or http://'),
@@ -160,10 +154,11 @@ const configTable = z.strictObject({
   heartbeatDiskSocket: socketPath.default('/run/holdfast-disk/socket').describe(socketPathRule),
   migrateUri: z
     .string()
-    .regex(/^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/)
+    .regex(clusterOptions.migrateUri.syntax.pattern)
     .max(maxPathBytes)
-    .default('qemu+ssh://{node}/system')
-    .describe('a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"'),
+    .nullable()
+    .default(null)
+    .describe(clusterOptions.migrateUri.syntax.rule),
   metricsFile: filePath.endsWith('.prom').nullable().default(null).describe(`${filePathRule} that ends in ".prom"`),
   beacons: z.boolean().default(true).describe('true or false'),
   corosync: corosyncTable.optional().describe('a table: [corosync]'),

@@ -5,8 +5,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Problem } from '../core/problem.js';
+import { commandName, webhookName } from '../core/secrets.js';
+import { type Channels, noChannels } from '../core/state/cluster-state.js';
 import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
-import type { NotifyConfig } from './config.js';
 import { Attempts, httpStatus } from './os/attempts.js';
 import type { CommandRunner } from './os/process.js';
 
@@ -34,22 +35,46 @@ export interface NotifierOptions {
   /** Default: as a child process. */
   readonly run?: CommandRunner;
   readonly limits?: Limits;
+  /** Returns the channels of the cluster, which may change at any time. */
+  readonly clusterChannels?: () => Channels | undefined;
 }
 
 export class HostNotifier implements Notifier {
-  readonly #channels: readonly Channel[];
+  readonly #own: Channels;
+  readonly #options: NotifierOptions;
+  /** By their settings, so that a channel keeps its queue while another one changes, and is not used twice. */
+  #known = new Map<string, Channel>();
 
-  constructor({ command, webhook }: NotifyConfig, { log, run, limits = notifierLimits }: NotifierOptions) {
-    const channels: Channel[] = [];
-    if (command !== null) {
-      const send = toCommand(command, new Attempts(run), limits);
-      channels.push(new Channel(`command ${command[0]}`, send, log, limits));
+  /** @param own the channels in this node's holdfast.conf */
+  constructor(own: Channels, options: NotifierOptions) {
+    this.#own = own;
+    this.#options = options;
+  }
+
+  /** Returns the current channels, and closes those that were removed. */
+  get #channels(): readonly Channel[] {
+    const { log, run, limits = notifierLimits, clusterChannels } = this.#options;
+    const current = new Map<string, Channel>();
+    const keep = (key: string, name: () => string, send: () => Send): void => {
+      current.set(key, current.get(key) ?? this.#known.get(key) ?? new Channel(name(), send(), log, limits));
+    };
+    for (const { command, webhook } of [this.#own, clusterChannels?.() ?? noChannels]) {
+      if (command !== null)
+        keep(
+          JSON.stringify(command),
+          () => commandName(command),
+          () => toCommand(command, new Attempts(run), limits),
+        );
+      if (webhook !== null)
+        keep(
+          webhook,
+          () => webhookName(webhook),
+          () => toWebhook(webhook, limits),
+        );
     }
-    if (webhook !== null) {
-      // The rest of the URL is a secret.
-      channels.push(new Channel(`webhook ${new URL(webhook).origin}`, toWebhook(webhook, limits), log, limits));
-    }
-    this.#channels = channels;
+    for (const [key, channel] of this.#known) if (!current.has(key)) channel.close();
+    this.#known = current;
+    return [...current.values()];
   }
 
   get isConfigured(): boolean {
@@ -123,6 +148,11 @@ class Channel {
     }
     this.#queue.push({ notification, sinceMs: performance.now() });
     if (this.#queue.length === 1) void this.#work();
+  }
+
+  /** Stops retrying. The operator has removed the channel, perhaps because it leads to the wrong place. */
+  close(): void {
+    this.#queue.length = 0;
   }
 
   /** Makes one attempt, after those in progress. Resolves with the reason for a failure; null on success. */

@@ -5,7 +5,7 @@
 
 import type { Entry } from '../core/protocol/messages.js';
 import { userOf } from '../core/protocol/origin.js';
-import type { ClusterState, Command, ServiceRecord } from '../core/state/cluster-state.js';
+import { type ClusterState, type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
 import { type Fate, type IncidentRecord, recordLimits } from './record.js';
 
 /** The records so far. */
@@ -36,6 +36,10 @@ export function follow(records: Records, committed: Committed): void {
   const { command, origin } = entry;
   const user = origin === null ? null : userOf(origin.requestId);
   if (origin !== null && user !== null) noteChange(records, committed, { user, node: committed.nameOf(origin.nodeId) });
+  for (const part of partsOf(command)) followPart(records, committed, part);
+}
+
+function followPart(records: Records, committed: Committed, command: Command): void {
   switch (command.type) {
     case 'node-state':
     case 'node-fenced':

@@ -12,9 +12,15 @@ export interface HeartbeatDisk {
   start(handler: (fromId: number, pulse: DiskPulse) => void): void;
   /** Adopts corosync's configuration. Must be called whenever it changes; before the first call, nothing is written. */
   configure(configuration: ClusterConfiguration): void;
+  /**
+   * Uses the disk that the cluster option names, or none if it is empty. The handler gets nothing more from the previous
+   * one. Has no effect on a node with a disk of its own.
+   */
+  follow(path: string): void;
   /** Writes the pulse into this node's slot, unless a newer one comes before the disk is ready for it. */
   write(pulse: DiskPulse): void;
-  readonly condition: DiskCondition;
+  /** Null while there is no disk. */
+  readonly condition: DiskCondition | null;
   /** Stores the view for this node's next agent, on the local disk. Failures are only logged. */
   remember(view: LastView): void;
   close(): void;

@@ -49,7 +49,10 @@ export interface Custody {
   readonly role: 'owner' | 'other' | 'unowned' | 'unsettled';
   /** The log index up to which this node knows the cluster. */
   readonly index: number;
-  /** The log index at which another node began the last run; 0 if that was here, or if there was none. */
+  /**
+   * An edit that was made here before this log index is stale, because another node has begun a run without it, or an
+   * operator has replaced the definition. 0 if neither has happened.
+   */
   readonly ranElsewhereIndex: number;
   /** What happens to an edit that this node made as the owner, and could not store in time. */
   readonly lateEdit: 'store' | 'wait' | 'discard';
@@ -83,6 +86,25 @@ export interface DefinitionKeeper {
   retain(sids: ReadonlySet<string>): void;
   /** Calls the listener when a resource needs a sync. */
   onChange(listener: (sid: string) => void): void;
+}
+
+/** A definition as `holdfast export` writes it. */
+export interface WrittenDefinition {
+  readonly text: string;
+  /** The UEFI variables, which the guest changes; null if there are none. */
+  readonly variables: string | null;
+}
+
+/** Translates between the stored definition and the written one. */
+export interface DefinitionFormat {
+  /** @param hide returns the text that stands for a secret */
+  write(definition: string, hide: (name: string, secret: string) => string): WrittenDefinition;
+  /**
+   * Returns `current` itself as the definition if nothing differs, and otherwise also a summary without secrets.
+   * @param current the stored definition; null for a new resource
+   * @throws HoldfastError if the text is invalid, or would make the resource use other data than it does now
+   */
+  read(written: WrittenDefinition, current: string | null): FoundResource & { readonly summary?: string };
 }
 
 /** The settings that a driver finds when a resource is added. */
@@ -188,6 +210,7 @@ export interface ResourceDriver {
   readonly type: string;
   /** Absent if the type keeps no definition in the cluster. */
   readonly definitions?: DefinitionKeeper;
+  readonly definitionFormat?: DefinitionFormat;
   /**
    * Returns the full name of a resource agent on this node: `ocf:heartbeat:IPaddr2` for `IPaddr2`. Rejects with a
    * HoldfastError if there is none, or more than one. Absent if the type needs no agents.

@@ -6,14 +6,12 @@ import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
+import { isSecret } from '../core/secrets.js';
 import { hasDevice, nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
 import { list } from '../core/text.js';
 import { deviceWaitMs, newRingMs } from './quorum-device.js';
 import type { FenceDeviceStatus, TimingLine } from './report.js';
-
-/** The values of such parameters are never shown. */
-const secretName = /pass|pwd|secret|communi|token|key/i;
 
 export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | null): FenceDeviceStatus[] {
   const { fenceDevices = {}, nodes } = log.committed;
@@ -42,7 +40,7 @@ function verdictOn({ machine, problem }: FenceDevice, bootId: string): Pick<Fenc
 
 function shownParameters({ parameters }: FenceDevice): Record<string, string | null> {
   return Object.fromEntries(
-    Object.entries(parameters).map(([name, value]) => [name, secretName.test(name) ? null : value]),
+    Object.entries(parameters).map(([name, value]) => [name, isSecret(name, value) ? null : value]),
   );
 }
 

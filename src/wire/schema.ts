@@ -5,7 +5,7 @@
  */
 
 import * as z from 'zod';
-import { isIdentifier, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
+import { isIdentifier, isWebhook, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
 import type { Entry, Snapshot } from '../core/protocol/messages.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
@@ -86,6 +86,10 @@ const diskLocations = z
   )
   .max(limits.diskLocations);
 const options = shapeOf(clusterOptions);
+const channels = z.strictObject({
+  command: z.array(longText).min(1).max(limits.commandWords).nullable(),
+  webhook: longText.refine(isWebhook).nullable(),
+});
 
 const nodePriorities = z
   .array(z.strictObject({ name: nodeName, priority: z.int().min(0).max(limits.nodePriority) }))
@@ -168,7 +172,7 @@ const clusterVersion = z.int().min(firstRecordedVersion);
 const powerPhases = ['off', 'on', 'undo'] as const;
 const power = { bootId: shortText, testedLevel: count.nullable() };
 
-export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
+const batchParts = [
   z.strictObject({
     type: z.literal('resource-add'),
     sid,
@@ -185,6 +189,28 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     edit: z.exactOptional(z.strictObject({ summary: longText, expectUid: count.nullable() })),
   }),
   z.strictObject({ type: z.literal('resource-remove'), sid, purge: z.boolean() }),
+  z.strictObject({ type: z.literal('group-set'), group, mode: z.enum(['add', 'set']) }),
+  z.strictObject({ type: z.literal('group-remove'), name: identifier }),
+  z.strictObject({ type: z.literal('rule-set'), rule, mode: z.enum(['add', 'set']) }),
+  z.strictObject({ type: z.literal('rule-remove'), id: identifier }),
+  z.strictObject({ type: z.literal('options-set'), changes: changesOf(options) }),
+  z.strictObject({ type: z.literal('channels-set'), channels }),
+  z.strictObject({
+    type: z.literal('fence-device-set'),
+    device: z.strictObject(fenceDevice),
+    mode: z.enum(['add', 'set']),
+  }),
+  z.strictObject({ type: z.literal('fence-device-remove'), id: shortText }),
+] as const;
+/** Each item can be changed, and another removed. */
+const maxBatchParts = 2 * (limits.services + limits.groups + limits.rules + limits.fenceDevices);
+
+export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
+  ...batchParts,
+  z.strictObject({
+    type: z.literal('batch'),
+    parts: z.array(z.discriminatedUnion('type', batchParts)).max(maxBatchParts),
+  }),
   z.strictObject({
     type: z.literal('resource-stop'),
     sid,
@@ -196,11 +222,6 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     kind: z.enum(['migrate', 'relocate']),
     nodeId: count,
   }),
-  z.strictObject({ type: z.literal('group-set'), group, mode: z.enum(['add', 'set']) }),
-  z.strictObject({ type: z.literal('group-remove'), name: identifier }),
-  z.strictObject({ type: z.literal('rule-set'), rule, mode: z.enum(['add', 'set']) }),
-  z.strictObject({ type: z.literal('rule-remove'), id: identifier }),
-  z.strictObject({ type: z.literal('options-set'), changes: changesOf(options) }),
   z.strictObject({ type: z.literal('node-maintenance'), nodeId: count, enabled: z.boolean() }),
   z.strictObject({ type: z.literal('disarm'), mode: z.enum(['freeze', 'ignore']) }),
   z.strictObject({ type: z.literal('arm') }),
@@ -233,12 +254,6 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('node-forget'), nodeId: count }),
   z.strictObject({ type: z.literal('node-stable'), nodeId: count }),
   z.strictObject({ type: z.literal('node-power'), nodeId: count, phase: z.enum([...powerPhases, 'done']), ...power }),
-  z.strictObject({
-    type: z.literal('fence-device-set'),
-    device: z.strictObject(fenceDevice),
-    mode: z.enum(['add', 'set']),
-  }),
-  z.strictObject({ type: z.literal('fence-device-remove'), id: shortText }),
   z.strictObject({
     type: z.literal('fence-device-judged'),
     ids: z.array(shortText).max(limits.fenceDevices),
@@ -306,6 +321,7 @@ const serviceRecord = z.strictObject({
   order: z.strictObject({ kind: z.enum(['migrate', 'relocate']), nodeId: count }).nullable(),
   addedIndex: count,
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
+  definedIndex: z.exactOptional(count),
   diskLocations: z.exactOptional(diskLocations),
 });
 
@@ -350,6 +366,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
       ),
     ),
     options: z.strictObject(shapeOf(clusterOptions, true)),
+    channels: z.exactOptional(channels),
     disarm: disarm.nullable(),
     armedIndex: count,
     configurationIndex: count,

@@ -345,6 +345,7 @@ function unmeasurable(isFailing: () => boolean) {
     condition,
     start: nothing,
     configure: nothing,
+    follow: nothing,
     write: nothing,
     remember: nothing,
     close: nothing,

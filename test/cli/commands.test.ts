@@ -90,8 +90,30 @@ t.test('changes', async (t) => {
   t.match(await run(['remove', 'ocf:web']), { exitCode: 1, stderr: /no resource ocf:web/ });
 });
 
+t.test('notify set sends the channel to the agent and tests it, and no error repeats a URL', async (t) => {
+  t.teardown(() => {
+    control.channels = [];
+  });
+  control.channels = [{ channel: 'webhook https://192.0.2.1', problem: 'HTTP status 404' }];
+  t.match(await run(['notify', 'set', 'webhook', 'https://192.0.2.1/k3y']), {
+    exitCode: 1,
+    stdout: /^all nodes now use the webhook https:\/\/192.0.2.1\n.*FAILED, HTTP status 404\n$/,
+  });
+  t.match(control.mutations.at(-1), { path: '/v1/notifications', body: { webhook: 'https://192.0.2.1/k3y' } });
+  await run(['notify', 'set', 'command', '--', '/bin/sh', '-c', 'true']);
+  t.match(control.mutations.at(-1), { body: { command: ['/bin/sh', '-c', 'true'] } });
+  await run(['notify', 'unset', 'command']);
+  t.strictSame(control.mutations.at(-1)?.body, { command: null });
+  const refused = await run(['notify', 'set', 'webhook', 'htps://192.0.2.1/k3y']);
+  t.match(refused, { exitCode: 2, stderr: /must be a URL/ });
+  t.notMatch(refused.stderr, 'k3y');
+});
+
 t.test('notify test reports for each channel whether it worked', async (t) => {
-  t.match(await run(['notify', 'test']), { exitCode: 1, stderr: /sends no notifications: set .* \[HF_CONFIG\]/ });
+  t.match(await run(['notify', 'test']), {
+    exitCode: 1,
+    stderr: /sends no notifications: .*'holdfast notify set' \[HF_CONFIG\]/,
+  });
   control.channels = [{ channel: 'command /bin/tell', problem: null }];
   t.match(await run(['notify', 'test']), { exitCode: 0, stdout: 'command /bin/tell: sent\n' });
   control.channels = [...control.channels, { channel: 'webhook https://chat', problem: 'HTTP status 404' }];
@@ -458,7 +480,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     ['rules list --type node-affinity', /^$/],
     [
       'options',
-      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\n$/s,
+      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\nheartbeat-disk=\nmigrate-uri=\n$/s,
     ],
     ['config --type vm', /^vm:100\n/],
     ['config --type ct', /^$/],

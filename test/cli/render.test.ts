@@ -465,6 +465,8 @@ t.test('groups, rules and options', async (t) => {
     'on-degraded=migrate',
     'overcommit=0',
     'max-booting=0',
+    'heartbeat-disk=',
+    'migrate-uri=',
   ]);
 });
 

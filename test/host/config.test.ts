@@ -17,7 +17,7 @@ const defaults: Config = {
   pulsePort: 5_419,
   heartbeatDisk: null,
   heartbeatDiskSocket: '/run/holdfast-disk/socket',
-  migrateUri: 'qemu+ssh://{node}/system',
+  migrateUri: null,
   metricsFile: null,
   beacons: true,
   corosync: { stop: ['systemctl', 'stop', 'corosync'], start: null },

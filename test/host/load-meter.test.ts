@@ -32,7 +32,7 @@ async function start(t: Test) {
   const drivers: ResourceDriver[] = [
     new UnitDriver(client, options),
     new ContainerDriver(client, bus, options),
-    new VmDriver(new Libvirt(bus), { migrateUri: '', root }),
+    new VmDriver(new Libvirt(bus), { migrateUri: () => '', root }),
   ];
   return { systemd, root, ...meterOf(drivers) };
 }

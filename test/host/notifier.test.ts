@@ -7,7 +7,6 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { textsOf } from '../../src/core/problem.js';
-import { parseConfig } from '../../src/host/config.js';
 import { HostNotifier, notifierLimits } from '../../src/host/notifier.js';
 import type { Notification } from '../../src/ports/notifier.js';
 
@@ -149,7 +148,7 @@ t.test('a failed program is reported with the end of its output', async (t) => {
   t.equal(late?.problem, 'no answer within 0.1 s');
 });
 
-t.test('the command in holdfast.conf(5) mails the whole message, whatever is in it', async (t) => {
+t.test('the command in holdfast-api(7) mails the whole message, whatever is in it', async (t) => {
   const directory = directoryFor(t);
   const { PATH } = process.env;
   t.teardown(() => {
@@ -159,9 +158,9 @@ t.test('the command in holdfast.conf(5) mails the whole message, whatever is in 
     mode: 0o755,
   });
   process.env.PATH = `${directory}:${PATH}`;
-  const page = readFileSync(new URL('../../../src/man/holdfast.conf.5.md', import.meta.url), 'utf8');
-  const [, example = ''] = /```toml\n(\[notify\]\n.*?)```/s.exec(page) ?? [];
-  const { command } = parseConfig(example, 'F').notify;
+  const page = readFileSync(new URL('../../../src/man/holdfast-api.7.md', import.meta.url), 'utf8');
+  const [, script = ''] = /^holdfast notify set command -- \/bin\/sh -c '(.*)'$/m.exec(page) ?? [];
+  const command = ['/bin/sh', '-c', script];
   const odd = { ...message('a'), title: '-n \\title', text: '-e \\\\files\\config %s: $HOME "denied"\n\\c more' };
   t.match(await new HostNotifier({ command, webhook: null }, { ...logged(), limits }).test(odd), [{ problem: null }]);
   t.equal(readFileSync(join(directory, 'sent'), 'utf8'), `${odd.text}\n${odd.title}\n`);
@@ -176,4 +175,25 @@ t.test('a program that echoes its arguments leaks no secret', async (t) => {
   t.equal(await tell('/bin/sh', '-c', script), 'exit status 4: cannot reach (argument)');
   const repeat = 'echo "unknown option $0" >&2; exit 1';
   t.equal(await tell('/bin/sh', '-c', repeat, '--token=s3cret'), 'exit status 1: unknown option (argument)');
+});
+
+t.test("the cluster's channels are used as they change, besides the node's own, and none twice", async (t) => {
+  const [own, wrong, right] = [await webhook(t), await webhook(t, ...Array(1_000).fill(500)), await webhook(t)];
+  let cluster = { command: null, webhook: own.url };
+  const notifier = new HostNotifier(
+    { command: null, webhook: own.url },
+    { ...logged(), limits, clusterChannels: () => cluster },
+  );
+  t.equal((await notifier.test(message('a'))).length, 1);
+  cluster = { command: null, webhook: wrong.url };
+  notifier.send(message('b'));
+  await until(() => notifier.problems().length === 1);
+  cluster = { command: null, webhook: right.url };
+  t.strictSame(notifier.problems(), []);
+  await notifier.test(message('c'));
+  t.strictSame([own.received.length, right.received.length], [3, 1]);
+  await sleep(10 * limits.longestPauseMs);
+  const attempts = wrong.received.length;
+  await sleep(10 * limits.longestPauseMs);
+  t.equal(wrong.received.length, attempts, 'a removed channel is not retried');
 });

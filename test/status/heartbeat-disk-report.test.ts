@@ -119,9 +119,9 @@ t.test('each fault names its nodes, the consequence, and the remedy', async (t) 
     /^node2 does not see the same heartbeat disk as node1 and node3, so it would self-fence.*: check that \/mnt\/ha is mounted .* the same storage$/,
   ]);
   t.strictSame(warnings(one, withDisk({ ...good, id: 'b2', path: '/srv/b' }), one), [
-    'node2 is configured with a different heartbeat disk (/srv/b instead of /mnt/ha), so it would self-fence in a total network outage: set heartbeatDisk = "/mnt/ha" in holdfast.conf there, and restart holdfastd',
+    "node2 is configured with a different heartbeat disk (/srv/b instead of /mnt/ha), so it would self-fence in a total network outage: correct or remove heartbeatDisk in holdfast.conf there, restart holdfastd, and run 'holdfast disk set /mnt/ha'",
   ]);
-  t.match(warnings(withDisk(null), one, one), [/^node1 has no heartbeat disk, .*: set heartbeatDisk = "\/mnt\/ha" in/]);
+  t.match(warnings(withDisk(null), one, one), [/^node1 has no heartbeat disk, .*: run 'holdfast disk set \/mnt\/ha'$/]);
   t.match(warnings(one, one, undefined), [/^node3 has an agent without heartbeat disk support, .*: upgrade/]);
   t.match(warnings(one, withDisk(hanging), withDisk(hanging)), [
     /^node2 and node3 cannot reach the heartbeat disk, and the disk protects no node, because no majority/,
@@ -180,6 +180,7 @@ t.test(
     const pulseDisk: HeartbeatDisk = {
       start: () => undefined,
       configure: () => undefined,
+      follow: () => undefined,
       write: () => undefined,
       remember: () => undefined,
       close: () => undefined,

@@ -245,6 +245,15 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
       unset: [],
     },
   ],
+  'channels-set': [{ channels: { command: ['/bin/notify', ''], webhook: 'https://192.0.2.1/hook' } }],
+  batch: [
+    {
+      parts: [
+        { ...add('vm:100'), agent: '' },
+        { type: 'rule-remove', id: 'r' },
+      ],
+    },
+  ],
   'resource-remove': [{ sid: 'vm:100', purge: true }],
   'resource-stop': [
     { sid: 'vm:100', timeoutS: null },

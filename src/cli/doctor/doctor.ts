@@ -5,6 +5,7 @@ import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import type { Problem } from '../../core/problem.js';
+import { migrateUriOf } from '../../core/state/settings.js';
 import { counted } from '../../core/text.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { findSelf } from '../../host/corosync/setup.js';
@@ -84,7 +85,7 @@ async function collect(socket: string | null, configFile: string | undefined): P
     files: (await Promise.all(files)).filter((file) => file !== null),
     isClockSynchronized: clock === null ? null : clock === 'yes',
     sleepModes: await allowedSleepModes(),
-    moveProblems: await moveProblems(agent.status, config.migrateUri),
+    moveProblems: await moveProblems(agent.status, migrateUriOf(config.migrateUri, agent.status?.options ?? {})),
     diskProblems: await diskProblems(agent.status, corosync),
     startGuardProblems: await guardProblems(agent.status),
   };

@@ -6,14 +6,13 @@
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
 import { textsOf } from '../../core/problem.js';
-import { defaultConfigFile } from '../../host/config.js';
 import { readClusterFiles } from '../../host/corosync/setup.js';
 import { heartbeatDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
 import { deviceRefusal, storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { runProcess } from '../../host/os/process.js';
 import { packageFile } from '../../host/package-files.js';
 import { noCluster } from '../cluster/setup.js';
-import { section } from '../kit/format.js';
+import { shellWord } from '../kit/format.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
 
 const diskProgram = packageFile('build/Release/holdfast-disk');
@@ -31,6 +30,19 @@ export async function prepareDisk(
   root = '/',
 ): Promise<ExitCode> {
   const path = resolve(typed);
+  const { cluster, unchanged, warnings } = await prepared(path, corosyncDirectory, root);
+  if (json) await printJson({ path, cluster, unchanged, warnings });
+  else {
+    const done = unchanged ? 'is already prepared' : 'is prepared';
+    await print(`the heartbeat disk ${printable(path)} ${done} for the cluster ${printable(cluster)}`);
+    await print(`to use it on all nodes, run: holdfast disk set ${shellWord(path)}`);
+    for (const warning of warnings) warn(warning);
+  }
+  return exitCodes.done;
+}
+
+/** Initializes the disk unless it already belongs to this cluster, and prints nothing. */
+export async function prepared(path: string, corosyncDirectory?: string, root = '/') {
   if (process.getuid?.() !== 0) {
     throw new HoldfastError('HF_FORBIDDEN', `only root can prepare the heartbeat disk ${path}: run this as root`);
   }
@@ -46,18 +58,7 @@ export async function prepareDisk(
   // Labs may use storage that would be unsuitable in production.
   const links = conf.nodes.flatMap(({ addresses }) => addresses);
   const warnings = textsOf(await storageProblems(path, links, root));
-  if (json) await printJson({ path, cluster: conf.clusterName, unchanged, warnings });
-  else {
-    const done = unchanged ? 'is already prepared' : 'is prepared';
-    await print(`the heartbeat disk ${printable(path)} ${done} for the cluster ${printable(conf.clusterName)}`);
-    const steps = [
-      `add this line to ${defaultConfigFile}: heartbeatDisk = ${printable(JSON.stringify(path))}`,
-      'run this: systemctl restart holdfast',
-    ];
-    await print(section('to use it, do this on all nodes', steps).join('\n'));
-    for (const warning of warnings) warn(warning);
-  }
-  return exitCodes.done;
+  return { cluster: conf.clusterName, unchanged, warnings };
 }
 
 /** Returns `prepared`, `ready`, or a problem (native/heartbeat_disk/problems.h). */

@@ -7,7 +7,7 @@ import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
 import type { DiskCandidate, DiskReport, NodeHeartbeatDisk } from '../../status/report.js';
 import { corosyncFacts, linkAddresses } from '../doctor/corosync-facts.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
-import { section } from '../kit/format.js';
+import { section, shellWord } from '../kit/format.js';
 import {
   type ExitCode,
   exitCodes,
@@ -87,7 +87,7 @@ function group(heading: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : section(heading, lines);
 }
 
-function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDisk, paint: Paint): string {
+export function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDisk, paint: Paint): string {
   const where = path === null ? '' : `${path} `;
   const texts: Readonly<Record<NodeHeartbeatDisk['state'], string>> = {
     ok: `${where}${paint('good', 'OK')}${tookMs === null ? '' : ` (${Math.ceil(tookMs)} ms)`}`,
@@ -121,8 +121,5 @@ function nextStep(suitable: readonly ExaminedCandidate[]): readonly string[] {
   if (best === undefined) {
     return ["no suitable storage was found: see 'Choosing a disk' in holdfast-heartbeat-disk(7)"];
   }
-  const { path } = best;
-  const typed = /^[\w./:@+-]+$/.test(path) ? path : `'${printable(path).replaceAll("'", "'\\''")}'`;
-  // That command prints the next steps.
-  return [`to use the first suitable one, run this on one node: holdfast disk prepare ${typed}`];
+  return [`to use the first suitable one, run: holdfast disk set ${shellWord(best.path)}`];
 }

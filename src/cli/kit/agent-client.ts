@@ -164,12 +164,12 @@ export class AgentClient {
   }
 
   /** Requests a change and waits for its commit. An error after the request was sent is HF_OUTCOME_UNKNOWN. */
-  change(path: string, body: unknown, timeoutMs: number): Promise<ChangeAnswer> {
+  change<Answer = ChangeAnswer>(path: string, body: unknown, timeoutMs: number): Promise<Answer> {
     const lost = (cause: string) => {
       const message = `the change may or may not have been made, because ${cause}: check before you retry`;
       return new HoldfastError('HF_OUTCOME_UNKNOWN', message);
     };
-    return this.#call({ method: 'POST', path, body, timeoutMs }, lost, (answer: ChangeAnswer) => {
+    return this.#call({ method: 'POST', path, body, timeoutMs }, lost, (answer: Answer) => {
       olderAgentContact.hasCommitted = true;
       return answer;
     });

@@ -25,3 +25,8 @@ export function nodeList(nodes: readonly NodePriority[]): string {
   const nameOf = (name: string): string => (/[:,;]/.test(name) ? `[${name}]` : name);
   return word(nodes.map(({ name, priority }) => `${nameOf(name)}${priority === 0 ? '' : `:${priority}`}`).join(','));
 }
+
+/** Quotes a word for a command that the user may copy into a shell. */
+export function shellWord(word: string): string {
+  return /^[\w./:@+-]+$/.test(word) ? word : `'${printable(word).replaceAll("'", "'\\''")}'`;
+}

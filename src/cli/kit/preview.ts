@@ -23,7 +23,7 @@ export function renderListPreview(
   ];
 }
 
-function previewLines(preview: Preview, paint: Paint): readonly string[] {
+export function previewLines(preview: Preview, paint: Paint): readonly string[] {
   const { before, after, moves, unplaced, staying, warnings } = preview;
   const sids = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
   const changed = sids.map((sid) => `  ${printable(sid)}: ${placeOf(before[sid])} -> ${placeOf(after[sid])}`);

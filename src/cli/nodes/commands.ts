@@ -1,9 +1,9 @@
-/** Declares the commands that concern one node: `maintenance` and `confirm-off`. */
+/** Declares the commands that concern one node: `maintenance`, `confirm-off` and `shutdown`. */
 
-import { type Command, Option } from 'commander';
+import { Argument, type Command, Option } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
 import { type Change, segment } from '../kit/agent-client.js';
-import { changeOptions, changing, type Finish, parseInteger, run } from '../kit/command-line.js';
+import { changeOptions, changing, common, type Finish, parseInteger, run } from '../kit/command-line.js';
 
 export function addMaintenance(parent: Command, finish: Finish): void {
   for (const [action, description, enabled] of [
@@ -61,5 +61,20 @@ export function addConfirmOff(program: Command, finish: Finish): void {
           done: (name) => `${name} is confirmed to be powered off`,
         }),
       );
+    });
+}
+
+export function addShutdown(program: Command, finish: Finish): void {
+  program
+    .command('shutdown')
+    .description('prepare this node for a shutdown, and wait until it runs no resources')
+    .addArgument(
+      new Argument('[kind]', 'what the node will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
+    )
+    .action(async (kind: string, _options, command: Command) => {
+      const { withQuorumWarnings, reportWhatStops } = await import('./shutdown-risks.js');
+      const options = common(command);
+      await reportWhatStops(options, kind);
+      finish(await withQuorumWarnings(options, (await import('./shutdown.js')).shutdown(kind, options)));
     });
 }

@@ -22,6 +22,7 @@ import {
   refuseIfClosed,
 } from '../controlled-agent.js';
 import { finishRetry } from '../retry.js';
+import { unhurried } from '../unhurried.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import type { PlannedChange } from './planned-change.js';
 import { type ChangePath, changeTable, type Mutation, type RowContext } from './table.js';
@@ -152,8 +153,8 @@ export class ClusterChanges {
     state: ClusterState,
     isReal = false,
   ): Promise<PlannedChange> {
-    const change = await changeTable[path].plan(this.#context(state, isReal), name, body);
-    const refusal = this.#veto?.(change, state) ?? this.#agent.whyTooNew(change.command);
+    const change = await changeTable[path].plan(this.contextFor(state, isReal), name, body);
+    const refusal = this.vetoOf(change, state) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     return change;
   }
@@ -162,7 +163,11 @@ export class ClusterChanges {
     return this.#agent.node.log.committed;
   }
 
-  #context(state: ClusterState, isReal: boolean): RowContext {
+  vetoOf(change: PlannedChange, state: ClusterState): Problem | null {
+    return this.#veto?.(change, state) ?? null;
+  }
+
+  contextFor(state: ClusterState, isReal = false): RowContext {
     const { cluster } = this.#agent.node;
     const peers = cluster?.peers;
     return {
@@ -186,14 +191,6 @@ export class ClusterChanges {
       checks: this.#agent.checks,
       isReal,
     };
-  }
-}
-
-/** Does long work in slices, so that it does not delay heartbeats. */
-async function unhurried<Result>(work: Generator<undefined, Result>): Promise<Result> {
-  for (let part = work.next(); ; part = work.next()) {
-    if (part.done) return part.value;
-    await setImmediate();
   }
 }
 

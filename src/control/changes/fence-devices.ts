@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import { whyNotTested } from '../../core/state/apply/fence-devices.js';
-import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import type { ClusterState, Command, NodeRecord } from '../../core/state/cluster-state.js';
 import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../../ports/fence-devices.js';
 import { knownNode } from '../known-nodes.js';
@@ -19,9 +19,7 @@ export async function planFenceAdd(
   context: ChangeContext,
   { node, level, agent, parameters: typed }: FenceAdd,
 ): Promise<PlannedChange> {
-  const { nodeId, name } = knownNode(context.state, node);
-  if (context.isWitness(nodeId))
-    throw new HoldfastError('HF_CONFLICT', `${name} is a witness, which is never fenced and needs no fence device`);
+  const { nodeId, name } = fencedNode(context, node);
   const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: typed });
   const existing = devicesOf(context.state, nodeId).find(
     (each) => each.level === level && each.agent === agent && addressOf(each.parameters) === addressOf(parameters),
@@ -35,6 +33,24 @@ export async function planFenceAdd(
   const next = `it is not used until it is validated: run 'holdfast fence validate ${name}'`;
   const command = { type: 'fence-device-set', device, mode: 'add' } as const;
   return planned(id, command, [...warnings, ...twin, ...lostValidations(context.state, command), problem ?? next]);
+}
+
+export function fencedNode({ state, isWitness }: ChangeContext, given: string): NodeRecord {
+  const node = knownNode(state, given);
+  if (!isWitness(node.nodeId)) return node;
+  throw new HoldfastError('HF_CONFLICT', `${node.name} is a witness, which is never fenced and needs no fence device`);
+}
+
+/** Warns of the devices that a batch adds or invalidates. */
+export function deviceWarnings({ fenceDevices: before = {} }: ClusterState, after: ClusterState): string[] {
+  return Object.values(after.fenceDevices ?? {}).flatMap((device) => {
+    const { id, level, machine } = device;
+    if (machine !== null || isDeepStrictEqual(device, before[id])) return [];
+    return [
+      ...twinWarning(after, device),
+      `${id} is not used until it is validated: run '${validateCommand(id, level)}'`,
+    ];
+  });
 }
 
 /** The command changes nothing. It is still committed, so that a node without quorum cannot report success. */

@@ -21,6 +21,12 @@ export function planGroupSet(context: ChangeContext, name: string, { unset, ...o
 }
 
 function planGroup(context: ChangeContext, name: string, options: GroupOptions, mode: 'add' | 'set'): PlannedChange {
+  const group = newGroup(name, options);
+  const command = { type: 'group-set', group, mode } as const;
+  return planned(name, command, [...unknownNodes(context, name, group.nodes), ...ruleWarnings(context, command)]);
+}
+
+export function newGroup(name: string, options: GroupOptions): Group {
   const { nodes = [], ...rest } = { ...groupDefaults, ...options };
   if (nodes.length === 0) {
     throw new HoldfastError(
@@ -28,9 +34,7 @@ function planGroup(context: ChangeContext, name: string, options: GroupOptions, 
       `group ${name} needs nodes: add them, for example with --nodes node1:2,node2`,
     );
   }
-  const group: Group = { ...rest, name, nodes: loggedNodes(nodes) };
-  const command = { type: 'group-set', group, mode } as const;
-  return planned(name, command, [...unknownNodes(context, name, nodes), ...ruleWarnings(context, command)]);
+  return { ...rest, name, nodes: loggedNodes(nodes) };
 }
 
 export function planGroupRemove(context: ChangeContext, given: string): PlannedChange {
@@ -61,7 +65,7 @@ function loggedNodes(nodes: readonly NodePriority[]): NodePriority[] {
   });
 }
 
-function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readonly NodePriority[]): string[] {
+export function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readonly NodePriority[]): string[] {
   return shownNodes(nodes)
     .filter(({ name }) => !nodeNames.includes(name))
     .map(({ name }) => `group ${group} names ${name}, which is not a node of this cluster: check the name`);
@@ -70,6 +74,8 @@ function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readon
 const ruleDefaults = { strict: false, affinity: 'positive', disabled: false, comment: '' } as const;
 
 export function planRuleAdd(context: ChangeContext, { force = false, ...body }: RuleAdd): PlannedChange {
+  if (Object.hasOwn(context.state.rules, body.id))
+    throw new HoldfastError('HF_EXISTS', `rule ${body.id} already exists: change it with 'holdfast rules set'`);
   return planRule(context, newRule(context, body), force, 'add');
 }
 
@@ -103,10 +109,7 @@ export function planRuleRemove(context: ChangeContext, given: string): PlannedCh
   return planned(id, { type: 'rule-remove', id });
 }
 
-function newRule(context: ChangeContext, { id, type: ruleType, ...options }: Omit<RuleAdd, 'force'>): Rule {
-  if (Object.hasOwn(context.state.rules, id)) {
-    throw new HoldfastError('HF_EXISTS', `rule ${id} already exists: change it with 'holdfast rules set'`);
-  }
+export function newRule(context: ChangeContext, { id, type: ruleType, ...options }: Omit<RuleAdd, 'force'>): Rule {
   const { disabled, comment } = ruleDefaults;
   const common = { id, resources: [], disabled, comment };
   if (ruleType === 'node-affinity') {

@@ -7,7 +7,7 @@ import { tryOut } from '../../core/state/apply/apply.js';
 import type { Command, ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
-import { type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
+import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import { fixFindings, fixFlaw, type Wish } from '../fixes.js';
 import { serviceNamed, settingOf, typedName } from '../known-names.js';
@@ -27,31 +27,20 @@ export async function planAdd(
   { sid, node, fix, ...options }: ResourceAdd,
 ): Promise<PlannedChange> {
   const { agent: typed = '', parameters = {}, state: requested = 'started', ...rest } = options;
-  if (typed === '' && typeOf(sid) === 'ocf') {
-    throw new HoldfastError(
-      'HF_ARGUMENT',
-      `${sid} needs a resource agent: name one, for example with --agent ocf:heartbeat:IPaddr2`,
-    );
-  }
+  refuseAgentless(sid, typed);
   if ([...(options.requires ?? []), ...(options.after ?? [])].includes(sid)) {
     throw new HoldfastError(
       'HF_ARGUMENT',
       `${sid} cannot depend on itself: name other resources in 'requires' and 'after'`,
     );
   }
-  const place = node === undefined ? null : knownNode(context.state, node);
-  if (context.isWitness(context.selfId ?? 0))
-    throw new HoldfastError('HF_CONFLICT', `this node is a witness, and cannot check ${sid}: add it on another node`);
-  if (place !== null && context.isWitness(place.nodeId))
-    throw new HoldfastError('HF_CONFLICT', `${place.name} is a witness, and runs no resources: choose another node`);
+  const place = knownPlace(context, sid, node);
   const driver = driverOf(context, sid);
   const agent = await agentNamed(driver, typed);
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
-  // A definition needs an owner. A resource that should run gets one when it is placed.
-  const owner = definition !== '' && requested !== 'started' ? context.selfId : null;
-  const nodeId = place?.nodeId ?? owner;
+  const nodeId = place ?? firstOwner(context, { definition, requested });
   const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
@@ -67,12 +56,36 @@ export async function planAdd(
   return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
 }
 
+function refuseAgentless(sid: string, agent: string): void {
+  if (agent !== '' || typeOf(sid) !== 'ocf') return;
+  const text = `${sid} needs a resource agent: name one, for example with --agent ocf:heartbeat:IPaddr2`;
+  throw new HoldfastError('HF_ARGUMENT', text);
+}
+
+/** Returns the id of the node that a new resource is added for; null if none is named. */
+export function knownPlace(context: ChangeContext, sid: string, node: string | undefined): number | null {
+  const place = node === undefined ? null : knownNode(context.state, node);
+  if (context.isWitness(context.selfId ?? 0))
+    throw new HoldfastError('HF_CONFLICT', `this node is a witness, and cannot check ${sid}: add it on another node`);
+  if (place !== null && context.isWitness(place.nodeId))
+    throw new HoldfastError('HF_CONFLICT', `${place.name} is a witness, and runs no resources: choose another node`);
+  return place?.nodeId ?? null;
+}
+
+/** A definition needs an owner. A resource that should run gets one when it is placed. */
+export function firstOwner(
+  { selfId }: ChangeContext,
+  { definition, requested }: Pick<ResourceSettings, 'definition' | 'requested'>,
+): number | null {
+  return definition !== '' && requested !== 'started' ? selfId : null;
+}
+
 /** Records this node's disks as the data of a new VM. If it is added for another node, that node records them. */
-async function withDiskLocations(
+export async function withDiskLocations(
   { checks, state, selfId }: ChangeContext,
   command: Command & { type: 'resource-add' },
-  { unsharedDisks = 'refuse' }: ResourceOptions,
-): Promise<{ readonly added: Command; readonly unshared: readonly string[] }> {
+  { unsharedDisks = 'refuse' }: Pick<ResourceOptions, 'unsharedDisks'>,
+): Promise<{ readonly added: typeof command; readonly unshared: readonly string[] }> {
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
   if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
@@ -115,12 +128,7 @@ export async function planSet(
 ): Promise<PlannedChange> {
   const known = serviceNamed(context.state, name);
   const { sid } = known;
-  if (known.removing) {
-    throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone, then add it again`);
-  }
-  if (known.state === 'error' && options.state === 'started') {
-    throw new HoldfastError('HF_CONFLICT', `${sid} is in error (${known.reason}): ${remedyFor(context, known)}`);
-  }
+  refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
   const { parametersToUnset, defaults } = split(unset, merged);
@@ -147,6 +155,20 @@ export async function planSet(
         .catch(() => [])
     : [];
   return planned(sid, command, [...(moves ? ruleWarnings(context, command) : []), ...(remarks ?? [])]);
+}
+
+export function refuseChange(
+  context: ChangeContext,
+  known: ServiceRecord,
+  requested: RequestedState | undefined,
+): void {
+  const { sid } = known;
+  if (known.removing) {
+    throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone, then add it again`);
+  }
+  if (known.state === 'error' && requested === 'started') {
+    throw new HoldfastError('HF_CONFLICT', `${sid} is in error (${known.reason}): ${remedyFor(context, known)}`);
+  }
 }
 
 function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: ServiceRecord): string {

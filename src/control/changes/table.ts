@@ -5,9 +5,10 @@
 
 import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
+import { noChannels } from '../../core/state/cluster-state.js';
 import { clusterOptions, resourceSettings } from '../../core/state/settings.js';
 import { type ControlledAgent, clusterOf, managerInputOf } from '../controlled-agent.js';
-import { boolean, integer, level, type NameKind, node, optionalShapeOf, word } from '../fields.js';
+import { boolean, command, integer, level, type NameKind, node, optionalShapeOf, webhook, word } from '../fields.js';
 import { newSid, settingOf } from '../known-names.js';
 import { type BodySchema, parseBody } from '../parse-body.js';
 import { planRetry } from '../retry.js';
@@ -146,6 +147,17 @@ const rows = {
     body: z.strictObject(optionalShapeOf(clusterOptions)),
     check: (_name, changes) => refuseNoChange('the cluster options', changes, []),
     plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
+  }),
+  '/v1/notifications': row({
+    description: "sets the cluster's notification channels; null removes one: {command, webhook}",
+    subject: null,
+    body: z.strictObject({
+      command: z.exactOptional(command.nullable()),
+      webhook: z.exactOptional(webhook.nullable()),
+    }),
+    check: (_name, changes) => refuseNoChange('the notification channels', changes, []),
+    plan: ({ state }, _name, changes) =>
+      planned('', { type: 'channels-set', channels: { ...noChannels, ...state.channels, ...changes } }),
   }),
   '/v1/nodes/{node}/maintenance': row({
     description: 'starts or ends its maintenance: {enabled}',

@@ -50,6 +50,8 @@ export interface DiskHearing {
 
 /** This agent's state for the heartbeat disk. */
 export interface DiskLinks {
+  /** The cluster option `heartbeatDisk` that the slots belong to, if this node follows it. */
+  option: string;
   /** Number of pulses written. */
   written: number;
   /** The newest pulse in the slot of each other node. */
@@ -72,6 +74,7 @@ export interface DiskSlot {
 
 export function newDiskLinks(): DiskLinks {
   return {
+    option: '',
     written: 0,
     slots: new Map(),
     rememberedEpoch: 0,

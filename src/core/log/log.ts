@@ -34,6 +34,8 @@ export interface Log {
 
 /** The log is allowed to grow to this many entries before the committed ones are folded into the snapshot. */
 const entriesKept = 256;
+/** Every save writes all entries. So a batch with more parts is folded into the snapshot as soon as it is committed. */
+const partsKept = 16;
 
 /** Returns the record of a node that has nothing stored. `lost` means that it once had a store. */
 export function blankRecord(lost: boolean): DurableRecord {
@@ -239,19 +241,21 @@ export type OnApplied = (entry: Entry, result: ApplyResult) => void;
  */
 export function commitTo(log: Log, index: number, onApplied: OnApplied): void {
   const target = Math.min(index, lastIndex(log.record));
+  let isLarge = false;
   for (let next = log.record.commitIndex + 1; next <= target; next++) {
     const entry = log.record.entries[next - log.record.snapshot.index - 1];
     assert(entry !== undefined && entry.index === next, `entry ${next} is missing`);
     log.record = { ...log.record, commitIndex: next };
     onApplied(entry, apply(log.committed, entry.command, next));
+    isLarge ||= entry.command.type === 'batch' && entry.command.parts.length > partsKept;
   }
-  compact(log);
+  compact(log, isLarge);
 }
 
-function compact(log: Log): void {
+function compact(log: Log, isLarge: boolean): void {
   const { record } = log;
   const committedEntries = record.commitIndex - record.snapshot.index;
-  if (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2) return;
+  if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
   log.record = {
     ...record,
     snapshot: { index: record.commitIndex, state: copyState(log.committed) },

@@ -16,7 +16,7 @@ import { notice } from '../protocol/effects.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
 import { forcedStopMs } from './heartbeat-disk/isolation.js';
-import type { ClusterPart, Turn } from './local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
 import { stalledAfterMs } from './progress.js';
@@ -46,7 +46,7 @@ export function watchLease(turn: Turn): void {
   const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
   if (!fenced && !isSuperseded(cluster.replica)) renew(lease, cluster.electorate);
   const armed = isEnforced(watchdog);
-  const lateMs = node.options.pulseDisk === null ? renewalLateMs : slowRenewalMs(lease);
+  const lateMs = hasHeartbeatDisk(node) ? slowRenewalMs(lease) : renewalLateMs;
   const isLate = lease.deadlineMs > 0 && nowMs - lease.echoedMs > lateMs;
   if (isLate && !watch.isRunningOut && armed) effects.push({ type: 'last-words' });
   watch.isRunningOut = isLate;

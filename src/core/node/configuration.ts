@@ -17,7 +17,7 @@ import { type Effect, notice } from '../protocol/effects.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
 import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes } from '../state/electorate.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
-import type { ClusterPart, Configuration, LocalNode, Turn } from './local-node.js';
+import { type ClusterPart, type Configuration, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
 import { isWitness } from './members.js';
 import {
   newActing,
@@ -95,7 +95,13 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     connectedMs: 0,
     busyMs: 0,
     peers: new Map(),
-    replica: newReplica(selfId, incarnation, node.log, node.options.pulseDisk?.lastView, node.options.protocol),
+    replica: newReplica(
+      selfId,
+      incarnation,
+      node.log,
+      hasHeartbeatDisk(node) ? node.options.pulseDisk?.lastView : null,
+      node.options.protocol,
+    ),
     lease: newLease(selfId, incarnation, times.budget.leaseMs),
     grants: newGrants(startedMs),
     watchdog: newWatchdogControl(node.options.watchdog?.active ?? false),

@@ -56,8 +56,11 @@ export interface NodeOptions {
   readonly migratesLive: readonly string[];
   /** Not null if this node had left the ring when its previous agent exited (§2.5). */
   readonly aside: AsideMemory | null;
-  /** Null if this node has no heartbeat disk (§2.6). */
-  readonly pulseDisk: { readonly lastView: LastView | null } | null;
+  /**
+   * Null if this node cannot have a heartbeat disk (§2.6). With `followsOption`, it has one while the cluster option
+   * names one; without, always. Use `hasHeartbeatDisk`.
+   */
+  readonly pulseDisk: { readonly lastView: LastView | null; readonly followsOption?: true } | null;
   /** Earlier resets of this node for resources that it could not stop, oldest first. */
   readonly selfResets: readonly SelfReset[];
 }
@@ -272,4 +275,8 @@ export interface Turn extends ViewContext {
 
 export function newNode(options: NodeOptions, record: DurableRecord): LocalNode {
   return { options, log: openLog(record), membership: newMembership(), cluster: null, shutdown: null, end: null };
+}
+
+export function hasHeartbeatDisk({ options: { pulseDisk }, log }: LocalNode): boolean {
+  return pulseDisk !== null && (!pulseDisk.followsOption || log.committed.options.heartbeatDisk !== '');
 }

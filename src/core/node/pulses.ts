@@ -35,7 +35,7 @@ import { type Effect, notice } from '../protocol/effects.js';
 import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue } from '../state/electorate.js';
 import { list } from '../text.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
 
 /**
@@ -85,7 +85,7 @@ function situation(
     patienceMs: budget.rideThroughMs - (budgetInput.deviceSyncTimeoutMs ?? 0),
     electorate,
     leaseLeftMs: lease.deadlineMs - nowMs,
-    handOverMs: node.options.pulseDisk === null ? 0 : forcedStopLeadMs(lease.leaseMs),
+    handOverMs: hasHeartbeatDisk(node) ? forcedStopLeadMs(lease.leaseMs) : 0,
     isExcludedByOthers: isExcludedByOthers(cluster.links, nowMs),
     reports: cluster.connected || isHeld(lease, nowMs) ? reports : withoutUnlisted(cluster, reports),
     nowMs,

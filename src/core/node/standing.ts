@@ -6,7 +6,7 @@ import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
 import { withoutNetworkMs } from './heartbeat-disk/exchange.js';
 import { isIsolated, othersView } from './heartbeat-disk/isolation.js';
-import type { ClusterPart, LocalNode } from './local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import { stopsAll } from './shutdown/shutdown.js';
 
 export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Standing {
@@ -45,8 +45,8 @@ export function isBoundKnown({ log, options }: LocalNode, { selfId, times }: Clu
  * True if the network is down here and no other view is known, or if the others have a view and `isolated=keep` leaves
  * the resources here (§2.6).
  */
-function isKept({ options, log }: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  if (options.pulseDisk === null || cluster.replica.view !== null) return false;
-  if (othersView(cluster, nowMs) !== null) return log.committed.options.isolated === 'keep';
+function isKept(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  if (!hasHeartbeatDisk(node) || cluster.replica.view !== null) return false;
+  if (othersView(cluster, nowMs) !== null) return node.log.committed.options.isolated === 'keep';
   return cluster.isolation.others !== null || withoutNetworkMs(cluster, nowMs) !== null;
 }

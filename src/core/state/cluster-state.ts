@@ -28,6 +28,8 @@ export interface ClusterState {
   /** By id. Absent if there are none. */
   fenceDevices?: Readonly<Record<string, FenceDevice>>;
   options: ClusterOptions;
+  /** Absent if there are none. They may contain secrets, so they are not options, which every user may read. */
+  channels?: Channels;
   /** Null while the cluster is armed. */
   disarm: Disarm | null;
   /** Log index of the last `arm`. A node arms its watchdog again only when it knows about that entry. */
@@ -43,6 +45,16 @@ export function copyState(state: ClusterState): ClusterState {
   const { nodes, services, groups, rules } = state;
   return { ...state, nodes: { ...nodes }, services: { ...services }, groups: { ...groups }, rules: { ...rules } };
 }
+
+/** Where notifications are sent. Null: none of that kind. */
+export interface Channels {
+  /** A program with its arguments. */
+  readonly command: readonly string[] | null;
+  /** A URL that accepts JSON. The whole URL may be a secret. */
+  readonly webhook: string | null;
+}
+
+export const noChannels: Channels = { command: null, webhook: null };
 
 export interface Disarm {
   /** `freeze`: resources stay as they are. `ignore`: the operator may also move them manually. */
@@ -170,6 +182,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
    * stale. Absent if it has no definition, or has not run since cluster version 3.
    */
   readonly lastRun?: { readonly nodeId: number; readonly uid: number };
+  /** Log index at which an operator last replaced its definition. Older edits are stale too. Absent if never. */
+  readonly definedIndex?: number;
 }
 
 /** A change of a definition that an agent has found on its node. */
@@ -237,7 +251,30 @@ export const fencingProofs = ['takeover', 'reboot', 'operator', 'device'] as con
 export type FencingProof = (typeof fencingProofs)[number];
 
 /** An entry of the log. `proposers.ts` says who may propose which. */
-export type Command =
+export type Command = SingleCommand | { readonly type: 'batch'; readonly parts: readonly BatchPart[] };
+
+/** The commands that can be part of a batch, which takes effect as a whole or not at all. */
+export const batchPartTypes = [
+  'resource-add',
+  'resource-set',
+  'resource-remove',
+  'group-set',
+  'group-remove',
+  'rule-set',
+  'rule-remove',
+  'options-set',
+  'channels-set',
+  'fence-device-set',
+  'fence-device-remove',
+] as const;
+export type BatchPart = SingleCommand & { readonly type: (typeof batchPartTypes)[number] };
+
+/** Returns the parts of a batch, or the command itself. */
+export function partsOf(command: Command): readonly SingleCommand[] {
+  return command.type === 'batch' ? command.parts : [command];
+}
+
+export type SingleCommand =
   /**
    * `nodeId` is where to start it if the rules allow that; null: anywhere. `mayBeRunning`: another manager may have left it
    * running there, so it starts nowhere else until that node has probed it, or has rebooted.
@@ -267,6 +304,7 @@ export type Command =
   | { readonly type: 'rule-set'; readonly rule: Rule; readonly mode: 'add' | 'set' }
   | { readonly type: 'rule-remove'; readonly id: string }
   | { readonly type: 'options-set'; readonly changes: Partial<ClusterOptions> }
+  | { readonly type: 'channels-set'; readonly channels: Channels }
   | { readonly type: 'node-maintenance'; readonly nodeId: number; readonly enabled: boolean }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
@@ -473,6 +511,8 @@ export const limits = {
   rules: 2_000,
   /** Resources or nodes in one rule, nodes in one group. */
   members: 1_000,
+  /** A program with its arguments, in a notification channel. */
+  commandWords: 32,
   /** Resources in `requires`, and in `after`. */
   dependencies: 32,
   parameters: 64,
@@ -517,12 +557,19 @@ export const limits = {
  * Refuses a change that replaces `removed` characters of settings with `added` ones if the total would be too large.
  */
 export function refuseTooLarge(state: ClusterState, removed: number, added: number): ApplyResult | null {
-  if (added <= removed || sizeOfSettings(state) - removed + added <= limits.settingsSize) return null;
-  return refuse(
-    'HF_CONFLICT',
-    `definitions, parameters, comments, rules and groups together may not exceed ${limits.settingsSize} characters: shorten or remove some`,
-  );
+  return added <= removed || sizeOfSettings(state) - removed + added <= limits.settingsSize ? null : tooLarge;
 }
+
+/** The same for a change that has been applied to a copy. */
+export function refuseGrowth(before: ClusterState, after: ClusterState): ApplyResult | null {
+  const size = sizeOfSettings(after);
+  return size <= limits.settingsSize || size <= sizeOfSettings(before) ? null : tooLarge;
+}
+
+const tooLarge = refuse(
+  'HF_CONFLICT',
+  `definitions, parameters, comments, rules and groups together may not exceed ${limits.settingsSize} characters: shorten or remove some`,
+);
 
 function sizeOfSettings({ services, rules, groups, fenceDevices = {} }: ClusterState): number {
   let size = 0;

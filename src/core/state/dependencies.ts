@@ -22,6 +22,33 @@ export function cycleThrough(
   return null;
 }
 
+/** Returns a path from a resource through its dependencies back to itself; null if the state has none. */
+export function firstCycle(state: ClusterState): readonly string[] | null {
+  const { services } = state;
+  const dependenciesOf = (sid: string): string[] => [
+    ...(services[sid]?.requires ?? []),
+    ...(services[sid]?.after ?? []),
+  ];
+  const finished = new Set<string>();
+  // A chain may be longer than the call stack allows. A resource is on the current path while it is in here.
+  const unvisited = new Map<string, string[]>();
+  for (const start in services) {
+    const path = [start];
+    for (let sid = path.at(-1); sid !== undefined; sid = path.at(-1)) {
+      const open = unvisited.get(sid) ?? (finished.has(sid) ? [] : dependenciesOf(sid));
+      unvisited.set(sid, open);
+      const next = open.pop();
+      if (next === undefined) {
+        finished.add(sid);
+        unvisited.delete(sid);
+        path.pop();
+      } else if (unvisited.has(next)) return [...path.slice(path.indexOf(next)), next];
+      else path.push(next);
+    }
+  }
+  return null;
+}
+
 function wayTo(last: string, sid: string, cameFrom: ReadonlyMap<string, string>): string[] {
   const backwards: string[] = [];
   for (let at = last; at !== sid; at = cameFrom.get(at) ?? sid) backwards.push(at);

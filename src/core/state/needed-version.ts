@@ -44,6 +44,8 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-disks-located': 3,
   'quorum-forced': 3,
   'node-stable': 3,
+  'channels-set': 3,
+  batch: 3,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -103,6 +105,10 @@ function needsOfFields(command: Command): Need[] {
       return newerRows(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, pveName }]) => ({ version: since, feature: `the option ${pveName}` }));
+    case 'channels-set':
+      return [{ version: commandsSince[command.type], feature: 'cluster-wide notification channels' }];
+    case 'batch':
+      return [...command.parts.map(needOf), { version: commandsSince.batch, feature: "'holdfast apply'" }];
     case 'node-power':
     case 'fence-device-set':
     case 'fence-device-remove':

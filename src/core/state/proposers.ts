@@ -20,6 +20,8 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'rule-set': 'user',
   'rule-remove': 'user',
   'options-set': 'user',
+  'channels-set': 'user',
+  batch: 'user',
   'node-maintenance': 'user',
   'fence-device-set': 'user',
   'fence-device-remove': 'user',

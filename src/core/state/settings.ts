@@ -32,9 +32,16 @@ type Kind =
   | { readonly type: 'integer' | 'number'; readonly min: number; readonly max: number; readonly default: number }
   | { readonly type: 'boolean'; readonly default: boolean }
   | { readonly type: 'choice'; readonly words: readonly string[]; readonly default: string }
-  | { readonly type: 'text' | 'probe'; readonly default: string }
+  | { readonly type: 'text'; readonly default: string; readonly syntax?: Syntax }
+  | { readonly type: 'probe'; readonly default: string }
   | { readonly type: 'group'; readonly default: null }
   | { readonly type: 'resources'; readonly default: readonly string[] };
+
+/** The form of a text that is not empty. `rule` follows "must be". */
+interface Syntax {
+  readonly pattern: RegExp;
+  readonly rule: string;
+}
 
 export type ResourceSetting = Setting & {
   /** Name on the command line, without the dashes. */
@@ -52,6 +59,8 @@ export type ClusterOption = Setting & {
   readonly formerName?: string;
   /** What operators type and read instead of each stored word. The stored words are accepted, too. */
   readonly spellings?: Readonly<Record<string, string>>;
+  /** Operators type and read it in multiples of this. */
+  readonly unit?: number;
 };
 
 /** The settings that every resource has, whatever its type. */
@@ -273,6 +282,14 @@ export const resourceSettings = {
     help: "if another node has a different file under the path of a VM's disk: warn, refuse to start it there (new VMs), or trust it as replicated",
     since: 3,
   },
+  secretParameters: {
+    type: 'text',
+    default: '',
+    syntax: { pattern: /^[A-Za-z_][\w-]*(,[A-Za-z_][\w-]*)*$/, rule: 'names of parameters, separated by commas' },
+    flag: 'secret-params',
+    help: "parameters that 'export' and 'report' treat as secrets, besides those that look like one",
+    since: 3,
+  },
   comment: {
     type: 'text',
     default: '',
@@ -314,6 +331,8 @@ export const clusterOptions = {
     max: 86_400,
     default: 30,
     pveName: 'ha-auto-rebalance-hold-duration',
+    // Proxmox VE counts the rounds of its manager.
+    unit: 10,
     since: 1,
   },
   /** A move must reduce the imbalance by at least this fraction of it. */
@@ -362,6 +381,25 @@ export const clusterOptions = {
   overcommit: { type: 'boolean', default: false, pveName: 'overcommit', since: 3 },
   /** VMs that may boot at a time in the whole cluster; 0 for no limit. */
   maxBooting: { type: 'integer', min: 0, max: 1_000, default: 0, pveName: 'max-booting', since: 3 },
+  /** The heartbeat disk (§2.6) of the nodes whose holdfast.conf names none; empty for none. */
+  heartbeatDisk: {
+    type: 'text',
+    default: '',
+    syntax: { pattern: /^\/\P{C}*$/u, rule: 'an absolute path' },
+    pveName: 'heartbeat-disk',
+    since: 3,
+  },
+  /** The libvirt URI of a migration target, for the nodes whose holdfast.conf names none; empty for ssh. */
+  migrateUri: {
+    type: 'text',
+    default: '',
+    syntax: {
+      pattern: /^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/,
+      rule: 'a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"',
+    },
+    pveName: 'migrate-uri',
+    since: 3,
+  },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
 
 type ValueOf<Row extends Setting> = Row extends { readonly words: readonly (infer Word)[] }
@@ -395,6 +433,11 @@ export interface ResourceSettings extends CommonSettings {
 
 export const settingDefaults: CommonSettings = defaultsOf(resourceSettings);
 export const defaultOptions: ClusterOptions = defaultsOf(clusterOptions);
+
+/** Returns the URI for a migration from a node. @param own the one in its holdfast.conf, which overrides the cluster's */
+export function migrateUriOf(own: string | null, { migrateUri }: Partial<ClusterOptions>): string {
+  return own ?? (migrateUri || 'qemu+ssh://{node}/system');
+}
 
 export function isDefault(row: Setting, value: unknown): boolean {
   return row.type === 'resources' ? Array.isArray(value) && value.length === 0 : value === row.default;
@@ -431,6 +474,7 @@ export function parseValue(row: Setting, text: string): Values[Setting['type']] 
     case 'choice':
       return row.words.includes(text) ? text : null;
     case 'text':
+      return text === '' || (row.syntax?.pattern.test(text) ?? true) ? text : null;
     case 'group':
       return text;
     case 'probe':
@@ -457,6 +501,8 @@ export function allowedValues(row: Setting): string {
       return `one of ${row.words.join(', ')}`;
     case 'probe':
       return 'tcp:IP:PORT, http://IP:PORT/PATH, https://IP:PORT/PATH or "command:/PATH/TO/PROGRAM ARGUMENTS", with an IP address and not a name';
+    case 'text':
+      return row.syntax?.rule ?? 'text';
     default:
       return 'text';
   }

@@ -26,8 +26,8 @@ const overwrites = { count: 3, withinMs: 30_000 } as const;
 const noSecret = new Error('corosync does not report its key: upgrade corosync to version 3');
 
 export interface HeartbeatDiskOptions {
-  /** A device, a file, or a directory. */
-  readonly path: string;
+  /** A device, a file, or a directory. Null: the one that `follow` names. */
+  readonly path: string | null;
   /** The Unix socket of holdfast-disk. */
   readonly socket: string;
   readonly stateDir: string;
@@ -48,6 +48,7 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
    * The last content of each slot that was passed to the handler, because a new connection reports all of them again.
    */
   readonly #heard = new Map<number, Buffer>();
+  /** Its path is empty while there is no disk. */
   #condition: DiskCondition;
   /** When the program last sent anything, or was asked to begin. */
   #heardMs = 0;
@@ -58,7 +59,7 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
 
   constructor(options: HeartbeatDiskOptions) {
     this.#options = options;
-    this.#condition = { path: options.path, id: null, tookMs: null, answeredMs: null, problem: null };
+    this.#condition = unread(options.path ?? '');
   }
 
   start(handler: (fromId: number, pulse: DiskPulse) => void): void {
@@ -71,10 +72,15 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     if (text === this.#configured) return;
     this.#configured = text;
     this.#configuration = configuration;
-    this.#key = null;
-    this.#client?.close();
-    this.#client = null;
-    this.#pollKey(configuration);
+    this.#reconnect();
+  }
+
+  follow(path: string): void {
+    if (this.#options.path !== null || path === this.#condition.path) return;
+    this.#condition = unread(path);
+    this.#heard.clear();
+    this.#overwrittenMs = [];
+    this.#reconnect();
   }
 
   write(pulse: DiskPulse): void {
@@ -82,7 +88,8 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     this.#client?.write(encodeDiskPulse(this.#configuration.localNodeId, pulse, this.#key));
   }
 
-  get condition(): DiskCondition {
+  get condition(): DiskCondition | null {
+    if (this.#condition.path === '') return null;
     return { ...this.#condition, problem: this.#problem(this.#options.clock.bootMs()) };
   }
 
@@ -103,6 +110,14 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     this.#client = null;
   }
 
+  #reconnect(): void {
+    clearTimeout(this.#timer);
+    this.#key = null;
+    this.#client?.close();
+    this.#client = null;
+    if (this.#configuration !== null && this.#condition.path !== '') this.#pollKey(this.#configuration);
+  }
+
   #problem(nowMs: number): string | null {
     const silentMs = this.#client === null ? 0 : nowMs - this.#heardMs;
     if (silentMs >= patienceMs) {
@@ -111,31 +126,33 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     // Writing continues: if both clusters stopped, each would find the disk free again.
     const isShared =
       this.#overwrittenMs.filter((atMs) => nowMs - atMs < overwrites.withinMs).length >= overwrites.count;
-    return this.#condition.problem ?? (isShared ? heartbeatDiskProblem(this.#options.path, 'overwritten') : null);
+    return this.#condition.problem ?? (isShared ? heartbeatDiskProblem(this.#condition.path, 'overwritten') : null);
   }
 
   /** Reads the key, now and periodically, and connects as soon as there is one. */
   async #pollKey(configuration: ClusterConfiguration): Promise<void> {
-    clearTimeout(this.#timer);
     const { localNodeId, clusterName, network } = configuration;
     if (localNodeId > highestSlot) {
       const ids = `node ids up to ${highestSlot}, but this node has ${localNodeId}`;
       this.#report({ problem: `has slots for ${ids}: give the nodes small ids (nodeid) in corosync.conf` });
       return;
     }
+    const { path } = this.#condition;
     const secret = network === undefined ? noSecret : await secretOf(network).catch((error: Error) => error);
-    if (configuration !== this.#configuration) return;
+    if (configuration !== this.#configuration || path !== this.#condition.path) return;
     if (secret instanceof Error) {
       this.#report({ problem: `cannot be used, because ${secret.message}` });
     } else {
       this.#key = pulseKey(clusterName, secret);
       this.#client ??= this.#connect(configuration);
     }
+    clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#pollKey(configuration), pollMs).unref();
   }
 
   #connect({ localNodeId, clusterName, nodes }: ClusterConfiguration): HeartbeatDiskClient {
-    const { path, socket } = this.#options;
+    const { socket } = this.#options;
+    const { path } = this.#condition;
     const ids = [localNodeId, ...nodes.map(({ nodeId }) => nodeId)].filter((nodeId) => nodeId <= highestSlot);
     const request = { path, clusterName, slot: localNodeId, slots: Math.max(...ids) + 1 };
     this.#report({ problem: null });
@@ -164,4 +181,8 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
     this.#heard.set(slot, Buffer.from(content));
     this.#handler(slot, pulse);
   }
+}
+
+function unread(path: string): DiskCondition {
+  return { path, id: null, tookMs: null, answeredMs: null, problem: null };
 }

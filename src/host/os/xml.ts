@@ -17,6 +17,11 @@ export interface XmlElement {
 /** The document is malformed or too large. The message says what is wrong and on which line. */
 export class XmlError extends Error {
   override readonly name = 'XmlError';
+
+  /** The message without the line. */
+  get reason(): string {
+    return typeof this.cause === 'string' ? this.cause : this.message;
+  }
 }
 
 const maxDepth = 16;
@@ -57,7 +62,8 @@ export function parseXml(source: string): XmlElement {
   let elements = 0;
   const tokens = new RegExp(token);
   for (let at = 0; at < source.length; at = tokens.lastIndex) {
-    const fail = (what: string) => new XmlError(`${what} on line ${source.slice(0, at).split('\n').length}`);
+    const fail = (what: string) =>
+      new XmlError(`${what} on line ${source.slice(0, at).split('\n').length}`, { cause: what });
     tokens.lastIndex = at;
     const found = tokens.exec(source)?.groups;
     const parent = open.at(-1);

@@ -106,6 +106,7 @@ const harmless: ReadonlySet<Command['type']> = new Set([
   'fence-device-set',
   'fence-device-remove',
   'cluster-version',
+  'channels-set',
   'options-set',
   // What was left of an earlier take-over may have to be cleared.
   'resource-remove',

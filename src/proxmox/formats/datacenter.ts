@@ -151,15 +151,12 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 export const aboutFenceDevices =
   "fence devices are not imported: add them with 'holdfast fence add'; until then, a failed node is reset by its own watchdog";
 
-const moves = "VMs migrate according to 'migrateUri' in holdfast.conf(5), without a bandwidth limit";
+const moves = "VMs migrate according to the option 'migrate-uri', without a bandwidth limit";
 
 /** What it means for the user that Holdfast does not have a setting. */
 const meanings: ReadonlyMap<string, string> = new Map([
   ['fencing', aboutFenceDevices],
-  [
-    'notify',
-    'Holdfast sends its own notifications: set a command or a webhook in [notify] of holdfast.conf(5), on each node',
-  ],
+  ['notify', "Holdfast sends its own notifications: set a command or a webhook with 'holdfast notify set'"],
   ['bwlimit', moves],
   ['migration', moves],
   ['migration_unsecure', moves],
@@ -218,8 +215,7 @@ export function parseOption(pveName: string, text: string, place: 'file' | 'comm
   return { changes: { [name]: value }, note: null };
 }
 
-/** Proxmox VE measures the duration of an imbalance in rounds of its manager. */
-const roundS = 10;
+const roundS = clusterOptions.autoRebalanceHoldS.unit;
 
 function parseRounds(pveName: string, text: string): ParsedOption {
   const seconds = clusterOptions.autoRebalanceHoldS;

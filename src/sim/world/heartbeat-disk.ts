@@ -144,6 +144,8 @@ export class SimDiskPort implements HeartbeatDisk {
 
   configure(): void {}
 
+  follow(): void {}
+
   write(pulse: DiskPulse): void {
     this.#process.write(pulse);
   }

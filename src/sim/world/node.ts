@@ -448,7 +448,10 @@ export class SimNode implements Machine {
       refusal: this.watchdog === null ? 'there is no watchdog' : null,
       migratesLive: this.#world.resourceTypes.filter(migratesLive),
       aside: this.#aside,
-      pulseDisk: this.#diskProcess && { lastView: this.#lastView },
+      pulseDisk: this.#diskProcess && {
+        lastView: this.#lastView,
+        ...(this.options.followsDiskOption && { followsOption: true }),
+      },
       selfResets: this.#selfResets.map(({ sid, atMs }) => ({ sid, atMs: atMs - this.#clockLeadMs })),
     };
   }

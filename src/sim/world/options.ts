@@ -100,6 +100,8 @@ export interface SimNodeOptions {
   readonly incidents?: (clock: Clock) => NonNullable<AgentPorts['incidents']>;
   /** The watchdog can never be stopped once it has been started. */
   readonly nowayout?: boolean;
+  /** It uses the world's heartbeat disk only while the cluster option names one. */
+  readonly followsDiskOption?: true;
 }
 
 /** What a node gets from its world. */

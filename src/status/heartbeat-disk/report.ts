@@ -4,7 +4,7 @@ import type { DiskHearing } from '../../core/links/heartbeat-disk.js';
 import { compareText, sortedUnique } from '../../core/names.js';
 import { forcedStopMs, patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { heartbeatMs } from '../../core/node/heartbeats.js';
-import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../../core/node/local-node.js';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
@@ -53,15 +53,15 @@ const slowMs = 1_000;
 const writesInRenewal = 5;
 
 /** Returns the times that depend on the heartbeat disk; none if this node has no disk. */
-export function heartbeatDiskTimes({ options, log }: LocalNode, cluster: ClusterPart): TimingLine[] {
-  if (options.pulseDisk === null) return [];
+export function heartbeatDiskTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
+  if (!hasHeartbeatDisk(node)) return [];
   const { leaseMs } = cluster.times.budget;
   const slowestWrite = {
     name: 'longest write to the disk',
     valueMs: Math.round((leaseMs - heartbeatMs) / writesInRenewal),
     source: `(lease − ${heartbeatMs}) / ${writesInRenewal}: up to this, all resources survive a total network outage; warnings begin at ${slowMs} ms`,
   };
-  if (log.committed.options.isolated === 'keep') return [slowestWrite];
+  if (node.log.committed.options.isolated === 'keep') return [slowestWrite];
   // The core counts from the last renewal of the lease, which is time 0 here.
   const forcedMs = forcedStopMs({
     ...cluster,
@@ -94,7 +94,8 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
   const path = (usual[0] ?? nodes.find((each) => each.path !== null))?.path;
   const misnamed = those('other').filter((each) => each.path !== path);
   const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))} instead of ${path}`;
-  const setPath = `set heartbeatDisk = "${path}" in holdfast.conf there, and restart holdfastd`;
+  const setPath = `run 'holdfast disk set ${path}'`;
+  const dropOverride = `correct or remove heartbeatDisk in holdfast.conf there, restart holdfastd, and ${setPath}`;
   const faults = [
     [
       those('failed'),
@@ -106,7 +107,7 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
       misnamed,
       `is configured with a different heartbeat disk (${namedDisks})`,
       `are configured with different heartbeat disks (${namedDisks})`,
-      setPath,
+      dropOverride,
     ],
     [
       those('other').filter((each) => each.path === path),

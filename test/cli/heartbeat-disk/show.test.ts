@@ -56,7 +56,7 @@ t.test('the list names the next commands for the first suitable storage', async 
     '\t/mnt/ha (nas:/ha, a write takes 3 ms)',
     'storage that is currently unsuitable as the heartbeat disk',
     '\t/dev/x: it has partitions; it is missing on node3',
-    'to use the first suitable one, run this on one node: holdfast disk prepare /mnt/ha',
+    'to use the first suitable one, run: holdfast disk set /mnt/ha',
   ]);
 });
 

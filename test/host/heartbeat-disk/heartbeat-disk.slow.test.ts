@@ -49,7 +49,7 @@ class DiskNode {
   readonly disk: HostHeartbeatDisk;
   readonly stateDir: string;
 
-  constructor(t: Test, path: string, socket: string) {
+  constructor(t: Test, path: string | null, socket: string) {
     this.stateDir = t.testdir();
     const log = { error: (_fields: object, message: string) => t.fail(message) };
     this.disk = new HostHeartbeatDisk({ path, socket, stateDir: this.stateDir, clock, log });
@@ -61,7 +61,7 @@ class DiskNode {
   has(problem: RegExp | null): Promise<boolean> {
     const { disk } = this;
     return until(() =>
-      problem === null ? disk.condition.problem === null : problem.test(`${disk.condition.problem}`),
+      problem === null ? disk.condition?.problem === null : problem.test(`${disk.condition?.problem}`),
     );
   }
 }
@@ -74,7 +74,7 @@ async function pair(t: Test) {
   const nodes = [new DiskNode(t, path, programs[0].socket), new DiskNode(t, path, programs[1].socket)] as const;
   nodes[0].disk.configure(configurationOf(1));
   nodes[1].disk.configure(configurationOf(2));
-  t.ok(await until(() => nodes.every(({ disk }) => disk.condition.id !== null)));
+  t.ok(await until(() => nodes.every(({ disk }) => disk.condition?.id !== null)));
   return { path, file: join(path, readdirSync(path)[0] ?? ''), programs, nodes };
 }
 
@@ -85,7 +85,7 @@ t.test('two nodes exchange pulses, through the death of a program and of an agen
   two.disk.write(pulseOf(7));
   t.ok(await until(() => one.heard.includes('2 7') && two.heard.includes('1 1')));
   t.match(one.disk.condition, { path, id: /^[0-9a-f]{32}$/, tookMs: Number, answeredMs: Number, problem: null });
-  t.equal(one.disk.condition.id, two.disk.condition.id);
+  t.equal(one.disk.condition?.id, two.disk.condition?.id);
 
   await programs[0].kill();
   t.ok(await one.has(/holdfast-disk is not running: run 'systemctl/));
@@ -136,7 +136,7 @@ t.test('if a program hangs so that it cannot be killed, the next one takes over'
   const stuck = new DiskProgram(t);
   const node = new DiskNode(t, storage.path, stuck.socket);
   node.disk.configure(configurationOf(1));
-  t.ok(await until(() => node.disk.condition.id !== null));
+  t.ok(await until(() => node.disk.condition?.id !== null));
   storage.freeze();
   node.disk.write(pulseOf(1));
   t.ok(await node.has(/^has not answered for/));
@@ -145,19 +145,19 @@ t.test('if a program hangs so that it cannot be killed, the next one takes over'
   t.equal(stuck.hasEnded, false);
   new DiskProgram(t, stuck.socket);
   // A frozen file system can be read. The agent reconnects after 10 s of silence.
-  t.ok(await node.has(null), `${node.disk.condition.problem}`);
+  t.ok(await node.has(null), `${node.disk.condition?.problem}`);
   t.equal(stuck.hasEnded, false);
   storage.thaw();
   t.ok(await until(() => stuck.hasEnded));
   node.disk.write(pulseOf(1));
-  t.ok(await until(() => node.disk.condition.tookMs !== null));
+  t.ok(await until(() => node.disk.condition?.tookMs !== null));
 });
 
 t.test('a new agent is served at once, although the old one is still connected', async (t) => {
   const { path, programs } = await pair(t);
   const next = new DiskNode(t, path, programs[0].socket);
   next.disk.configure(configurationOf(1));
-  t.ok(await until(() => next.disk.condition.id !== null));
+  t.ok(await until(() => next.disk.condition?.id !== null));
 });
 
 t.test('a slot counts only if it is signed and has the id of its node', async (t) => {
@@ -188,7 +188,7 @@ t.test('each problem has a remedy, and the disk works as soon as it is solved', 
   t.ok(await node.has(/^is not prepared: run 'holdfast disk prepare/));
   t.equal(prepare(path), 'prepared');
   t.ok(await node.has(null));
-  t.ok(await until(() => disk.condition.id !== null));
+  t.ok(await until(() => disk.condition?.id !== null));
 
   const header = readFileSync(file);
   disk.write(pulseOf(1));
@@ -242,12 +242,12 @@ t.test('a node does not mistake its own writes, or those of its last agent, for 
   for (let restarts = 0; restarts < 4; restarts++) {
     await programs[0].kill();
     programs[0].restart();
-    const { answeredMs } = one.disk.condition;
-    t.ok(await until(() => one.disk.condition.answeredMs !== answeredMs));
+    const answeredMs = one.disk.condition?.answeredMs;
+    t.ok(await until(() => one.disk.condition?.answeredMs !== answeredMs));
     const heard = two.heard.length;
     t.ok(await until(() => two.heard.length > heard + 3));
   }
-  t.strictSame([one.disk.condition.problem, two.disk.condition.problem], [null, null]);
+  t.strictSame([one.disk.condition?.problem, two.disk.condition?.problem], [null, null]);
 });
 
 t.test('writing stops when the disk is put to another use, even if the header survives that', async (t) => {
@@ -291,7 +291,7 @@ t.test('a file of another cluster, and anything that is not a disk, is refused',
   for (const [file, problem] of cases) {
     const node = new DiskNode(t, file, program.socket);
     node.disk.configure(configurationOf(1, { clusterName: 'other' }));
-    t.ok(await node.has(problem), `${node.disk.condition.problem}`);
+    t.ok(await node.has(problem), `${node.disk.condition?.problem}`);
     node.disk.close();
   }
 });
@@ -306,4 +306,25 @@ t.test('the last view is kept for the next agent', async (t) => {
   t.strictSame(await loadLastView(stateDir), viewOf(3));
   writeFileSync(file, '{"epoch":3}');
   t.equal(await loadLastView(stateDir), null, 'damaged');
+});
+
+t.test("a node without a disk of its own follows the cluster's, and one with its own does not", async (t) => {
+  const { path, nodes } = await pair(t);
+  const other = diskDirectory(t);
+  t.equal(prepare(other), 'prepared');
+  const third = new DiskNode(t, null, new DiskProgram(t).socket);
+  third.disk.configure(configurationOf(3));
+  t.equal(third.disk.condition, null);
+  nodes[0].disk.follow(other);
+  nodes[0].disk.write(pulseOf(1));
+  third.disk.follow(path);
+  t.ok(await until(() => third.heard.includes('1 1')));
+  const id = third.disk.condition?.id;
+  third.disk.follow(other);
+  nodes[0].disk.write(pulseOf(2));
+  t.ok(await until(() => nodes[1].heard.includes('1 2') && typeof third.disk.condition?.id === 'string'));
+  t.not(third.disk.condition?.id, id);
+  t.strictSame(third.heard, ['1 1']);
+  third.disk.follow('');
+  t.equal(third.disk.condition, null);
 });

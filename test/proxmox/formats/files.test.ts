@@ -284,7 +284,7 @@ t.test('datacenter.cfg has percent, also where a command takes a fraction', asyn
 
 t.test('the notes name what Holdfast has in place of a setting', async (t) => {
   const { notes } = parseDatacenter('notify: fencing=always\nlocation: name=here', 'f');
-  t.match(brief(notes)[1], /^1 ignored: notify: .*holdfast\.conf\(5\)/);
+  t.match(brief(notes)[1], /^1 ignored: notify: .*'holdfast notify set'/);
   t.equal(brief(notes)[0], '0 ignored: unrelated to high availability: location');
 });
 

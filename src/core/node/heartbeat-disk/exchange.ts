@@ -10,14 +10,14 @@ import { forcedIndexField } from '../../log/log.js';
 import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart, mayGrantOnDisk } from './grants.js';
 import { hearOfView, withdrawal } from './isolation.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
-  if (node.options.pulseDisk === null) return;
+  if (!followOption(node, cluster)) return;
   const { disk, grants, electorate, replica, otherIds } = cluster;
   const { incarnation, bootId } = node.options;
   const { view } = replica;
@@ -46,6 +46,21 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
+}
+
+/**
+ * Forgets what was read from the previous disk if the option has changed, so that the first read of the new one counts
+ * for as little as after a restart. Returns true if this node has a disk.
+ */
+function followOption(node: LocalNode, { disk }: ClusterPart): boolean {
+  const { heartbeatDisk } = node.log.committed.options;
+  if (node.options.pulseDisk?.followsOption && disk.option !== heartbeatDisk) {
+    disk.option = heartbeatDisk;
+    disk.slots.clear();
+    disk.present.clear();
+    disk.hearing = { heardIds: [], missedIds: [] };
+  }
+  return hasHeartbeatDisk(node);
 }
 
 function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView {
@@ -88,7 +103,7 @@ export function onDiskPulse(
   nowMs: number,
 ): void {
   const { disk, selfId, otherIds, grants, lease } = cluster;
-  if (!otherIds.includes(fromId)) return;
+  if (!followOption(node, cluster) || !otherIds.includes(fromId)) return;
   const { incarnation, number } = pulse;
   const known = disk.slots.get(fromId);
   const numbers = known?.numbers ?? new Map<string, number>();

@@ -3,7 +3,7 @@
 import { silenceMs, slowRenewalMs } from '../../fencing/lease.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder } from '../members.js';
 import { isBarred, mayGrant } from '../pulses.js';
 
@@ -50,8 +50,9 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
  * would run nowhere: the node cannot restart it, or it is moving, about to start or waiting for the node to be fenced,
  * which the node may never have learned.
  */
-export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
-  if (options.pulseDisk === null || log.committed.options.isolated !== 'keep') return false;
+export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
+  const { log } = node;
+  if (!hasHeartbeatDisk(node) || log.committed.options.isolated !== 'keep') return false;
   if (nodeId === cluster.selfId ? cannotRestart(cluster) : cluster.disk.slots.get(nodeId)?.pulse.cannotRestart)
     return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
@@ -62,10 +63,10 @@ export function isKeptByOption({ options, log }: LocalNode, cluster: ClusterPart
 }
 
 /** Returns the longest allowed break between two grants to a node outside the view. 0: no node is kept. */
-export function keptBreakMs({ options, log }: LocalNode, cluster: ClusterPart): number {
-  if (options.pulseDisk === null) return 0;
+export function keptBreakMs(node: LocalNode, cluster: ClusterPart): number {
+  if (!hasHeartbeatDisk(node)) return 0;
   if (isStalled(cluster)) return cluster.lease.leaseMs;
-  return log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
+  return node.log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 
 import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
+import { applyBatch } from './batch.js';
 import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
 import {
   exposeNode,
@@ -23,6 +24,7 @@ import {
   raiseVersion,
   removeGroup,
   removeRule,
+  setChannels,
   setGroup,
   setOptions,
   setRule,
@@ -72,6 +74,7 @@ const configurationCommands: ReadonlySet<Command['type']> = new Set<Command['typ
   'rule-set',
   'rule-remove',
   'options-set',
+  'batch',
 ]);
 
 /** Commands after which a resource may run, or no longer run, on some node. */
@@ -105,6 +108,10 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return removeRule(state, command.id);
     case 'options-set':
       return setOptions(state, command.changes);
+    case 'channels-set':
+      return setChannels(state, command.channels);
+    case 'batch':
+      return applyBatch(state, command.parts, index);
     case 'node-maintenance':
       return setMaintenance(state, command.nodeId, command.enabled);
     case 'disarm':

@@ -1,7 +1,8 @@
-/** Commands about groups, rules and options, and the commands that disarm and arm the cluster. */
+/** Commands about groups, rules, options and notification channels, and the commands that disarm and arm the cluster. */
 
 import {
   type ApplyResult,
+  type Channels,
   type ClusterState,
   type Command,
   done,
@@ -30,7 +31,7 @@ export function setGroup(state: ClusterState, { group, mode }: Command & { type:
   return done;
 }
 
-function noSuchGroup(name: string): ApplyResult {
+export function noSuchGroup(name: string): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no group ${name}: 'holdfast groupconfig' lists them`);
 }
 
@@ -72,6 +73,12 @@ export function removeRule(state: ClusterState, id: string): ApplyResult {
 
 export function setOptions(state: ClusterState, changes: Partial<ClusterOptions>): ApplyResult {
   state.options = { ...state.options, ...changes };
+  return done;
+}
+
+export function setChannels(state: ClusterState, channels: Channels): ApplyResult {
+  if (channels.command === null && channels.webhook === null) delete state.channels;
+  else state.channels = channels;
   return done;
 }
 

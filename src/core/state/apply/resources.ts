@@ -16,6 +16,7 @@ import { managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { noSuchNode } from './nodes.js';
+import { noSuchGroup } from './policies.js';
 
 /**
  * New resources begin as copies of this one. It has all fields, so that V8 gives all records the same hidden class.
@@ -51,24 +52,39 @@ export function noSuchResource(sid: string): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no resource ${sid}: 'holdfast status' lists them`);
 }
 
+export function alreadyExists(sid: string): ApplyResult {
+  return refuse('HF_EXISTS', `${sid} already exists: change it with 'holdfast set ${sid}'`);
+}
+
+export function waitsForItself(cycle: readonly string[]): ApplyResult {
+  const text = `${cycle[0]} would wait for itself (${cycle.join(' -> ')}): remove one of these dependencies`;
+  return refuse('HF_ARGUMENT', text);
+}
+
 export function addResource(
   state: ClusterState,
   command: Command & { type: 'resource-add' },
   index: number,
 ): ApplyResult {
-  const { type: _, sid, nodeId, mayBeRunning, ...settings } = command;
-  if (state.services[sid] !== undefined) {
-    return refuse('HF_EXISTS', `${sid} already exists: change it with 'holdfast set ${sid}'`);
-  }
-  // Each resource takes a log entry, so with a short log the slow count can be skipped.
-  if (index > limits.services && Object.keys(state.services).length >= limits.services) {
+  const { sid } = command;
+  if (state.services[sid] !== undefined) return alreadyExists(sid);
+  if (Object.keys(state.services).length >= limits.services) {
     return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.services} resources: remove one first`);
   }
-  const tooLarge = refuseTooLarge(state, 0, sizeOfResource(settings));
+  const tooLarge = refuseTooLarge(state, 0, sizeOfResource(command));
   if (tooLarge !== null) return tooLarge;
-  const problem = refuseReferences(state, sid, settings);
+  const problem = refuseReferences(state, sid, command);
   if (problem !== null) return problem;
-  state.services[sid] = {
+  state.services[sid] = newResource(state, command, index);
+  return done;
+}
+
+export function newResource(
+  state: ClusterState,
+  { type: _, sid, nodeId, mayBeRunning, ...settings }: Command & { type: 'resource-add' },
+  index: number,
+): ServiceRecord {
+  return {
     ...blank,
     ...settings,
     sid,
@@ -78,7 +94,6 @@ export function addResource(
     uid: index,
     addedIndex: index,
   };
-  return done;
 }
 
 const initialState = { started: 'request_start', stopped: 'stopped', disabled: 'stopped', ignored: 'ignored' } as const;
@@ -86,9 +101,7 @@ const initialState = { started: 'request_start', stopped: 'stopped', disabled: '
 /** Refuses settings that name a missing group or resource, or make a resource wait for itself. */
 function refuseReferences(state: ClusterState, sid: string, settings: Partial<ResourceSettings>): ApplyResult | null {
   const { group, requires = [], after = [] } = settings;
-  if (group !== undefined && group !== null && state.groups[group] === undefined) {
-    return refuse('HF_NOT_FOUND', `there is no group ${group}: 'holdfast groupconfig' lists them`);
-  }
+  if (group !== undefined && group !== null && state.groups[group] === undefined) return noSuchGroup(group);
   const missing = [...requires, ...after].find((other) => state.services[other] === undefined);
   if (missing !== undefined)
     return refuse(
@@ -96,11 +109,7 @@ function refuseReferences(state: ClusterState, sid: string, settings: Partial<Re
       `${sid} cannot depend on ${missing}, because there is no such resource: 'holdfast status' lists them`,
     );
   const cycle = cycleThrough(state, sid, [...requires, ...after]);
-  if (cycle === null) return null;
-  return refuse(
-    'HF_ARGUMENT',
-    `${sid} would wait for itself (${cycle.join(' -> ')}): remove one of these dependencies`,
-  );
+  return cycle === null ? null : waitsForItself(cycle);
 }
 
 /** Returns what has to be done before the resource's agent or parameters can be changed. */
@@ -115,7 +124,23 @@ export function setResource(
   command: Command & { type: 'resource-set' },
   index: number,
 ): ApplyResult {
-  const { sid, changes, unset, edit } = command;
+  const { sid, changes } = command;
+  const changed = changedResource(state, command, index);
+  if ('ok' in changed) return changed;
+  const refusal =
+    refuseReferences(state, sid, changes) ??
+    refuseTooLarge(state, sizeOfResource(state.services[sid] ?? blank), sizeOfResource(changed));
+  if (refusal !== null) return refusal;
+  state.services[sid] = changed;
+  return done;
+}
+
+/** Returns the record with the changes, or the refusal if its own state does not allow them. */
+export function changedResource(
+  state: ClusterState,
+  { sid, changes, unset, edit }: Command & { type: 'resource-set' },
+  index: number,
+): ServiceRecord | ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== (edit?.expectUid ?? service.uid))
@@ -130,9 +155,7 @@ export function setResource(
   if (kept.length > limits.parameters) {
     return refuse('HF_ARGUMENT', `${sid} may have at most ${limits.parameters} parameters: remove some with --unset`);
   }
-  const problem = refuseReferences(state, sid, changes);
-  if (problem !== null) return problem;
-  const changed: ServiceRecord = {
+  return {
     ...service,
     ...changes,
     parameters: Object.fromEntries(kept),
@@ -144,10 +167,6 @@ export function setResource(
     // With another agent or other parameters it is a different resource, which may already be running somewhere.
     addedIndex: changesIdentity ? index : service.addedIndex,
   };
-  const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
-  if (tooLarge !== null) return tooLarge;
-  state.services[sid] = changed;
-  return done;
 }
 
 export function removeResource(state: ClusterState, command: Command & { type: 'resource-remove' }): ApplyResult {

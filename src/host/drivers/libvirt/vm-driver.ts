@@ -34,6 +34,7 @@ import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
 import { joinDefinition, splitDefinition } from './definitions/definition.js';
+import { definitionFormat } from './definitions/file-format.js';
 import { withoutMedia } from './definitions/media.js';
 import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
@@ -54,8 +55,8 @@ import { countVms, type FindControlGroup, vmUsage } from './qemu-process.js';
 import { RunNotes } from './run-notes.js';
 
 export interface VmDriverOptions {
-  /** The libvirt URI of a migration target. `{node}` stands for the node's name. */
-  readonly migrateUri: string;
+  /** Returns the libvirt URI of a migration target. `{node}` stands for the node's name. */
+  readonly migrateUri: () => string;
   /** Default: none can be found. */
   readonly findControlGroup?: FindControlGroup;
   /** Runs the programs that inspect disks and UEFI variables. */
@@ -119,8 +120,9 @@ const silentMs = 120_000;
 export class VmDriver implements ResourceDriver {
   readonly type = 'vm';
   readonly definitions: Ownership;
+  readonly definitionFormat = definitionFormat;
   readonly #libvirt: Libvirt;
-  readonly #migrateUri: string;
+  readonly #migrateUri: () => string;
   readonly #times: VmTimes;
   readonly #root: string;
   readonly #runVirsh: typeof runProcess;
@@ -301,7 +303,7 @@ export class VmDriver implements ResourceDriver {
       if (hanging !== null) return { ...before, detail: `a live migration would freeze it, because ${hanging}` };
       await this.#makePersistent(this.definitions.parse(resource), path);
       if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
-      const uri = this.#migrateUri.replace('{node}', targetNode);
+      const uri = this.#migrateUri().replace('{node}', targetNode);
       // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
       const virsh = this.#runVirsh({
         file: 'virsh',

@@ -45,7 +45,7 @@ class Node {
       const isPlain = method.member === 'GetXMLDesc' && (Number(method.body?.[0]) & 8) === 0;
       return isPlain ? [String(values[0]).replace('</devices>', `${this.added}</devices>`)] : values;
     };
-    const options = { migrateUri: '', root: this.root, stateDirectory: this.state, nowMs: () => this.nowMs };
+    const options = { migrateUri: () => '', root: this.root, stateDirectory: this.state, nowMs: () => this.nowMs };
     this.driver = new VmDriver(new Libvirt({ ...bus, call }), { ...options, times: { graceMs, pollMs: 1 } });
     return this.driver;
   }

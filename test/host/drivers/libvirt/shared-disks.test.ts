@@ -113,7 +113,7 @@ async function node(t: Test, root: string, devices: string, hangs?: string) {
     hangs !== undefined && request.args.includes(hangs) ? timeout : runProcess(request);
   const runVirsh = async () =>
     ({ kind: 'exit', status: 1, stdout: '', stderr: 'virsh was run', truncated: false }) as const;
-  const driver = new VmDriver(new Libvirt(bus), { migrateUri: '', root, run, runVirsh });
+  const driver = new VmDriver(new Libvirt(bus), { migrateUri: () => '', root, run, runVirsh });
   const uuid = '11111111-2222-3333-4444-555555555555';
   const definition = `<domain type='kvm'><name>100</name><uuid>${uuid}</uuid><devices>${devices}</devices></domain>`;
   return { libvirt, driver, vm: { sid: 'vm:100', agent: '', parameters: {}, definition } };

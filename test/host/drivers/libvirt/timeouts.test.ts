@@ -36,7 +36,7 @@ async function start(t: Test, answerMs = 5_000) {
   };
   const virsh = { requests: [] as ProcessRequest[], end: Promise.resolve() };
   const driver = new VmDriver(new Libvirt(watched, { answerMs }), {
-    migrateUri: 'qemu+ssh://{node}/system',
+    migrateUri: () => 'qemu+ssh://{node}/system',
     times: { startMs: 200, stopMs: 50, pressAgainMs: 20, pollMs: 5 },
     runVirsh: async (request) => {
       virsh.requests.push(request);

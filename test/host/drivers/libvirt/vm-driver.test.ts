@@ -32,7 +32,7 @@ async function start(t: Test, answerMs = 5_000, options: Partial<VmDriverOptions
   });
   const times = { startMs: 200, stopMs: 2_000, pressAgainMs: 20, pollMs: 5 };
   const newDriver = () =>
-    new VmDriver(new Libvirt(bus, { answerMs }), { migrateUri: 'qemu+ssh://{node}/system', times, ...options });
+    new VmDriver(new Libvirt(bus, { answerMs }), { migrateUri: () => 'qemu+ssh://{node}/system', times, ...options });
   return { bus, libvirt, service, newDriver, driver: newDriver() };
 }
 

@@ -32,7 +32,7 @@ export async function findMoveProblems(
   run: CommandRunner = runChild,
 ): Promise<MoveProblem[]> {
   if (sids.length === 0) return [];
-  const driver = new VmDriver(libvirt, { migrateUri, run });
+  const driver = new VmDriver(libvirt, { migrateUri: () => migrateUri, run });
   const remarksOn = async (sid: string): Promise<MoveProblem[]> => {
     const { definition } = await driver.find(sid);
     const remarks = await driver.remarks({ sid, agent: '', parameters: {}, definition });

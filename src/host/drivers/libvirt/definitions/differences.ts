@@ -77,6 +77,16 @@ function sourceOf(device: XmlElement): string | null {
   return named.join('/') || null;
 }
 
+/** Names a writable disk that both definitions have, with different sources; null if there is none. */
+export function replacedDisk(before: string, after: string): string | null {
+  const disksOf = (xml: string): XmlElement[] => devicesOf(parseXml(xml)).filter(isWritableDisk);
+  const now = disksOf(after);
+  const replaced = disksOf(before).find((disk) =>
+    now.some((each) => targetOf(each) === targetOf(disk) && sourceOf(each) !== sourceOf(disk)),
+  );
+  return replaced === undefined ? null : `source of ${labelOf(replaced)}`;
+}
+
 /**
  * Returns the definition with the disks to which the running VM writes. A transient VM has no definition in which
  * libvirt could record a snapshot or a block copy. The rest of its live XML is not an edit: it lacks changes that wait

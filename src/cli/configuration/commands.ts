@@ -1,0 +1,34 @@
+/** Declares `holdfast export` and `holdfast apply`. */
+
+import { type Command, Option } from 'commander';
+import { common, type Finish, parseName } from '../kit/command-line.js';
+
+function secretsOption(description: string): Option {
+  return new Option('--secrets <file>', description).argParser((text) => parseName('--secrets', text));
+}
+
+export function addConfigurationCommands(program: Command, finish: Finish): void {
+  program
+    .command('export')
+    .description('print the whole configuration as TOML, with references instead of secrets')
+    .addOption(secretsOption('save the secrets in this file, which only you can read'))
+    .addOption(new Option('--with-secrets', 'print the secrets instead of references').conflicts('secrets'))
+    .action(async ({ secrets, withSecrets }, command: Command) => {
+      const { exportConfiguration } = await import('./export.js');
+      finish(await exportConfiguration({ ...common(command), secrets, withSecrets: withSecrets === true }));
+    });
+  program
+    .command('apply <file>')
+    .description("make the cluster match a file from 'export', as a whole or not at all")
+    .addOption(secretsOption("the values of its secrets; the others keep the cluster's"))
+    .option('--prune', 'also stop and remove what the file lacks, and reset the options that it lacks')
+    .option('--fix', 'fix what would start a new resource on this node outside Holdfast, such as autostart')
+    .option('--dry-run', 'only show the difference, and change nothing')
+    .option('--yes', 'do not ask')
+    .action(
+      async (file: string, { secrets, prune = false, fix = false, dryRun = false, yes = false }, command: Command) => {
+        const { applyConfiguration } = await import('./apply.js');
+        finish(await applyConfiguration(file, { ...common(command), secrets, prune, fix, dryRun, yes }));
+      },
+    );
+}

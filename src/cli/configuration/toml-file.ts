@@ -1,0 +1,124 @@
+/** Reads a TOML file as editors on any system save it, and finds the line of a key in it. */
+
+import { createReadStream } from 'node:fs';
+import { parse, TomlError } from 'smol-toml';
+import { maxConfigurationBytes, type Path } from '../../control/configuration/document.js';
+import { HoldfastError } from '../../core/errors.js';
+import { terminal } from '../kit/question.js';
+
+export class TomlFile {
+  readonly name: string;
+  readonly content: Readonly<Record<string, unknown>>;
+  readonly #text: string;
+
+  /** @throws HF_ARGUMENT */
+  constructor(name: string, bytes: Buffer) {
+    this.name = name;
+    // Line endings inside multi-line strings must not depend on the editor.
+    this.#text = decode(name, bytes).replace(/\r\n?/g, '\n');
+    this.content = parseToml(name, this.#text);
+  }
+
+  /** @param path `-` for standard input. @throws HF_ARGUMENT */
+  static async read(path: string): Promise<TomlFile> {
+    const name = path === '-' ? 'standard input' : path;
+    return new TomlFile(name, await readAll(name, path === '-' ? terminal.input : createReadStream(path)));
+  }
+
+  /** Returns `FILE:LINE` for the key, or for the nearest table above it that the file has. */
+  placeOf(path: Path): string {
+    if (path.length === 0) return this.name;
+    return has(this.content, path) ? `${this.name}:${this.#lineOf(path)}` : this.placeOf(path.slice(0, -1));
+  }
+
+  /** The parser keeps no positions. The key is in the statement after the longest beginning of the file that lacks it. */
+  #lineOf(path: Path): number {
+    const starts = [...this.#text.matchAll(/^[ \t]*(\[|[^\s<#=][^\n=]*=)/gm)].map(({ index }) => index);
+    let [lacking, having] = [0, starts.length];
+    while (having - lacking > 1) {
+      const middle = (lacking + having) >> 1;
+      const before = tryParse(this.#text.slice(0, starts[middle]));
+      if (before === null) {
+        // That line is inside a multi-line value.
+        starts.splice(middle, 1);
+        having--;
+      } else if (has(before, path)) having = middle;
+      else lacking = middle;
+    }
+    return lineAt(this.#text, starts[lacking] ?? 0);
+  }
+}
+
+async function readAll(name: string, stream: NodeJS.ReadableStream): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of stream) {
+      chunks.push(Buffer.from(chunk));
+      length += chunk.length;
+      if (length > maxConfigurationBytes) break;
+    }
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const text = `${name} cannot be read (${code ?? message}): check the file's name and permissions`;
+    throw new HoldfastError('HF_ARGUMENT', text, { cause: error });
+  }
+  if (length <= maxConfigurationBytes) return Buffer.concat(chunks);
+  throw new HoldfastError('HF_ARGUMENT', `${name} is larger than any configuration: check the file's name`);
+}
+
+/** Windows PowerShell redirects to UTF-16. Other encodings cannot be told apart, and a wrong guess would alter a password. */
+function decode(name: string, bytes: Buffer): string {
+  const mark = bytes.subarray(0, 2).toString('hex');
+  const encoding = mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8';
+  const text = new TextDecoder(encoding).decode(bytes);
+  try {
+    new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    if (!text.includes('\0')) return text;
+  } catch {
+    // The lenient decoder has marked the place.
+  }
+  const line = lineAt(text, text.includes('\0') ? text.indexOf('\0') : text.indexOf('\uFFFD'));
+  throw new HoldfastError('HF_ARGUMENT', `${name}:${line}: this is not UTF-8 text: save the file as UTF-8`);
+}
+
+function parseToml(name: string, text: string): Readonly<Record<string, unknown>> {
+  try {
+    return parse(text, { maxDepth: 8 });
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    // The other lines of the message quote the file, which may have secrets.
+    const [what = ''] = error.message.replace(/^Invalid TOML document: /, '').split('\n');
+    const remedy = remedyFor(text.split('\n')[error.line - 1] ?? '');
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      `${name}:${error.line}:${error.column}: not valid TOML (${what}): ${remedy}`,
+    );
+  }
+}
+
+function remedyFor(line: string): string {
+  if (/[‘’“”„]/.test(line)) return 'replace the typographic quotes with straight ones';
+  if (/[\u00a0\u200b\ufeff]/.test(line))
+    return 'replace the invisible character, such as a no-break space, with a space';
+  if (/^\s*\[[^"']*[:/]/.test(line)) return 'put the name in quotes, as in [resources."vm:web"]';
+  if (/^[^="']*=\s*(?!true\b|false\b|[-+]?\d+\s*$)[^\s"'[{]/.test(line)) return 'put the value in quotes';
+  return 'correct this line';
+}
+
+function tryParse(text: string): unknown {
+  try {
+    return parse(text);
+  } catch {
+    return null;
+  }
+}
+
+function has(value: unknown, [key, ...rest]: Path): boolean {
+  if (key === undefined) return true;
+  return typeof value === 'object' && value !== null && Object.hasOwn(value, key) && has(Reflect.get(value, key), rest);
+}
+
+function lineAt(text: string, index: number): number {
+  return text.slice(0, index).split('\n').length;
+}

@@ -1,0 +1,51 @@
+/** Writes a configuration as TOML for people and for diffs: one key per line, and XML as it is. */
+
+import { stringify } from 'smol-toml';
+import {
+  type ConfigurationDocument,
+  type Path,
+  pathText,
+  type Table,
+  type Value,
+} from '../../control/configuration/document.js';
+
+export function configurationText({ format, options, notify, ...sections }: ConfigurationDocument): string {
+  const tables = Object.entries(sections).flatMap(([section, items]) =>
+    Object.entries(items).map(([name, table]) => tableText([section, name], table)),
+  );
+  return [
+    `# A Holdfast cluster, for 'holdfast apply'. See holdfast-cluster.toml(5).\nformat = ${format}`,
+    tableText(['options'], options),
+    ...(Object.keys(notify).length === 0 ? [] : [tableText(['notify'], notify)]),
+    ...tables,
+  ].join('\n\n');
+}
+
+export function secretsText(secrets: Readonly<Record<string, string>>): string {
+  const heading = "# Secrets of a Holdfast cluster, for 'holdfast apply --secrets'. Do not commit this file.";
+  return `${[heading, ...linesOf([], secrets)].join('\n')}\n`;
+}
+
+function tableText(path: Path, table: Table): string {
+  return [`[${pathText(path)}]`, ...linesOf([], table)].join('\n');
+}
+
+function linesOf(prefix: Path, table: Table): string[] {
+  return Object.entries(table).flatMap(([key, value]) =>
+    isNested(value) ? linesOf([...prefix, key], value) : `${pathText([...prefix, key])} = ${valueText(value)}`,
+  );
+}
+
+function isNested(value: Value): value is Readonly<Record<string, string>> {
+  return typeof value === 'object' && !Array.isArray(value);
+}
+
+export function valueText(value: Value): string {
+  if (Array.isArray(value)) return `[${value.map(scalarText).join(', ')}]`;
+  const isBlock = typeof value === 'string' && value.endsWith('\n') && !/'''|[^\P{C}\n\t]/u.test(value);
+  return isBlock ? `'''\n${value}'''` : scalarText(value);
+}
+
+function scalarText(value: Value): string {
+  return stringify({ v: value }).slice('v = '.length).trimEnd();
+}

@@ -1,0 +1,126 @@
+/** Exports the cluster's configuration as a document, and previews and applies such a document. */
+
+import { createHash } from 'node:crypto';
+import * as z from 'zod';
+import { HoldfastError } from '../../core/errors.js';
+import { type Preview, previewSteps } from '../../core/explain/preview.js';
+import { tryOut } from '../../core/state/apply/apply.js';
+import { type Command, copyState } from '../../core/state/cluster-state.js';
+import type { ClusterChanges } from '../changes/cluster-changes.js';
+import { planned } from '../changes/planned-change.js';
+import { type ControlledAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
+import { boolean } from '../fields.js';
+import { fixFindings } from '../fixes.js';
+import { unhurried } from '../unhurried.js';
+import { type Difference, differenceSteps } from './differences.js';
+import { type DocumentError, DocumentErrors, pathText } from './document.js';
+import { type Drivers, type Exported, exportSteps } from './export.js';
+import { Plan, throwIfRefused } from './plan.js';
+import { readSteps } from './read.js';
+import { resolved } from './references.js';
+
+export const applyRequest = z.strictObject({
+  configuration: z.unknown(),
+  /** They take precedence over the cluster's. */
+  secrets: z.record(z.string(), z.string({ error: 'must be a string' }), { error: 'must be an object' }).default({}),
+  prune: boolean.default(false),
+  fix: boolean.default(false),
+  /** From the preview. Nothing is applied if the changes are no longer the same. */
+  digest: z.exactOptional(z.string({ error: 'must be a string' })),
+});
+export type ApplyRequest = z.output<typeof applyRequest>;
+
+export interface Applied {
+  /** False if the cluster already matches the document. */
+  readonly changed: boolean;
+  readonly differences: readonly Difference[];
+  readonly warnings: readonly string[];
+}
+
+/** If there are errors, everything else is empty. */
+export interface ApplyPreview extends Applied, Pick<Preview, 'moves' | 'unplaced' | 'staying'> {
+  readonly errors: readonly DocumentError[];
+  readonly digest: string;
+}
+
+const unchanged = { changed: false, differences: [], warnings: [], moves: [], unplaced: [], staying: [], digest: '' };
+
+export class Configuration {
+  readonly #agent: ControlledAgent;
+  readonly #drivers: Drivers;
+  readonly #changes: ClusterChanges;
+
+  constructor(agent: ControlledAgent, drivers: Drivers, changes: ClusterChanges) {
+    this.#agent = agent;
+    this.#drivers = drivers;
+    this.#changes = changes;
+  }
+
+  /** Rejects with HF_NO_QUORUM if this node has nothing stored: an empty export could replace a good one. */
+  async export(): Promise<Exported> {
+    const { record, committed } = this.#agent.node.log;
+    if (!record.valid) {
+      const text = 'this node has not received the configuration of the cluster yet: export it on another node';
+      throw new HoldfastError('HF_NO_QUORUM', text);
+    }
+    return unhurried(exportSteps(copyState(committed), this.#drivers));
+  }
+
+  /** Rejects with HF_NO_QUORUM. */
+  async preview(request: ApplyRequest): Promise<ApplyPreview> {
+    const { plan, errors, command, differences } = await this.#plan(request);
+    if (errors.length > 0 || plan.parts.length === 0) return { ...unchanged, errors };
+    const { moves, unplaced, staying, ...preview } = await unhurried(
+      previewSteps(managerInputOf(this.#agent), [[command]]),
+    );
+    const fixes = await fixFindings(plan.fixes, { fix: true, isReal: false });
+    const warnings = [...new Set([...fixes, ...plan.warnings, ...preview.warnings])];
+    return { changed: true, differences, warnings, moves, unplaced, staying, errors, digest: digestOf(command) };
+  }
+
+  /** Resolves when the changes are committed. Rejects with HF_OUTCOME_UNKNOWN if they may still be. */
+  async apply(request: ApplyRequest, user: string): Promise<Applied> {
+    const { plan, errors, command, differences } = await this.#plan(request);
+    const [error] = errors;
+    if (error !== undefined) {
+      const place = error.path.length === 0 ? '' : `${pathText(error.path)}: `;
+      throw new HoldfastError(error.code, place + error.message);
+    }
+    if (plan.parts.length === 0) return { changed: false, differences, warnings: [] };
+    if (request.digest !== undefined && request.digest !== digestOf(command)) {
+      const text = 'nothing was changed, because the cluster has changed since the preview: run the command again';
+      throw new HoldfastError('HF_CONFLICT', text);
+    }
+    const fixes = await fixFindings(plan.fixes, { fix: true, isReal: true });
+    await this.#agent.request(command, user);
+    return { changed: true, differences, warnings: [...new Set([...fixes, ...plan.warnings])] };
+  }
+
+  async #plan({ configuration, secrets: given, prune, fix }: ApplyRequest) {
+    refuseIfClosed(this.#agent);
+    // The live state keeps changing while this waits for drivers.
+    const before = copyState(this.#agent.node.log.committed);
+    const { secrets: stored } = await unhurried(exportSteps(before, this.#drivers));
+    const secrets = new Map(Object.entries({ ...stored, ...given }));
+    const errors = new DocumentErrors();
+    const wanted = await unhurried(
+      readSteps(configuration, (text) => resolved(text, (name) => secrets.get(name)), errors),
+    );
+    const veto = (command: Command) => this.#changes.vetoOf(planned('', command), before);
+    const plan = new Plan(this.#changes.contextFor(before), { prune, fix, veto }, errors);
+    if (errors.all.length === 0) await plan.make(wanted);
+    const { parts, after, summaries } = plan;
+    const command: Command = { type: 'batch', parts };
+    if (errors.all.length === 0 && parts.length > 0) {
+      const tooNew = this.#agent.whyTooNew(command);
+      if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
+      errors.attempt([], () => throwIfRefused(tryOut(before, command).result));
+    }
+    const differences = await unhurried(differenceSteps({ before, after, parts, summaries }, this.#drivers));
+    return { plan, errors: errors.all, command, differences };
+  }
+}
+
+function digestOf(command: Command): string {
+  return createHash('sha256').update(JSON.stringify(command)).digest('hex');
+}

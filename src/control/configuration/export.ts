@@ -1,0 +1,188 @@
+/**
+ * Describes the cluster state as a document. It has only what operators have configured, in a fixed order, so that it
+ * does not change when resources move.
+ */
+
+import { compareText, typeOf } from '../../core/names.js';
+import { isSecret } from '../../core/secrets.js';
+import type {
+  Channels,
+  ClusterState,
+  Group,
+  NodePriority,
+  Rule,
+  ServiceRecord,
+} from '../../core/state/cluster-state.js';
+import { isPrivate } from '../../core/state/disk-locations.js';
+import type { FenceDevice } from '../../core/state/fence-devices.js';
+import {
+  type ClusterOption,
+  type ClusterOptions,
+  type CommonSettings,
+  clusterOptions,
+  publicProbe,
+  type ResourceSetting,
+  resourceSettings,
+  settingDefaults,
+  splitList,
+} from '../../core/state/settings.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import { shownGroup, shownRule } from '../changes/policies.js';
+import { type ConfigurationDocument, documentFormat, type Table, type Value } from './document.js';
+import { type Hide, literal, SecretCollector, type Secrets } from './references.js';
+
+export type Drivers = ReadonlyMap<string, ResourceDriver>;
+
+export interface Exported {
+  readonly configuration: ConfigurationDocument;
+  /** The values of its references. */
+  readonly secrets: Secrets;
+}
+
+/** Yields after each resource, because a definition takes a millisecond to parse. */
+export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<undefined, Exported> {
+  const collector = new SecretCollector();
+  const notify = channelsTable(state.channels, collector.hideFor('notify'));
+  const devices = tablesOf(state.fenceDevices ?? {}, (each) => deviceTable(state, each, collector.hideFor(each.id)));
+  const resources: Record<string, Table> = {};
+  for (const [sid, service] of sorted(state.services)) {
+    if (!service.removing) resources[sid] = resourceTable(state, service, drivers, collector.hideFor(sid));
+    yield;
+  }
+  const configuration = {
+    format: documentFormat,
+    options: optionsTable(state.options),
+    notify,
+    'fence-devices': devices,
+    groups: tablesOf(state.groups, groupTable),
+    rules: tablesOf(state.rules, ruleTable),
+    resources,
+  } as const;
+  return { configuration, secrets: collector.secrets };
+}
+
+function sorted<Item>(items: Readonly<Record<string, Item>>): [string, Item][] {
+  return Object.entries(items).sort(([a], [b]) => compareText(a, b));
+}
+
+function tablesOf<Item>(items: Readonly<Record<string, Item>>, tableOf: (item: Item) => Table): Record<string, Table> {
+  return Object.fromEntries(sorted(items).map(([name, item]) => [name, tableOf(item)]));
+}
+
+/** Has all options, so that the file means the same if a later release has other defaults. */
+export function optionsTable(options: ClusterOptions): Table {
+  const entries = Object.entries<ClusterOption>(clusterOptions).map(([name, row]): [string, Value] => {
+    const value: Value = Reflect.get(options, name);
+    if (typeof value === 'string') return [row.pveName, literal(row.spellings?.[value] ?? value)];
+    return [row.pveName, typeof value === 'number' ? value / (row.unit ?? 1) : value];
+  });
+  return Object.fromEntries(entries);
+}
+
+export function channelsTable(channels: Channels | undefined, hide: Hide): Table {
+  const [program, ...words] = channels?.command?.map(literal) ?? [];
+  // Any argument may be a secret, except for the name of an option.
+  const hidden = words.map((word) => (/^(-[a-zA-Z]|--[a-z-]+)$/.test(word) ? word : hide('argument', word)));
+  return {
+    ...(program !== undefined && { command: [program, ...hidden] }),
+    ...(channels?.webhook && { webhook: hide('webhook', literal(channels.webhook)) }),
+  };
+}
+
+export function deviceTable({ nodes }: ClusterState, device: FenceDevice, hide: Hide): Table {
+  const { id, nodeId, level, agent, parameters } = device;
+  const node = nodes[nodeId]?.name;
+  return {
+    // The id keeps the name that the node had when the device was added.
+    ...(node !== undefined && !id.startsWith(`${node}/`) && { node }),
+    agent,
+    level,
+    parameters: parametersTable(parameters, [], hide),
+  };
+}
+
+function parametersTable(parameters: ServiceRecord['parameters'], marked: readonly string[], hide: Hide) {
+  const entries = sorted(parameters).map(([name, value]): [string, string] => {
+    const isHidden = value !== '' && (marked.includes(name) || isSecret(name, value));
+    return [name, isHidden ? hide(name, literal(value)) : literal(value)];
+  });
+  return Object.fromEntries(entries);
+}
+
+function nodeList(nodes: readonly NodePriority[]): string[] {
+  return nodes.map(
+    ({ name, priority }) => (name.includes(':') ? `[${name}]` : name) + (priority === 0 ? '' : `:${priority}`),
+  );
+}
+
+export function groupTable(group: Group): Table {
+  const { nodes, restricted, nofailback, comment } = shownGroup(group);
+  return {
+    nodes: nodeList(nodes),
+    ...(restricted && { restricted }),
+    ...(nofailback && { nofailback }),
+    ...(comment !== '' && { comment: literal(comment) }),
+  };
+}
+
+export function ruleTable(stored: Rule): Table {
+  const rule = shownRule(stored);
+  const { type, resources, affinity, disabled, comment } = rule;
+  return {
+    type,
+    affinity,
+    resources,
+    ...(rule.type === 'node-affinity' && { nodes: nodeList(rule.nodes), ...(rule.strict && { strict: true }) }),
+    ...(disabled && { disabled }),
+    ...(comment !== '' && { comment: literal(comment) }),
+  };
+}
+
+/** Returns the settings that `holdfast add` gives a resource of this type. */
+export function defaultsFor(driver: ResourceDriver | undefined): CommonSettings {
+  return driver?.locateDisks === undefined ? settingDefaults : { ...settingDefaults, unsharedDisks: 'refuse' };
+}
+
+export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
+  const { sid, agent, requested, parameters, definition, secretParameters } = service;
+  const driver = drivers.get(typeOf(sid));
+  const node = nodeWithDisks(state, service);
+  const written = definition === '' ? undefined : driver?.definitionFormat?.write(literal(definition), hide);
+  return {
+    ...(agent !== '' && { agent }),
+    ...(requested !== 'started' && { state: requested }),
+    ...(node !== undefined && { node }),
+    ...settingsTable(service, defaultsFor(driver), hide),
+    ...(Object.keys(parameters).length > 0 && {
+      parameters: parametersTable(parameters, splitList(secretParameters), hide),
+    }),
+    ...(written?.variables && { 'uefi-variables': written.variables }),
+    ...(written && { definition: written.text }),
+  };
+}
+
+function settingsTable(service: ServiceRecord, defaults: CommonSettings, hide: Hide): Table {
+  const table: Record<string, Value> = {};
+  for (const [name, { flag, type }] of Object.entries<ResourceSetting>(resourceSettings)) {
+    const value: Value | null = Reflect.get(service, name);
+    // Without them, `apply` would take the size from the definition.
+    const isSize = service.definition !== '' && (name === 'cpus' || name === 'memoryMiB');
+    const isDefault = value === Reflect.get(defaults, name) || (Array.isArray(value) && value.length === 0);
+    if (value === null || (isDefault && !isSize)) continue;
+    if (typeof value !== 'string') table[flag] = value;
+    else table[flag] = type === 'probe' ? probeText(literal(value), hide) : literal(value);
+  }
+  return table;
+}
+
+function probeText(probe: string, hide: Hide): string {
+  const shown = probe.slice(0, publicProbe(probe).length + 1);
+  return shown === probe ? probe : shown + hide('probe', probe.slice(shown.length));
+}
+
+/** A new cluster must know which node has the data of a VM with local disks. Another may have an old copy of them. */
+function nodeWithDisks({ nodes }: ClusterState, service: ServiceRecord): string | undefined {
+  if (service.unsharedDisks === 'replicated') return undefined;
+  const location = service.diskLocations?.find((each) => isPrivate(each, service));
+  return location && nodes[location.nodeId]?.name;
+}

@@ -1,0 +1,107 @@
+/**
+ * Applies several changes of the configuration as one entry of the log: all of them, or none.
+ *
+ * A single command checks limits and references against the whole state. For thousands of commands that would block the
+ * agent for seconds, so a batch is checked once, at its end. Its parts may therefore come in any order.
+ */
+
+import {
+  type ApplyResult,
+  type BatchPart,
+  type ClusterState,
+  copyState,
+  done,
+  limits,
+  refuse,
+  refuseGrowth,
+  type ServiceRecord,
+} from '../cluster-state.js';
+import { firstCycle } from '../dependencies.js';
+import { removeDevice, setDevice } from './fence-devices.js';
+import { noSuchGroup, setChannels, setOptions } from './policies.js';
+import { alreadyExists, changedResource, newResource, noSuchResource, waitsForItself } from './resources.js';
+
+export function applyBatch(state: ClusterState, parts: readonly BatchPart[], index: number): ApplyResult {
+  const draft = copyState(state);
+  for (const part of parts) {
+    const result = applyPart(draft, part, index);
+    if (!result.ok) return result;
+  }
+  const refusal = refuseCounts(draft) ?? refuseGrowth(state, draft) ?? refuseReferences(state, draft);
+  if (refusal !== null) return refusal;
+  for (const field of ['fenceDevices', 'channels'] as const) if (draft[field] === undefined) delete state[field];
+  Object.assign(state, draft);
+  return done;
+}
+
+/** Applies one part, without the checks that need the whole batch. */
+export function applyPart(state: ClusterState, part: BatchPart, index: number): ApplyResult {
+  switch (part.type) {
+    case 'resource-add':
+      if (state.services[part.sid] !== undefined) return alreadyExists(part.sid);
+      state.services[part.sid] = newResource(state, part, index);
+      return done;
+    case 'resource-set': {
+      const changed = changedResource(state, part, index);
+      if ('ok' in changed) return changed;
+      state.services[part.sid] = part.changes.definition === undefined ? changed : { ...changed, definedIndex: index };
+      return done;
+    }
+    case 'resource-remove': {
+      const service = state.services[part.sid];
+      if (service === undefined) return noSuchResource(part.sid);
+      state.services[part.sid] = { ...service, removing: true, stopFailed: false };
+      return done;
+    }
+    case 'group-set':
+      state.groups[part.group.name] = part.group;
+      return done;
+    case 'group-remove':
+      delete state.groups[part.name];
+      return done;
+    case 'rule-set':
+      state.rules[part.rule.id] = part.rule;
+      return done;
+    case 'rule-remove':
+      delete state.rules[part.id];
+      return done;
+    case 'options-set':
+      return setOptions(state, part.changes);
+    case 'channels-set':
+      return setChannels(state, part.channels);
+    case 'fence-device-set':
+      return setDevice(state, part.device, part.mode);
+    case 'fence-device-remove':
+      return removeDevice(state, part.id);
+  }
+}
+
+function refuseCounts(state: ClusterState): ApplyResult | null {
+  for (const [kind, name] of [
+    ['services', 'resources'],
+    ['groups', 'groups'],
+    ['rules', 'rules'],
+  ] as const) {
+    if (Object.keys(state[kind]).length > limits[kind])
+      return refuse('HF_CONFLICT', `a cluster can have at most ${limits[kind]} ${name}: remove some`);
+  }
+  return null;
+}
+
+/** Refuses only what the batch causes. The state may already name a resource that has gone. */
+function refuseReferences(before: ClusterState, after: ClusterState): ApplyResult | null {
+  const isThere = (service: ServiceRecord | undefined): boolean => service !== undefined && !service.removing;
+  for (const service of Object.values(after.services)) {
+    const { sid, group, requires, after: predecessors, removing } = service;
+    if (group !== null && after.groups[group] === undefined) return noSuchGroup(group);
+    if (removing) continue;
+    const old = before.services[sid];
+    const wasMissing = (other: string): boolean =>
+      !isThere(before.services[other]) && (old?.requires.includes(other) || old?.after.includes(other)) === true;
+    const missing = [...requires, ...predecessors].find((each) => !isThere(after.services[each]) && !wasMissing(each));
+    if (missing !== undefined)
+      return refuse('HF_NOT_FOUND', `${sid} would depend on ${missing}, which would not exist: remove that dependency`);
+  }
+  const cycle = firstCycle(after);
+  return cycle === null ? null : waitsForItself(cycle);
+}

@@ -1,0 +1,70 @@
+/** The definition of a VM in an exported configuration: indented XML without secrets, and the UEFI variables apart. */
+
+import { HoldfastError } from '../../../../core/errors.js';
+import { containsSecret } from '../../../../core/secrets.js';
+import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
+import { XmlError } from '../../../os/xml.js';
+import { readDomain } from '../domain.js';
+import { indented, joinDefinition, splitDefinition } from './definition.js';
+import { describeChange, replacedDisk } from './differences.js';
+
+export const definitionFormat: DefinitionFormat = {
+  write(definition, hide) {
+    const { xml, variables } = splitDefinition(definition);
+    return { text: `${withoutSecrets(indented(xml), hide)}\n`, variables };
+  },
+
+  read({ text, variables }, current) {
+    const xml = storedXml(text);
+    const { uuid, cpus, memoryMiB } = readDomain(xml);
+    if (current === null) {
+      if (variables !== null && !/^[\w+/=]+$/.test(variables))
+        throw new HoldfastError('HF_ARGUMENT', 'its uefi-variables are damaged: restore them, or remove the key');
+      return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
+    }
+    // The guest changes its UEFI variables, so those in a file are only for a new cluster.
+    const before = splitDefinition(current);
+    if (before.xml === xml) return { definition: current, cpus, memoryMiB };
+    refuseOtherData(readDomain(current).uuid === uuid ? replacedDisk(before.xml, xml) : 'UUID');
+    const after = { ...before, xml };
+    return { definition: joinDefinition(after), cpus, memoryMiB, summary: describeChange(before, after) };
+  },
+};
+
+function storedXml(text: string): string {
+  try {
+    return splitDefinition(text.replace(/^\s*<\?xml[^>]*\?>/, '')).xml;
+  } catch (error) {
+    if (!(error instanceof XmlError)) throw error;
+    throw new HoldfastError('HF_ARGUMENT', `the VM definition is not valid XML (${error.reason}): correct it`);
+  }
+}
+
+/** A file from before a snapshot or a block copy would make the VM start from old data. */
+function refuseOtherData(what: string | null): void {
+  if (what === null) return;
+  const remedy = "export the configuration again, or make this change with 'virsh edit' on the VM's node";
+  throw new HoldfastError(
+    'HF_CONFLICT',
+    `the definition in the file has another ${what} than the VM has now: ${remedy}`,
+  );
+}
+
+/** Cookies, OEM strings and fw_cfg entries carry credentials. So may anything that is passed through to QEMU. */
+const secretElement = /^<(cookie\b|entry>|entry name=.opt\/)/;
+const values = /(<([\w:.-]+)[^<>]*>)([^<]*)/g;
+const attributes = /([\w:.-]+)=(["'])(.*?)\2/gs;
+
+function withoutSecrets(xml: string, hide: (name: string, secret: string) => string): string {
+  return xml.replace(values, (_whole, tag: string, element: string, text: string) => {
+    const shownTag = tag.replace(attributes, (pair, name: string, quote: string, value: string) => {
+      const isPassedThrough =
+        element === 'qemu:env' ? name === 'value' : element === 'qemu:arg' && /secret|passw/i.test(value);
+      const isHidden = name === 'passwd' || name === 'query' || isPassedThrough || containsSecret(value);
+      return isHidden && value !== '' ? `${name}=${quote}${hide(name, value)}${quote}` : pair;
+    });
+    const isHidden =
+      text.trim() !== '' && (secretElement.test(tag) || containsSecret(`${element}=`) || containsSecret(text));
+    return shownTag + (isHidden ? hide(element, text) : text);
+  });
+}

@@ -1,0 +1,180 @@
+/** `holdfast apply` against a simulated cluster. */
+
+import { readFileSync } from 'node:fs';
+import { PassThrough } from 'node:stream';
+import t, { type Test } from 'tap';
+import { terminal } from '../../../src/cli/kit/question.js';
+import { checkingDrivers, domainXml, everything, planted } from '../../fixtures/configuration.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
+
+const resource = (name: string, more = ''): string => `[resources."ocf:${name}"]\nagent = "Dummy"\n${more}\n`;
+
+async function start(t: Test, text?: string) {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const apply = (content: string | Buffer, ...args: readonly string[]) =>
+    cluster.holdfast('apply', cluster.write('c.toml', content), ...args);
+  if (text !== undefined) t.match(await apply(text, '--yes'), { exitCode: 0 });
+  await cluster.world.runFor(20_000);
+  return { cluster, world: cluster.world, apply };
+}
+
+t.test('it shows the difference and the moves, and changes nothing unless it is confirmed', async (t) => {
+  const { world, apply } = await start(t, resource('a', 'node = "node1"\nmax-restart = 5'));
+  const text = `${resource('a', 'group = "g"')}${resource('b', 'state = "stopped"')}[groups.g]\nnodes = "node2"\n`;
+  const before = JSON.stringify(world.state);
+  const preview = await apply(text, '--dry-run');
+  t.match(
+    preview.stdout,
+    /^\+ group g\n {4}nodes = \["node2"\]\n~ resource ocf:a\n {4}group: \(unset\) -> "g"\n {4}max-restart: 5 -> \(unset\)\n\+ resource ocf:b\n/,
+  );
+  t.match(preview.stdout, /ocf:a.*node1 -> node2/);
+  t.match(await apply(text), { exitCode: 2, stderr: /add --yes/ });
+  t.equal(JSON.stringify(world.state), before);
+  t.match(JSON.parse((await apply(text, '--json', '--yes')).stdout), {
+    changed: true,
+    moves: [{ sid: 'ocf:a', to: 'node2' }],
+  });
+  t.match(JSON.parse((await apply(text, '--json')).stdout), { changed: false, differences: { length: 0 } });
+  await world.runFor(20_000);
+  t.match(world.where('ocf:a'), [{ name: 'node2' }]);
+});
+
+t.test('what was confirmed is what is applied', async (t) => {
+  const { world, apply } = await start(t, resource('a'));
+  const { input } = terminal;
+  t.teardown(() => void Object.assign(terminal, { input }));
+  const typed = Object.assign(new PassThrough(), { isTTY: true });
+  terminal.input = typed;
+  typed.once('resume', () => void world.request('node2', add('vm:late')).then(() => typed.write('y\n')));
+  t.match(await apply(resource('b'), '--prune'), { exitCode: 3, stderr: /changed since the preview/ });
+  t.strictSame(
+    Object.values(world.state.services).map(({ sid, removing }) => [sid, removing]),
+    [
+      ['ocf:a', false],
+      ['vm:late', false],
+    ],
+  );
+});
+
+t.test('it removes and resets nothing without --prune', async (t) => {
+  const { world, apply } = await start(t, everything);
+  t.match(await apply('format = 1', '--yes'), { stdout: 'nothing to change\n' });
+  t.match(await apply('', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
+  t.match(await apply('# nothing', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
+  t.match(await apply('format = 1', '--yes', '--prune'), { exitCode: 0, stdout: /^- resource vm:web$.*stop/ms });
+  await world.runFor(60_000);
+  const { services, groups, rules, fenceDevices, channels, options } = world.state;
+  t.strictSame([services, groups, rules, fenceDevices, channels], [{}, {}, {}, undefined, undefined]);
+  t.equal(options.shutdownPolicy, 'conditional');
+  t.equal(world.where('vm:web').length, 0);
+});
+
+t.test('an error names its line, and nothing of the file is applied', async (t) => {
+  const { world, apply } = await start(t, everything);
+  const before = JSON.stringify(world.state);
+  const good = `[options]\nmax_workers = 9\n\n${resource('new', 'comment = """\nfake = 1\n[resources.x]\n"""')}`;
+  // Each text follows the ten lines of `good`.
+  const faults: readonly (readonly [text: string, line: number, message: RegExp])[] = [
+    [resource('x', 'max_restart = 2'), 3, /has no key "max_restart": did you mean "max-restart"/],
+    [resource('x', 'max-restart = 200'), 3, /max-restart must be an integer from 0 to 100/],
+    [resource('x', 'requires = [\n  "ocf:nw",\n]'), 3, /cannot depend on ocf:nw.*did you mean ocf:new/],
+    [resource('x', 'group = "frnt"'), 3, /no group frnt: did you mean front/],
+    [resource('x', 'parameters.v = 1.10'), 3, /the parameter v must be a string/],
+    [resource('x', 'node = "node9"'), 1, /node9/],
+    [resource('x', 'after = ["ocf:y"]') + resource('y', 'requires = ["ocf:x"]'), 1, /would wait for itself/],
+    [resource('x', 'stack = "db"'), 3, /also part of stack:db/],
+    [resource('x', 'comment = "${secret:x"'), 3, /is not closed/],
+    [resource('spare', 'definition = "<domain/>"'), 3, /only libvirt VMs/],
+    [resource('new'), 1, /not valid TOML/],
+    ['[resources."ocf:x"]\nagent = "Missing"', 1, /not installed/],
+    ['[resources."ocf:x"]', 1, /needs a resource agent/],
+    ['[resources.ocf:x]', 1, /put the name in quotes/],
+    ['[resources."ocf:x"]\nagent = Dummy', 2, /put the value in quotes/],
+    ['[resources."ocf:x"]\nagent = “Dummy”', 2, /typographic quotes/],
+    ['[resources.x]', 1, /must be written TYPE:NAME/],
+    ['[resource."ocf:x"]', 1, /did you mean "resources"/],
+    ['[resources."vm:gone"]', 1, /not defined here/],
+    ['[resources."vm:x"]\n\ndefinition = "<domain>"', 3, /not valid XML/],
+    ['[rules.r]\ntype = "node-affinity"\nresources = ["ocf:new"]', 1, /"nodes" is missing/],
+    ['[groups.constructor]\nnodes = ["node1"]', 1, /the group "constructor" must/],
+    ['[fence-devices."node7/1"]\nagent = "fence_x"', 1, /node7/],
+    [`[notify]\nwebhook = "ftp://${planted}"`, 2, /webhook must be a URL/],
+    [`[notify]\nwebhook = "${planted}`, 2, /not valid TOML/],
+  ];
+  for (const [text, line, message] of faults) {
+    const { exitCode, stderr } = await apply(`${good}\n${text}`, '--yes');
+    t.not(exitCode, 0, text);
+    t.match(stderr, new RegExp(`c\\.toml:${10 + line}:(\\d+:)? .*${message.source}`));
+    t.notMatch(stderr, planted);
+  }
+  t.match(await apply('format = 2\n[new]', '--yes'), { stderr: /c\.toml:1: this release reads only format 1/ });
+  t.match((await apply(resource('x', 'cpus = -1') + resource('y', 'foo = 1'))).stderr, /c\.toml:3: .*\n.*c\.toml:6: /);
+  t.equal(JSON.stringify(world.state), before);
+});
+
+t.test('the parameters of a resource change only while it is stopped', async (t) => {
+  const { cluster, world, apply } = await start(t, resource('a', 'parameters = { old = "1", password = "x" }'));
+  const changed = resource('a', `parameters.password = "${planted}"`);
+  t.match(await apply(changed, '--yes'), { exitCode: 3, stderr: /c\.toml:1: .*'holdfast disable ocf:a' first/ });
+  await cluster.holdfast('disable', 'ocf:a');
+  await world.runFor(10_000);
+  t.match(await apply(changed, '--yes'), {
+    exitCode: 0,
+    stdout: /parameters\.password: the secret changes\n.*parameters\.old: "1" -> \(unset\)/s,
+  });
+  t.strictSame(world.state.services['ocf:a']?.parameters, { password: planted });
+  t.equal(world.state.services['ocf:a']?.requested, 'started');
+});
+
+t.test("a VM's definition can change, but not its disks or its UEFI variables", async (t) => {
+  const { world, apply } = await start(t, everything);
+  const vm = (xml: string): string => `[resources."vm:web"]\nuefi-variables = "AAAA"\ndefinition = '''\n${xml}'''`;
+  t.match(await apply(vm(domainXml({ disk: '/images/old.qcow2' })), '--yes'), {
+    exitCode: 3,
+    stderr: /c\.toml:3: .*another source of disk vda/,
+  });
+  t.match(await apply(vm(domainXml().replace('7f3c', '0000')), '--yes'), { exitCode: 3, stderr: /another UUID/ });
+  t.match(await apply(vm(domainXml({ vcpus: 4 })), '--yes'), { exitCode: 0, stdout: /definition: vcpu from 2 to 4\n/ });
+  t.match(world.state.services['vm:web'], { cpus: 4, definition: /G2kA.*<vcpu>4</ });
+  t.match(await apply('[resources."vm:web"]'), { stdout: 'nothing to change\n' });
+});
+
+t.test('a file gives the same result however it was saved', async (t) => {
+  const { apply } = await start(t, everything);
+  const windows = everything.replaceAll('\n', '\r\n');
+  const utf16 = Buffer.from(`\uFEFF${windows}`, 'utf16le');
+  const byHand = everything
+    .replace('max-restart = 3', '\tmax-restart="3"  # why')
+    .replace('["node1:2", "node2"]', "'node2, node1:2'")
+    .replace('strict = true', 'strict = 1');
+  for (const content of [
+    windows,
+    `\uFEFF${everything}`,
+    utf16,
+    Buffer.from(utf16).swap16(),
+    everything.trimEnd(),
+    byHand,
+  ])
+    t.match(await apply(content, '--prune'), { exitCode: 0, stdout: 'nothing to change\n' });
+  t.match(await apply(Buffer.from(everything, 'latin1')), { exitCode: 2, stderr: /c\.toml:23: this is not UTF-8/ });
+});
+
+t.test('a node without quorum applies nothing, and says that its export may be stale', async (t) => {
+  const { cluster, world, apply } = await start(t, resource('a', 'state = "stopped"'));
+  for (const name of ['node2', 'node3']) world.node(name).powerOff();
+  await world.runFor(20_000);
+  t.match(await apply(resource('a', 'state = "stopped"'), '--yes'), { exitCode: 3, stderr: /HF_NO_QUORUM/ });
+  t.match(await cluster.holdfast('export'), { exitCode: 0, stdout: /ocf:a/, stderr: /out of date/ });
+});
+
+t.test('the example in the manual is valid', async (t) => {
+  const page = readFileSync(new URL('../../../../src/man/holdfast-cluster.toml.5.md', import.meta.url), 'utf8');
+  const [, example = ''] = /```toml\n(format.*?)```/s.exec(page) ?? [];
+  const { cluster, apply } = await start(t, everything);
+  const secrets = cluster.write('s.toml', '"node1/1/password" = "x"');
+  t.match(await apply(example.replace('ocf:heartbeat:IPaddr2', 'Dummy'), '--yes', '--secrets', secrets), {
+    exitCode: 0,
+    stderr: /^$/,
+  });
+});
