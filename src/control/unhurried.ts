@@ -1,9 +1,24 @@
+/** Does long work in slices, so that it does not delay heartbeats. */
+
 import { setImmediate } from 'node:timers/promises';
 
-/** Does long work in slices, so that it does not delay heartbeats. */
+/** On a busy node a turn of the event loop is slow, so a slice must be worth one. */
+const sliceMs = 10;
+
+/** Returns a function to await between steps. It lets other work run when a slice is over. */
+export function newPause(): () => Promise<void> {
+  let startMs = performance.now();
+  return async () => {
+    if (performance.now() - startMs < sliceMs) return;
+    await setImmediate();
+    startMs = performance.now();
+  };
+}
+
 export async function unhurried<Result>(work: Generator<undefined, Result>): Promise<Result> {
+  const pause = newPause();
   for (let part = work.next(); ; part = work.next()) {
     if (part.done) return part.value;
-    await setImmediate();
+    await pause();
   }
 }

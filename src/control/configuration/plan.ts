@@ -1,6 +1,5 @@
 /** Turns the difference between a document and the cluster into the parts of one batch. It changes nothing. */
 
-import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
@@ -23,6 +22,7 @@ import type { FenceAdd } from '../changes/bodies.js';
 import { deviceWarnings, fencedNode } from '../changes/fence-devices.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
+import { newPause } from '../unhurried.js';
 import { type DocumentErrors, KeyError, type Path } from './document.js';
 import { AgentFacts, isSame, type PlannedResource, planResource } from './plan-resource.js';
 import type { Wanted, WantedResource } from './read.js';
@@ -38,7 +38,7 @@ export interface PlanOptions {
 }
 
 /** Drivers ask systemd or libvirt about each resource, so several are planned at a time. */
-const concurrency = 8;
+const concurrency = 16;
 
 export class Plan {
   readonly parts: BatchPart[] = [];
@@ -152,6 +152,7 @@ export class Plan {
     );
     const resources = [...withStacks(listed, remaining, this.#errors).values()];
     const agents = new AgentFacts();
+    const pause = newPause();
     for (let at = 0; at < resources.length; at += concurrency) {
       const slice = resources.slice(at, at + concurrency);
       const results = await Promise.allSettled(slice.map((each) => planResource(this.#context, each, agents)));
@@ -160,8 +161,7 @@ export class Plan {
         if (result.status === 'rejected') this.#errors.add(path, result.reason);
         else this.#errors.attempt(path, () => result.value && this.#addResource(path, result.value));
       }
-      // A long document takes a while, and must not delay heartbeats.
-      await setImmediate();
+      await pause();
     }
   }
 
