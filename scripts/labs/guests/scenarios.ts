@@ -14,6 +14,7 @@ import { many } from './many.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
+import { restore } from './restore.js';
 import { stack } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { uefi } from './uefi.js';
@@ -49,6 +50,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
   { name: 'stack', run: stack },
+  { name: 'restore', run: restore },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];
