@@ -51,6 +51,14 @@ export function describe(command: Command, name: Name): string {
       return "the cluster is disarmed: no node is fenced and no resource is recovered until 'holdfast arm'";
     case 'arm':
       return 'the cluster is armed again';
+    case 'cluster-shutdown':
+      return `the cluster is shutting down: all resources are stopped${command.powersOff ? ', and then the nodes power off' : ''}`;
+    case 'cluster-stopped':
+      return 'the cluster is shut down';
+    case 'cluster-start':
+      return `the cluster is starting: resources wait up to ${command.nodeWaitS} s for their nodes`;
+    case 'cluster-started':
+      return 'the cluster has started';
     case 'cluster-version':
       return `the cluster version is now ${command.version}: older agents are excluded`;
     case 'quorum-forced': {

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { isIdentifier, isWebhook, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
 import type { Entry, Snapshot } from '../core/protocol/messages.js';
+import { longestShutdownWaitS, shutdownPhases } from '../core/state/cluster-shutdown.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
@@ -172,6 +173,14 @@ const clusterVersion = z.int().min(firstRecordedVersion);
 const powerPhases = ['off', 'on', 'undo'] as const;
 const power = { bootId: shortText, testedLevel: count.nullable() };
 
+const shutdownWait = count.max(longestShutdownWaitS);
+const shutdownSettings = {
+  powersOff: z.boolean(),
+  autoStart: z.boolean(),
+  deadlineS: shutdownWait.nullable(),
+  nodeWaitS: shutdownWait,
+};
+
 const batchParts = [
   z.strictObject({
     type: z.literal('resource-add'),
@@ -225,6 +234,10 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('node-maintenance'), nodeId: count, enabled: z.boolean() }),
   z.strictObject({ type: z.literal('disarm'), mode: z.enum(['freeze', 'ignore']) }),
   z.strictObject({ type: z.literal('arm') }),
+  z.strictObject({ type: z.literal('cluster-shutdown'), ...shutdownSettings }),
+  z.strictObject({ type: z.literal('cluster-stopped'), expectIndex: count }),
+  z.strictObject({ type: z.literal('cluster-start'), nodeWaitS: shutdownWait }),
+  z.strictObject({ type: z.literal('cluster-started'), expectIndex: count }),
   z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion }),
   z.strictObject({ type: z.literal('quorum-forced'), offIds: z.array(count).max(maxNodes) }),
   z.strictObject({ type: z.literal('electorate'), electorate: electorateSchema }),
@@ -331,6 +344,13 @@ const disarm = z.strictObject({
   index: count,
 });
 
+const shutdown = z.strictObject({
+  ...shutdownSettings,
+  phase: z.enum(shutdownPhases),
+  index: count,
+  boots: z.array(z.strictObject({ nodeId: count, bootId: shortText })).max(maxNodes),
+});
+
 /** Returns the schema of a record with at most `max` entries, in which the key of each entry is its name. */
 function recordOf<Schema extends z.ZodType>(
   name: z.ZodString,
@@ -368,6 +388,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
     options: z.strictObject(shapeOf(clusterOptions, true)),
     channels: z.exactOptional(channels),
     disarm: disarm.nullable(),
+    shutdown: z.exactOptional(shutdown),
     armedIndex: count,
     configurationIndex: count,
     placedIndex: count,

@@ -227,6 +227,10 @@ const rule: Rule = {
 const memo = { failedStarts: 2, failedNodeIds: [2, 2], maintenanceNodeId: 1, failedMoves: 3 };
 /** An example or more of each command, so that none is without a schema. */
 const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command, { type: T }>, 'type'>[] } = {
+  'cluster-shutdown': [{ powersOff: true, autoStart: false, deadlineS: 120, nodeWaitS: 600 }],
+  'cluster-stopped': [{ expectIndex: 7 }],
+  'cluster-start': [{ nodeWaitS: 0 }],
+  'cluster-started': [{ expectIndex: 9 }],
   'cluster-version': [{ version: 3 }],
   'quorum-forced': [{ offIds: [2, 3] }],
   'resource-add': [{ ...add('vm:100'), agent: '', nodeId: 2 }],

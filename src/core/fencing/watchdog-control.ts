@@ -92,6 +92,8 @@ export interface WatchdogNeed {
   readonly certain: boolean;
   /** The cluster is disarmed: no node may be reset, whatever runs on it. */
   readonly disarmed: boolean;
+  /** The cluster is shut down: no resource will arrive, and the other nodes may power off at any moment. */
+  readonly isShutDown?: boolean;
   readonly nowMs: number;
 }
 
@@ -137,12 +139,12 @@ export function isEnforced({ state }: WatchdogControl): boolean {
   return state === 'armed' || state === 'gone';
 }
 
-function isReleaseDue(control: WatchdogControl, { disarmed, nowMs }: WatchdogNeed): boolean {
+function isReleaseDue(control: WatchdogControl, { disarmed, isShutDown = false, nowMs }: WatchdogNeed): boolean {
   const { state, idleSinceMs } = control;
   if (idleSinceMs === null) return false;
   // An unattended watchdog is not petted, so there is no time to wait.
   if (state === 'unattended') return true;
-  return isEnforced(control) && (disarmed || nowMs - idleSinceMs >= idleBeforeReleaseMs);
+  return isEnforced(control) && (disarmed || isShutDown || nowMs - idleSinceMs >= idleBeforeReleaseMs);
 }
 
 /** Releases the watchdog if it is counting down. The caller has made sure that nothing runs here. */

@@ -158,8 +158,10 @@ export interface Hold {
 /** What this node may do now. */
 export interface Permission {
   readonly standing: Standing;
-  /** When a stop has to be forced, because the lease of an isolated node is expiring; null if there is no need. */
+  /** When a stop has to be forced, because the lease of a node that stops everything is expiring; null if there is no need. */
   readonly forcedStopMs: number | null;
+  /** When all stops have to have ended, because the cluster is shutting down; null or absent if there is no such time. */
+  readonly shutdownDeadlineMs?: number | null;
   /** The target of the resource's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (service: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
@@ -487,6 +489,11 @@ function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
     names.length === Object.keys(b.parameters).length &&
     names.every((name) => a.parameters[name] === b.parameters[name])
   );
+}
+
+/** From now on, no resource counts as seen running (standing.ts). */
+export function forgetRuns({ services }: Lrm): void {
+  for (const local of services.values()) local.runningSinceMs = 0;
 }
 
 /** If the resource returns to this node, its earlier run does not count. */

@@ -33,15 +33,15 @@ export interface Admission {
  */
 export const overdueMs = 30_000;
 
-/** An isolated node has to probe every resource before its lease ends. */
+/** A node that is isolated or on battery has little time to probe every resource. */
 const isolatedWorkers = 32;
 
-/** @param isIsolated the node has no time to stop its resources one by one */
+/** @param isHurried the node has no time to stop its resources one by one */
 export function admit(
   { operations, services }: Lrm,
   due: DueOperation[],
   maxWorkers: number,
-  isIsolated: boolean,
+  isHurried: boolean,
   nowMs: number,
 ): Admission {
   const admitted: DueOperation[] = [];
@@ -60,8 +60,8 @@ export function admit(
     const kind = kindOf(each.operation, local);
     const workers = workersOf(busy, local.sid);
     const isOverdue = nowMs >= overdueAtMs(each);
-    const getsExtra = (isOverdue && !workers.includes(kind)) || (isIsolated && kind === 'stop');
-    const limit = isIsolated && local.condition === 'unknown' ? Math.max(maxWorkers, isolatedWorkers) : maxWorkers;
+    const getsExtra = (isOverdue && !workers.includes(kind)) || (isHurried && kind === 'stop');
+    const limit = isHurried && local.condition === 'unknown' ? Math.max(maxWorkers, isolatedWorkers) : maxWorkers;
     if (workers.length < limit || getsExtra) {
       workers.push(kind);
       admitted.push(each);

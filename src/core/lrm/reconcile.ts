@@ -3,7 +3,9 @@
 import { assert } from '../errors.js';
 import { typeOf } from '../names.js';
 import { type Effect, notice, type Operation } from '../protocol/effects.js';
+import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import { levelsBelow } from '../state/dependencies.js';
 import {
   isDueToResume,
   isHere,
@@ -38,6 +40,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   const { standing } = permission;
   if (state === null || (idle?.standing === standing && nowMs < idle.untilMs)) return;
   const isIsolated = standing === 'isolated';
+  const isHurried = isIsolated || isShutDown(state);
   let untilMs = Number.POSITIVE_INFINITY;
   const due: DueOperation[] = [];
   let isAnyHeld = false;
@@ -48,7 +51,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (local.operationId !== null) {
       // Only a migration is cancelled, never the stop that follows it.
       if (lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
-      if (!isCalledBack(service) && !isIsolated && !local.isOutOfTime && failedRequirement(lrm, service) === null)
+      if (!isCalledBack(service) && !isHurried && !local.isOutOfTime && failedRequirement(lrm, service) === null)
         return;
       effects.push({ type: 'cancel', operationId: local.operationId });
       untilMs = nowMs;
@@ -70,7 +73,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     for (const { sid } of lrm.incoming) visit(sid);
     for (const sid of lrm.unknown) if (isForeign(lrm, state.services[sid])) visit(sid);
   }
-  const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isIsolated, nowMs);
+  const { admitted, overdue, nextMs } = admit(lrm, due, state.options.maxWorkers, isHurried, nowMs);
   for (const { local, service, operation } of admitted) {
     if (operation === 'migrate') {
       local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
@@ -78,7 +81,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
       untilMs = Math.min(untilMs, local.moveDeadlineMs);
     }
     if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
-    begin(lrm, local, service, operation, effects, stopLimitMs(permission, local.sid, nowMs));
+    const limitMs = operation === 'stop' ? stopLimitMs(permission, state, service, nowMs) : null;
+    begin(lrm, local, service, operation, effects, limitMs);
   }
   lrm.overdue = overdue;
   untilMs = Math.min(untilMs, nextMs, probeStopped(lrm, state, nowMs, effects));
@@ -114,8 +118,19 @@ function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: 
  * Returns how long a stop may take before it is forced; null for the usual timeout. A resource agent cannot be forced:
  * it would be killed, leaving the resource's condition unknown.
  */
-function stopLimitMs({ forcedStopMs }: Permission, sid: string, nowMs: number): number | null {
-  return forcedStopMs === null || typeOf(sid) === 'ocf' ? null : Math.max(0, forcedStopMs - nowMs);
+function stopLimitMs(
+  permission: Permission,
+  state: ClusterState,
+  service: ServiceRecord,
+  nowMs: number,
+): number | null {
+  const { forcedStopMs, shutdownDeadlineMs = null } = permission;
+  if (typeOf(service.sid) === 'ocf') return null;
+  const limitsMs = forcedStopMs === null ? [] : [forcedStopMs - nowMs];
+  // A web server that hangs must leave its database the time to stop cleanly.
+  if (shutdownDeadlineMs !== null)
+    limitsMs.push(Math.floor((shutdownDeadlineMs - nowMs) / (1 + levelsBelow(state, service))));
+  return limitsMs.length === 0 ? null : Math.max(0, Math.min(...limitsMs));
 }
 
 /** Begins a probe of the stopped resource that is due for one, and returns when the next one is due. */
@@ -211,6 +226,7 @@ function nextOfMove(
 ): Operation | null {
   const failed = failedRequirement(lrm, service);
   if (failed !== null) local.detail = `it requires ${failed}, which has failed`;
+  else if (lrm.state !== null && isShutDown(lrm.state)) local.detail = 'the cluster is shutting down';
   else if (!isCalledBack(service)) {
     if (permission.isAwaited(service)) return 'migrate';
     if (local.giveUpMs === 0) local.giveUpMs = nowMs + awaitMs;
@@ -236,7 +252,8 @@ function keepStarted(
   if (local.failure !== null) return null;
   if (local.condition === 'broken') return 'stop';
   if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
-    return mayStart(permission, local) ? 'start' : null;
+    const isUseless = lrm.state !== null && isShutDown(lrm.state);
+    return mayStart(permission, local) && !isUseless ? 'start' : null;
   }
   // A start would create a second copy. After this failure, the manager assigns the resource to the node that runs it.
   local.failure = 'it was not started, because it is already running on another node';

@@ -4,6 +4,7 @@
  */
 
 import { neededSilenceMs } from '../fencing/takeover.js';
+import { isShutDown, tookPart } from '../state/cluster-shutdown.js';
 import { type NodeRecord, provedDead } from '../state/cluster-state.js';
 import { hasDevice, isQuorum } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
@@ -18,7 +19,7 @@ export const leastLimitMs = 2_000;
 
 /**
  * `silent`: no member hears anything from the node. `heard`: some may, or have not reported yet. `settled`: it is back
- * or proved dead, or runs nothing.
+ * or proved dead, runs nothing, or has to be left alone.
  */
 export type Presence = 'silent' | 'heard' | 'settled';
 
@@ -30,6 +31,8 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
   // An operator has stopped its agent, and its resources keep running without it.
   if (node.isEnded === true || !isHolder || provedDead(state, nodeId, bootId) || state.disarm?.phase === 'disarmed')
     return 'settled';
+  // It may be off on purpose, or booting, and a power cycle ends with powering it on.
+  if (isShutDown(state) || tookPart(state, nodeId, bootId)) return 'settled';
   const reports = silences.get(nodeId) ?? [];
   if (input.inRing.includes(nodeId)) return 'heard';
   if (unheard.size > 0 || reports.length < members.size + newcomers.size) return 'heard';

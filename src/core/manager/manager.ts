@@ -5,13 +5,14 @@
  *
  * A round decides about nodes (nodes.ts), then disarming (below), then resources (services/services.ts) and degraded
  * nodes (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and
- * balances the load (services/moves.ts).
+ * balances the load (services/moves.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
  */
 
 import { selectNode } from '../placement/placement.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
+import { decideShutdown } from './cluster-shutdown.js';
 import { evacuateDegradedNodes } from './health/evacuation.js';
 import { bookRoom } from './memory/bookings.js';
 import { limitsMemory } from './memory/limit.js';
@@ -28,6 +29,7 @@ import {
   type Round,
   transition,
 } from './round.js';
+import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
 import { balance } from './services/moves.js';
 import { nextStep } from './services/services.js';
@@ -40,12 +42,17 @@ export function decide(input: ManagerInput): Command[] {
   // Decisions about resources depend on the committed states of the nodes, so these are committed first.
   if (nodes.length > 0) return nodes.slice(0, commandsPerRound);
   const first = newRound(input);
+  const { shutdown } = input.state;
+  if (shutdown !== undefined && shutdown.phase !== 'starting')
+    return decideShutdown(first, shutdown).slice(0, commandsPerRound);
   const disarming = decideDisarm(first);
   if (disarming !== null) return disarming.slice(0, commandsPerRound);
   const round = decideServices(first);
   evacuateDegradedNodes(round);
-  if (round.commands.length === 0) shedLoad(round);
-  if (round.commands.length === 0) balance(round);
+  round.commands.push(...finishStart(round));
+  // The loads mean little while nodes are still booting.
+  if (round.commands.length === 0 && shutdown === undefined) shedLoad(round);
+  if (round.commands.length === 0 && shutdown === undefined) balance(round);
   noteStableNodes(round);
   return round.commands.slice(0, commandsPerRound);
 }

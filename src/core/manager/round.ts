@@ -58,6 +58,8 @@ export interface ManagerInput {
   readonly witnessIds: readonly number[];
   /** A node that no member has heard for this long may be powered off. */
   readonly fenceSilenceMs: number;
+  /** For how long this node has known of the cluster's shutdown or start. Absent if there is none. */
+  readonly shutdownAgeMs?: number;
   readonly nowMs: number;
   readonly memory: ManagerMemory;
 }
@@ -75,6 +77,8 @@ export interface ManagerMemory {
   readonly since: Sightings;
   /** Since when the load has been out of balance; null while it is balanced. */
   imbalancedSinceMs: number | null;
+  /** Since when the cluster's shutdown has had nothing left to stop; null while it has. */
+  settledSinceMs: number | null;
   /** Since when each node has been missing from corosync's node list. */
   readonly goneSinceMs: Map<number, number>;
   /** Since when another node can use what a node cannot, keyed by both nodes and the missing storage or network. */
@@ -107,6 +111,7 @@ export function newManagerMemory(): ManagerMemory {
     baseIndex: 0,
     since: new Map(),
     imbalancedSinceMs: null,
+    settledSinceMs: null,
     goneSinceMs: new Map(),
     lacksSinceMs: new Map(),
     recentFaults: new Map(),
@@ -123,6 +128,7 @@ export function forgetAll(memory: ManagerMemory, epoch: number, baseIndex = 0): 
   memory.baseIndex = baseIndex;
   memory.since.clear();
   memory.imbalancedSinceMs = null;
+  memory.settledSinceMs = null;
   memory.goneSinceMs.clear();
   memory.lacksSinceMs.clear();
   memory.recentFaults.clear();
@@ -325,14 +331,15 @@ export function isRestarting(state: ClusterState, service: ServiceRecord): boole
   return (
     service.state === 'stopped' &&
     service.requires.length > 0 &&
+    state.shutdown === undefined &&
     isWanted(service) &&
     lostRequirement(state, service) === null
   );
 }
 
-/** True if each start selects the best node, wherever the resource was before. */
-export function spreadsStarts({ options }: ClusterState): boolean {
-  return options.rebalanceOnStart && options.scheduler !== 'basic';
+/** True if each start selects the best node, wherever the resource was before. After a shutdown, each has its node. */
+export function spreadsStarts({ options, shutdown }: ClusterState): boolean {
+  return options.rebalanceOnStart && options.scheduler !== 'basic' && shutdown === undefined;
 }
 
 function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLoad | undefined): PlacedService {

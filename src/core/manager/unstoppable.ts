@@ -8,6 +8,7 @@
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
+import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { type Electorate, fingerprint, isDeviceQuorum, isQuorum } from '../state/electorate.js';
@@ -72,6 +73,7 @@ export function nodeToReset(
     lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && !endsByItself(service, loads);
   const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
+  if (isShutDown(state)) return null;
   // A member that is shutting down, is being power-cycled, or was declared fenced and is resetting itself, will be
   // missing in a moment.
   const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => {

@@ -9,10 +9,11 @@ import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
-import { follow, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
+import { follow, forgetRuns, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { notice } from '../protocol/effects.js';
+import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
 import { forcedStopMs } from './heartbeat-disk/isolation.js';
@@ -21,7 +22,8 @@ import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
 import { stalledAfterMs } from './progress.js';
 import { prepareEnd } from './shutdown/agent-end.js';
-import { hasProbed, isEnding, isLeaving, prepareShutdown } from './shutdown/shutdown.js';
+import { beforeLeaseEndsMs, shutdownDeadlineMs } from './shutdown/cluster-shutdown.js';
+import { hasProbed, isEnding, isLeaving, prepareShutdown, runsNothing } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 
 /**
@@ -94,14 +96,18 @@ export function act(turn: Turn): void {
   const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
   if (caughtUp) acting.hasKnownAll = true;
   const hasWithdrawn = cluster.isolation.phase === 'withdrawn';
+  const hasStoppedAll = cluster.shutdownWatch.stopsAll && runsNothing(node);
+  // Without its watchdog this node may be declared fenced, so what it has seen running gives it no right to restart that.
+  if (hasStoppedAll && isEnforced(watchdog)) forgetRuns(lrm);
   if (!isEnding(node) && node.end?.isPrepared !== true) {
     const need: WatchdogNeed = {
       effectiveMs: cluster.times.budget.effectiveMs,
       leaseDeadlineMs: cluster.lease.deadlineMs,
-      needed: needsProtection(lrm) && !hasWithdrawn,
+      needed: needsProtection(lrm) && !hasWithdrawn && !hasStoppedAll,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,
-      certain: caughtUp && turn.quorate && hasProbed(node, cluster),
+      certain: hasStoppedAll || (caughtUp && turn.quorate && hasProbed(node, cluster)),
       disarmed: node.log.committed.disarm?.phase === 'disarmed',
+      isShutDown: isShutDown(state),
       nowMs,
     };
     controlWatchdog(watchdog, need, effects);
@@ -110,7 +116,8 @@ export function act(turn: Turn): void {
   acting.standing = standingOf(node, cluster, nowMs);
   const permission: Permission = {
     standing: acting.standing,
-    forcedStopMs: forcedStopMs(cluster),
+    forcedStopMs: forcedStopMs(cluster) ?? beforeLeaseEndsMs(cluster),
+    shutdownDeadlineMs: shutdownDeadlineMs(node, cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
     isOrderManaged:
@@ -118,7 +125,7 @@ export function act(turn: Turn): void {
       acting.standing !== 'isolated' &&
       cluster.progress.stalledMs < stalledAfterMs &&
       managesWorkloads(state),
-    isDraining: isLeaving(node) || state.nodes[cluster.selfId]?.maintenance === true,
+    isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) notePausedOnError(lrm, service);
   hearOfDuplicates(lrm, duplicateReports(cluster), permission);

@@ -27,6 +27,7 @@ import {
   newManaging,
   newProgress,
   newRiskWatch,
+  newShutdownWatch,
   newTimes,
 } from './memory.js';
 import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
@@ -121,6 +122,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     power: newPowerMemory(),
     hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
+    shutdownWatch: newShutdownWatch(),
     unstoppable: { checkedMs: 0, due: null, isResetting: false },
     upgrade: null,
     holders: { commitIndex: -1, nodeIds: new Set() },

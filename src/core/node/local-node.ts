@@ -15,7 +15,17 @@ import type { Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import type { PowerAnswer } from '../state/fence-devices.js';
 import type { DeviceChecks, Hearing, PowerMemory } from './fence-devices/memory.js';
-import type { Acting, BadLinkWatch, Heartbeats, LeaseWatch, Managing, Progress, RiskWatch, Times } from './memory.js';
+import type {
+  Acting,
+  BadLinkWatch,
+  Heartbeats,
+  LeaseWatch,
+  Managing,
+  Progress,
+  RiskWatch,
+  ShutdownWatch,
+  Times,
+} from './memory.js';
 
 /**
  * The state of this node in the core, and the events that can happen to it. step.ts changes the state, one event at a
@@ -159,6 +169,7 @@ export interface ClusterPart {
   readonly progress: Readonly<Progress>;
   readonly badLinks: Readonly<BadLinkWatch>;
   readonly risks: Readonly<RiskWatch>;
+  readonly shutdownWatch: Readonly<ShutdownWatch>;
 
   // Written in fence-devices/.
   readonly power: PowerMemory;

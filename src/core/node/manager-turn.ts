@@ -125,6 +125,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
     fenceSilenceMs: requiredSilenceMs(node, cluster),
+    ...(node.log.committed.shutdown && { shutdownAgeMs: nowMs - cluster.shutdownWatch.sinceMs }),
     nowMs,
     memory,
   };

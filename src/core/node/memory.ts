@@ -171,3 +171,19 @@ export interface RiskWatch {
 export function newRiskWatch(startedMs: number): RiskWatch {
   return { text: '', sinceMs: startedMs, logged: '' };
 }
+
+/** Owned by shutdown/cluster-shutdown.ts. */
+export interface ShutdownWatch {
+  /** The log index of the cluster's shutdown or start, and when this agent learned of it. All nodes keep the time, for the next leader. */
+  index: number;
+  sinceMs: number;
+  /** When it learned that the shutdown is complete; null if it is not. */
+  stoppedMs: number | null;
+  /** This node no longer waits for the manager, and stops everything itself. */
+  stopsAll: boolean;
+  isPoweringOff: boolean;
+}
+
+export function newShutdownWatch(): ShutdownWatch {
+  return { index: 0, sinceMs: 0, stoppedMs: null, stopsAll: false, isPoweringOff: false };
+}

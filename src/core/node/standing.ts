@@ -11,7 +11,7 @@ import { stopsAll } from './shutdown/shutdown.js';
 
 export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Standing {
   if (isIsolated(cluster)) return 'isolated';
-  if (stopsAll(node, cluster, nowMs)) return 'leaving';
+  if (stopsAll(node, cluster, nowMs) || cluster.shutdownWatch.stopsAll) return 'leaving';
   if (cluster.watchdog.declaredFenced || node.log.committed.disarm?.phase === 'disarmed') return 'detached';
   if (hasCaughtUp(cluster.replica)) return isProtected(node, cluster, nowMs) ? 'active' : 'unprotected';
   return isKept(node, cluster, nowMs) && isProtected(node, cluster, nowMs) ? 'kept' : 'detached';

@@ -36,6 +36,7 @@ import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { logRisks } from './risks.js';
 import { onEnd } from './shutdown/agent-end.js';
+import { followClusterShutdown } from './shutdown/cluster-shutdown.js';
 import { resetIfUnstoppable } from './shutdown/self-reset.js';
 import { onShutdown } from './shutdown/shutdown.js';
 import { followTimes } from './times.js';
@@ -123,6 +124,7 @@ function isCalm(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
     isHeld(lease, nowMs) &&
     node.shutdown === null &&
     node.end === null &&
+    node.log.committed.shutdown?.phase !== 'stopping' &&
     lastIndex(node.log.record) === node.log.record.commitIndex
   );
 }
@@ -344,6 +346,8 @@ function afterEvent(turn: Turn): void {
   limitEchoes(turn);
   // Before `continuePowerCycles` and `act`, which read how long the cluster has been stalled.
   noteProgress(turn);
+  // Before `manage`, which reads the age of the shutdown, and `act`. It reads the progress.
+  followClusterShutdown(turn);
 
   // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
   // needs its version before the manager's first decision.

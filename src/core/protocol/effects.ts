@@ -56,6 +56,8 @@ export type Effect =
       readonly action: PowerAction;
       readonly limitMs: number;
     }
+  /** Have the operating system shut down and power off this node. That stops the agent as in any other shutdown. */
+  | { readonly type: 'power-off' }
   /** Reset this node now. */
   | { readonly type: 'watchdog-reset'; readonly reason: string }
   /** Record why this node may be reset soon, while there is still time. */

@@ -5,6 +5,7 @@
  */
 
 import type { ErrorCode } from '../errors.js';
+import type { ClusterShutdown, ShutdownSettings } from './cluster-shutdown.js';
 import type { RecordedLocation } from './disk-locations.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
@@ -32,6 +33,8 @@ export interface ClusterState {
   channels?: Channels;
   /** Null while the cluster is armed. */
   disarm: Disarm | null;
+  /** Absent unless the whole cluster is shutting down, is shut down, or is starting again. */
+  shutdown?: ClusterShutdown;
   /** Log index of the last `arm`. A node arms its watchdog again only when it knows about that entry. */
   armedIndex: number;
   /** Log index of the last change of rules, groups, options or settings. Placement depends on them. */
@@ -308,6 +311,12 @@ export type SingleCommand =
   | { readonly type: 'node-maintenance'; readonly nodeId: number; readonly enabled: boolean }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
+  /** Stops all resources, without changing their requested states. */
+  | ({ readonly type: 'cluster-shutdown' } & ShutdownSettings)
+  | { readonly type: 'cluster-start'; readonly nodeWaitS: number }
+  /** The shutdown or the start is complete. `expectIndex` is that of the command that began it. */
+  | { readonly type: 'cluster-stopped'; readonly expectIndex: number }
+  | { readonly type: 'cluster-started'; readonly expectIndex: number }
   /** Finishes an upgrade: features of this version may be used, and older agents are excluded. */
   | { readonly type: 'cluster-version'; readonly version: number }
   /**

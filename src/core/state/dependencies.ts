@@ -137,6 +137,16 @@ export function allPredecessorsOf(state: ClusterState, service: ServiceRecord): 
   return reachedFrom(state, service, ({ requires, after }) => [...requires, ...after]);
 }
 
+/** Returns the length of the longest chain of resources that stop after this one. */
+export function levelsBelow({ services }: ClusterState, service: ServiceRecord): number {
+  let level = new Set([service]);
+  for (let levels = 0; ; levels++) {
+    const sids = [...level].flatMap(({ requires, after }) => [...requires, ...after]);
+    level = new Set(sids.flatMap((sid) => services[sid] ?? []));
+    if (level.size === 0) return levels;
+  }
+}
+
 function reachedFrom(
   { services }: ClusterState,
   service: ServiceRecord,

@@ -46,6 +46,10 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'node-stable': 3,
   'channels-set': 3,
   batch: 3,
+  'cluster-shutdown': 3,
+  'cluster-stopped': 3,
+  'cluster-start': 3,
+  'cluster-started': 3,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -121,6 +125,8 @@ function needsOfFields(command: Command): Need[] {
       if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
       if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
+    case 'cluster-shutdown':
+      return [{ version: commandsSince[command.type], feature: "'holdfast cluster shutdown'" }];
     case 'quorum-forced':
       return [{ version: forcedQuorumSince, feature: 'forced quorum' }];
     case 'cluster-version':

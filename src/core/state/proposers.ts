@@ -32,6 +32,10 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   // It begins a view, and is never ordered in one.
   'quorum-forced': 'user',
   'cluster-version': 'both',
+  'cluster-shutdown': 'user',
+  'cluster-start': 'both',
+  'cluster-stopped': 'leader',
+  'cluster-started': 'leader',
   electorate: 'leader',
   disarmed: 'leader',
   'node-up': 'leader',

@@ -68,6 +68,11 @@ function ownedBy(command: Command, state: ClusterState): Problem | null {
       return isGuest(command.sid) ? ofSettings(command.sid, { requested: 'stopped' }) : null;
     case 'resource-set':
       return isGuest(command.sid) ? ofSettings(command.sid, command.changes) : null;
+    case 'cluster-shutdown':
+      return problem(
+        'a Proxmox VE cluster cannot be shut down by Holdfast, which controls neither its other guests nor its storage',
+        'set the shutdown policy to freeze under Datacenter > Options, and power off all nodes at the same time',
+      );
     case 'group-set':
     case 'group-remove':
       return inFiles('the groups', "run 'ha-manager rules', or 'ha-manager groupset' in Proxmox VE 8");

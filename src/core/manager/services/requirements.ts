@@ -9,6 +9,7 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import { waitsFor } from '../../state/dependencies.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
 import { ageMs, hostOf, nameOf, type Round } from '../round.js';
+import { isYetToStart } from './cluster-start.js';
 import { isKnownToBeStopped } from './probes.js';
 
 /** `after` waits this long for a resource that finds no node. In a cold start, its node may still be booting. */
@@ -71,6 +72,8 @@ export function whyStartWaits(service: ServiceRecord, round: Round): string | nu
   const waits =
     waitsFor(state, service, (other) => findsNoNode(other, round)) ?? interruptedRequirement(service, round);
   if (waits !== null) return waits;
+  const earlier = service.after.find((sid) => isYetToStart(state.services[sid], round));
+  if (earlier !== undefined) return `it starts after ${earlier}, which has not been started yet`;
   const unready = [...service.requires, ...service.after].find((sid) => round.warmingUp.has(sid));
   if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
   const unsettled = service.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));

@@ -1,5 +1,6 @@
 import { typeOf } from '../../names.js';
 import { selectNode } from '../../placement/placement.js';
+import { shutDownReason } from '../../state/cluster-shutdown.js';
 import {
   type Command,
   isCalledBack,
@@ -31,6 +32,7 @@ import {
   wasEvacuated,
 } from '../round.js';
 import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
+import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
@@ -300,6 +302,7 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
   const hindrance = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
   if (hindrance === null) {
     if (round.input.state.disarm !== null) return null;
+    if (awaitsItsNode(service, round) && !round.strays.has(service.sid)) return null;
     return transition(service, 'request_start', service.nodeId, asRequested(service), { memo: evacuationOf(service) });
   }
   const strayOn = round.strays.get(service.sid);
@@ -462,6 +465,8 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
+  // The power failed before the shutdown had stopped it.
+  if (awaitsItsNode(service, round)) return transition(service, 'stopped', service.nodeId, shutDownReason);
   // Only `request_start` makes all nodes probe it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
   if (whyStartWaits(service, round) !== null || round.input.unheard.size > 0) return null;

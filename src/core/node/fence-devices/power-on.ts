@@ -10,6 +10,7 @@ import { acceptedTail, entriesAfter } from '../../log/log.js';
 import { isInquorate } from '../../log/membership.js';
 import { powerLimitMs } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
+import { isShutDown, tookPart } from '../../state/cluster-shutdown.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
 import { deviceTimeoutMs, hasDevice } from '../../state/electorate.js';
 import {
@@ -55,7 +56,7 @@ export function continuePowerOns(turn: Turn): void {
     const { phase } = cycle;
     const isOverdue = isStalled && cluster.progress.stalledMs >= stalledMs + viewWaitMs(turn, cycle);
     const duty = isOverdue ? 'stalled' : replica.leadership !== null && phase !== 'off' ? 'leader' : null;
-    if (duty === null) {
+    if (duty === null || isPostponed(turn)) {
       powerOn.run = null;
       continue;
     }
@@ -67,6 +68,16 @@ export function continuePowerOns(turn: Turn): void {
     }
     if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);
   }
+}
+
+/**
+ * True while the cluster is shut down: the node may have come back, and been powered off on purpose. A cluster that starts by
+ * itself may need its vote, once this node's own reboot shows that the power is back.
+ */
+function isPostponed({ node: { log, options }, cluster }: Turn): boolean {
+  const { committed } = log;
+  if (!isShutDown(committed)) return false;
+  return committed.shutdown?.autoStart !== true || tookPart(committed, cluster.selfId, options.bootId);
 }
 
 /**

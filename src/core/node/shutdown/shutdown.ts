@@ -17,6 +17,7 @@ import type { LocalService } from '../../lrm/lrm.js';
 import { allStopped, needsProtection } from '../../lrm/report.js';
 import { type Effect, notice } from '../../protocol/effects.js';
 import type { LrmMode } from '../../protocol/messages.js';
+import { isShutDown } from '../../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ClusterOptions } from '../../state/settings.js';
 import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../local-node.js';
@@ -53,9 +54,8 @@ export function onShutdown({ node, cluster, nowMs, effects }: Turn, kind: Shutdo
     endAgent(node, cluster, effects);
     return;
   }
-  notice(effects, 'node', 'info', `this node is about to go down (${kind}): ${sentences[lrmMode(node, cluster)]}`, {
-    kind,
-  });
+  const what = isShutDown(node.log.committed) ? 'the whole cluster is shut down' : sentences[lrmMode(node, cluster)];
+  notice(effects, 'node', 'info', `this node is about to go down (${kind}): ${what}`, { kind });
 }
 
 const sentences: Readonly<Record<LrmMode, string>> = {
@@ -90,7 +90,8 @@ export function lrmMode(node: LocalNode, cluster: ClusterPart): LrmMode {
   const maintained = committed.nodes[cluster.selfId]?.maintenance === true;
   const { shutdown } = node;
   if (shutdown === null || shutdown.kind === 'restart') return maintained ? 'maintenance' : 'active';
-  return maintained ? 'maintenance' : modeByPolicy(committed.options, shutdown.kind);
+  // In this mode the node leaves its resources to the manager, which stops those of all nodes in order.
+  return maintained || isShutDown(committed) ? 'maintenance' : modeByPolicy(committed.options, shutdown.kind);
 }
 
 /** Returns what a node that is not in maintenance does with its resources when it is about to go down. */
@@ -118,7 +119,7 @@ export function isLeaving({ shutdown }: LocalNode): boolean {
  */
 export function stopsAll(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (!isLeaving(node) || isEnding(node)) return false;
-  if (isAlone(node, nowMs)) return true;
+  if (isAlone(node, nowMs) || cluster.shutdownWatch.stopsAll) return true;
   const mode = lrmMode(node, cluster);
   if (mode === 'shutdown') return true;
   // Otherwise the manager first moves away what can be moved, and freezes the rest so that no other node starts it.

@@ -5,6 +5,7 @@
 
 import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
 import { applyBatch } from './batch.js';
+import { beginShutdown, beginStart, finishShutdown, finishStart } from './cluster-shutdown.js';
 import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
 import {
   exposeNode,
@@ -120,6 +121,14 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return finishDisarm(state, command.expectIndex);
     case 'arm':
       return arm(state, index);
+    case 'cluster-shutdown':
+      return beginShutdown(state, command, index);
+    case 'cluster-stopped':
+      return finishShutdown(state, command.expectIndex);
+    case 'cluster-start':
+      return beginStart(state, command.nodeWaitS, index);
+    case 'cluster-started':
+      return finishStart(state, command.expectIndex);
     case 'cluster-version':
       return raiseVersion(state, command.version);
     case 'quorum-forced':

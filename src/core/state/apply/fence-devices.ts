@@ -1,5 +1,6 @@
 /** Commands about fence devices, and about the nodes that they power-cycle (§2.7). */
 
+import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import {
   type ApplyResult,
   type ClusterState,
@@ -132,6 +133,7 @@ export function whyNotTested(state: ClusterState, nodeId: number, level: number)
     return `${name} has no fence devices of level ${level}: add one with 'holdfast fence add ${name}'`;
   }
   if (state.disarm !== null) return `${name} cannot be powered off while the cluster is disarmed: run 'holdfast arm'`;
+  if (isShutDown(state)) return `${name} cannot be power-cycled while the cluster is shut down: ${startFirst}`;
   if (!node.maintenance) {
     return `${name} would be powered off with its resources: run 'holdfast maintenance enable ${name}' first`;
   }

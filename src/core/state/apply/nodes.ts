@@ -1,5 +1,6 @@
 /** Commands about nodes: they come up, are lost, are declared fenced, shut down, and go into maintenance. */
 
+import { tookPart } from '../cluster-shutdown.js';
 import {
   type ApplyResult,
   type ClusterState,
@@ -15,6 +16,7 @@ import {
 import { devicesOf } from '../fence-devices.js';
 import { managesWorkloads } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
+import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
 
 export function noSuchNode(nodeId: number): ApplyResult {
@@ -50,6 +52,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
   };
   if (old !== undefined && !sameBoot) forgetFailures(state, nodeId);
+  noteReturn(state, nodeId);
   return done;
 }
 
@@ -100,7 +103,8 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices report it as off`);
   }
   const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
-  const isCrash = managesWorkloads(state) && !node.maintenance && !provedDead(state, nodeId, bootId);
+  const isPlanned = node.maintenance || tookPart(state, nodeId, bootId);
+  const isCrash = managesWorkloads(state) && !isPlanned && !provedDead(state, nodeId, bootId);
   state.nodes[nodeId] = {
     ...node,
     state: node.state === 'gone' ? 'gone' : 'unknown',

@@ -1,5 +1,6 @@
 /** Commands about groups, rules, options and notification channels, and the commands that disarm and arm the cluster. */
 
+import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import {
   type ApplyResult,
   type Channels,
@@ -89,6 +90,7 @@ export function disarm(state: ClusterState, mode: 'freeze' | 'ignore', index: nu
       `the cluster is already ${state.disarm.phase} (${state.disarm.mode}): run 'holdfast arm' first`,
     );
   }
+  if (isShutDown(state)) return refuse('HF_CONFLICT', `a cluster that is shut down cannot be disarmed: ${startFirst}`);
   state.disarm = { mode, phase: 'disarming', index };
   return done;
 }

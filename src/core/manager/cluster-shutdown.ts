@@ -1,0 +1,91 @@
+/**
+ * Decides about resources while the whole cluster is shut down (§9). Each is stopped where it is, after everything that
+ * starts after it. Lost nodes, moves in progress and failed stops take their usual course in services/services.ts.
+ */
+
+import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster-shutdown.js';
+import type { Command, ServiceRecord } from '../state/cluster-state.js';
+import { allPredecessorsOf } from '../state/dependencies.js';
+import { needsFencing } from '../state/service-states.js';
+import { ageMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
+import { decideInFull } from './services/services.js';
+
+/** A forced stop, and the commit of its result, take less than this. */
+export const pastDeadlineMs = 10_000;
+/** A node whose probes hang cannot release its watchdog. The others wait for that only this long. */
+const releaseMs = 30_000;
+
+export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command[] {
+  if (shutdown.autoStart && hasPowerReturned(round.input))
+    return [{ type: 'cluster-start', nodeWaitS: shutdown.nodeWaitS }];
+  const pending = round.services.filter((service) => isPending(service, round));
+  const ordered = { ...round, dependants: successorsOf(pending, round) };
+  for (const service of round.services) {
+    const command = round.decided.has(service.sid) ? null : nextStop(service, ordered);
+    if (command !== null) round.commands.push(command);
+  }
+  if (shutdown.phase !== 'stopping') return round.commands;
+  const { shutdownAgeMs = 0 } = round.input;
+  const isSettled = pending.length === 0 && round.commands.length === 0;
+  const isOverdue = shutdown.deadlineS !== null && shutdownAgeMs >= shutdown.deadlineS * 1_000 + pastDeadlineMs;
+  const isOver = areNodesReady(isSettled, shutdown, round) || isOverdue;
+  return isOver ? [{ type: 'cluster-stopped', expectIndex: shutdown.index }] : round.commands;
+}
+
+/**
+ * True if most of the nodes here have booted since the shutdown. One alone may have been reset while the others are
+ * still on battery. A witness says nothing, because it often has another power supply.
+ */
+function hasPowerReturned({ state, members, unheard, witnessIds }: ManagerInput): boolean {
+  const hosts = [...members].filter(([nodeId]) => !witnessIds.includes(nodeId));
+  const rebooted = hosts.filter(([nodeId, { bootId }]) => !tookPart(state, nodeId, bootId));
+  return unheard.size === 0 && 2 * rebooted.length > hosts.length;
+}
+
+/** True if the resource may still be running, and waiting will change that. */
+export function isPending(service: ServiceRecord, round: Round): boolean {
+  const { memory, nowMs, leaseMs } = round.input;
+  if (service.state === 'freeze') return hostOf(round, service) !== undefined;
+  if (!needsFencing(service.state)) return false;
+  if (hostOf(round, service) !== undefined)
+    return service.state !== 'request_stop' || answerOfHost(round, service)?.outcome !== 'error';
+  // Its node may come back for as long as its lease lasts.
+  return service.state !== 'fence' && ageMs(memory, service, nowMs) < leaseMs;
+}
+
+/** Returns, for each resource, a pending one that has to stop before it. */
+export function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependants'] {
+  return new Map(
+    pending.flatMap((service) => allPredecessorsOf(input.state, service).map(({ sid }) => [sid, [service.sid]])),
+  );
+}
+
+function nextStop(service: ServiceRecord, round: Round): Command | null {
+  const { sid, state, nodeId } = service;
+  // These end in `started` or `recovery`, from where the resource is stopped when it is its turn.
+  if (state === 'migrate' || state === 'fence') return decideInFull(service, round);
+  if (state === 'freeze') {
+    const isBack = round.input.members.has(nodeId ?? 0) && nodeOf(round, nodeId)?.state === 'online';
+    return isBack && !round.dependants.has(sid) ? transition(service, 'request_stop', nodeId, shutDownReason) : null;
+  }
+  if (service.requested !== 'started' && service.requested !== 'stopped') return decideInFull(service, round);
+  // A disabled resource is stopped, and keeps its node whatever happens to that.
+  const command = decideInFull({ ...service, requested: 'disabled' }, round);
+  if (command?.type !== 'service-state' || state === 'request_stop' || service.removing) return command;
+  const isStop = command.state === 'request_stop' || (command.state === 'stopped' && state !== 'stopped');
+  return isStop ? { ...command, reason: shutDownReason } : command;
+}
+
+/** True once nothing is left to stop, and the members have released their watchdogs or cannot. */
+function areNodesReady(isSettled: boolean, { index }: ClusterShutdown, { input, services }: Round): boolean {
+  const { memory, members, unheard, nowMs } = input;
+  memory.settledSinceMs = isSettled && unheard.size === 0 ? (memory.settledSinceMs ?? nowMs) : null;
+  if (memory.settledSinceMs === null) return false;
+  const stuckIds = new Set(
+    services.flatMap((each) => (each.stopFailed || needsFencing(each.state) ? each.nodeId : [])),
+  );
+  const areReleased = [...members].every(
+    ([nodeId, { lrm, commitIndex }]) => commitIndex >= index && (stuckIds.has(nodeId) || (lrm.empty && !lrm.active)),
+  );
+  return areReleased || nowMs - memory.settledSinceMs >= releaseMs;
+}

@@ -1,0 +1,50 @@
+/**
+ * The start of the whole cluster after a shutdown (§9). Nodes boot minutes apart, and the first ones must not get
+ * everything. So a resource stays `stopped` until its node is back, or has had its time.
+ */
+
+import type { Command, ServiceRecord } from '../../state/cluster-state.js';
+import { lostRequirement } from '../../state/dependencies.js';
+import { seeksNode } from '../../state/service-states.js';
+import { isWanted, type ManagerInput, type Round } from '../round.js';
+import { isKnownToBeStopped } from './probes.js';
+
+/** The start ends this long after the wait for the nodes, even if some resource never gets ready. */
+const longestStartMs = 600_000;
+
+/** Returns for how much longer resources wait for their nodes; 0 unless the cluster is starting. */
+export function nodeWaitLeftMs({ state: { shutdown }, shutdownAgeMs = 0 }: ManagerInput): number {
+  return shutdown?.phase === 'starting' ? Math.max(0, shutdown.nodeWaitS * 1_000 - shutdownAgeMs) : 0;
+}
+
+/** True if the resource waits for the node that it had before the shutdown. */
+export function awaitsItsNode({ nodeId }: ServiceRecord, { input }: Round): boolean {
+  const node = input.state.nodes[nodeId ?? 0];
+  if (node === undefined || node.maintenance || node.state === 'gone' || nodeWaitLeftMs(input) === 0) return false;
+  // Its agent may be up before it can run anything, and one that is powering off will be back.
+  const member = input.members.get(node.nodeId);
+  if (member !== undefined) return !member.lrm.canRun && !input.witnessIds.includes(node.nodeId);
+  return input.unheard.has(node.nodeId) || input.state.shutdown?.boots.some((each) => each.nodeId === nodeId) === true;
+}
+
+/** True if the shutdown has stopped the resource, and it has yet to be started. `after` waits for it. */
+export function isYetToStart(service: ServiceRecord | undefined, { input: { state } }: Round): boolean {
+  if (state.shutdown === undefined || service === undefined || !isWanted(service)) return false;
+  return (service.state === 'stopped' || service.state === 'request_stop') && lostRequirement(state, service) === null;
+}
+
+/** Ends the start when nothing is in progress any more. A resource that finds no node does not prolong it. */
+export function finishStart(round: Round): Command[] {
+  const { state, shutdownAgeMs = 0, unheard } = round.input;
+  const { shutdown } = state;
+  if (shutdown?.phase !== 'starting' || round.commands.length > 0) return [];
+  const isBusy = (service: ServiceRecord): boolean => {
+    if (!isWanted(service)) return false;
+    if (isYetToStart(service, round) || awaitsItsNode(service, round)) return true;
+    if (seeksNode(service.state)) return !isKnownToBeStopped(service, round);
+    return service.state === 'started' && (!service.running || round.warmingUp.has(service.sid));
+  };
+  const isOverdue = shutdownAgeMs >= shutdown.nodeWaitS * 1_000 + longestStartMs;
+  const isOver = isOverdue || (unheard.size === 0 && !round.services.some(isBusy));
+  return isOver ? [{ type: 'cluster-started', expectIndex: shutdown.index }] : [];
+}
