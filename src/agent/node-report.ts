@@ -10,6 +10,7 @@ import type { LoadMeter } from '../ports/load-meter.js';
 import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
 import type { HealthWatch } from './health/watch.js';
+import type { HostChecks } from './host-checks.js';
 
 /** The part of `AgentPorts` that the report is built from. */
 export interface ReportPorts {
@@ -19,6 +20,7 @@ export interface ReportPorts {
   readonly incidents?: Pick<IncidentBook, 'news'>;
   readonly sharedStorage?: () => readonly SharedStorage[];
   readonly proxmox?: () => ProxmoxReport | null;
+  readonly hostChecks?: Pick<HostChecks, 'advance'>;
   readonly log: { warn(detail: object, text: string): void };
 }
 
@@ -61,8 +63,18 @@ export class NodeReporter {
     this.#measuredIndex = node.log.record.commitIndex;
   }
 
-  /** Returns a new report if the periodic one is due; otherwise null. */
+  /** Returns a new report if the periodic one is due, or if there is news for `holdfast doctor`; otherwise null. */
   periodic(): NodeReport | null {
+    const { cluster } = this.#node;
+    const host = cluster && this.#ports.hostChecks?.advance(cluster);
+    const due = this.#due();
+    const last = cluster?.heartbeats.report;
+    if (!host) return due;
+    if (due !== null) return { ...due, host };
+    return last && last.host !== host ? { ...last, host } : null;
+  }
+
+  #due(): NodeReport | null {
     const { loads, clock, incidents, pulseDisk, sharedStorage } = this.#ports;
     const { cluster, log } = this.#node;
     const nowMs = clock.bootMs();

@@ -7,10 +7,12 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { isSecret } from '../core/secrets.js';
+import type { NodeRecord } from '../core/state/cluster-state.js';
 import { hasDevice, nodeName } from '../core/state/electorate.js';
-import { type FenceDevice, machineOf } from '../core/state/fence-devices.js';
+import { type FenceDevice, machineOf, provingLevels } from '../core/state/fence-devices.js';
 import { list } from '../core/text.js';
 import { deviceWaitMs, newRingMs } from './quorum-device.js';
+import { withMarkedRemedy } from './remedies.js';
 import type { FenceDeviceStatus, TimingLine } from './report.js';
 
 export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | null): FenceDeviceStatus[] {
@@ -81,7 +83,7 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
       const [first] = failures;
       if (first === undefined) return [];
       return [
-        problem(
+        withMarkedRemedy(
           `${list(failures.map(({ node }) => node))} cannot use the fence device ${id}, because it ${first.problem}`,
         ),
       ];
@@ -92,23 +94,35 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
 /** The power state is read twice, and the result must be committed. */
 const proofMs = 2_000;
 
-/** Returns the timing lines for power fencing; none if this cluster has no validated device. */
-export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
-  if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
+function powerTimes(node: LocalNode, cluster: ClusterPart) {
   const silenceMs = requiredSilenceMs(node, cluster);
   const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
   // With a quorum device, the silence counts only from its vote.
   const isFromVote = hasDevice(cluster.electorate);
   const powerOffMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
+  const { leaseMs, takeoverMs } = cluster.times.budget;
+  const [end, endMs] = waitMs > 0 ? (['takeover wait', takeoverMs] as const) : (['lease', leaseMs] as const);
+  const isTooLate = powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs;
+  return { silenceMs, ringMs, waitMs, isFromVote, powerOffMs, end, endMs, isTooLate };
+}
+
+/** See `fenceDeviceMs` in `FailoverTimes`. */
+export function powerFencingMs(node: LocalNode, cluster: ClusterPart, record: NodeRecord): number | null {
+  const levels = provingLevels(node.log.committed, record.nodeId, record.bootId);
+  const failing = levels.length === 0 ? [] : failuresOf(cluster).map(({ id }) => id);
+  if (!levels.some((devices) => devices.every(({ id }) => !failing.includes(id)))) return null;
+  const { powerOffMs, isTooLate } = powerTimes(node, cluster);
+  return isTooLate && !record.unprotected ? null : powerOffMs + proofMs;
+}
+
+/** Returns the timing lines for power fencing; none if this cluster has no validated device. */
+export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
+  if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
+  const { silenceMs, ringMs, waitMs, isFromVote, powerOffMs, end, endMs, isTooLate } = powerTimes(node, cluster);
   const source = isFromVote
     ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`
     : `the larger of fence-silence (${silenceMs}) and token + consensus (${ringMs})`;
-  const { leaseMs, takeoverMs } = cluster.times.budget;
-  const [end, endMs] = waitMs > 0 ? ['takeover wait', takeoverMs] : ['lease', leaseMs];
-  const only =
-    powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs
-      ? `; only for nodes without an armed watchdog, since the ${end} (${endMs}) ends too soon`
-      : '';
+  const only = isTooLate ? `; only for nodes without an armed watchdog, since the ${end} (${endMs}) ends too soon` : '';
   return [
     {
       name: 'fence device: switched off',

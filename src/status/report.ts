@@ -7,7 +7,7 @@ import type { BlockedResource } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/node/risks.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
-import type { LrmMode } from '../core/protocol/messages.js';
+import type { HostFinding, HostReport, LrmMode } from '../core/protocol/messages.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
 import type { ServiceState } from '../core/state/service-states.js';
@@ -64,7 +64,38 @@ export interface NodeStatus {
   readonly quorumLeft: QuorumLeft | null;
   /** Null if it is not measured. */
   readonly load: NodeLoad | null;
+  /** Null if it has none. Absent if it is unknown, as are the next fields. */
+  readonly watchdog?: HostReport['watchdog'];
+  /** The VM storage and networks that it monitors. */
+  readonly storage?: readonly MonitoredPart[];
+  readonly networks?: readonly MonitoredPart[];
+  readonly failover?: FailoverTimes;
 }
+
+export interface MonitoredPart {
+  readonly name: string;
+  readonly state: 'ok' | 'failed' | 'unknown';
+  /** Such as `EIO` or `no uplink`. */
+  readonly detail: string | null;
+}
+
+/** The time from a node's last sign of life until its resources may start elsewhere. */
+export interface FailoverTimes {
+  /** Null if no watchdog would reset it. */
+  readonly watchdogMs: number | null;
+  /** Without the time that the devices take. Null if it has none that are validated, work, and would be used. */
+  readonly fenceDeviceMs: number | null;
+}
+
+/**
+ * The result of asking another node to check its host. `outdated`: its agent cannot do that. `late`: it has not answered
+ * in time.
+ */
+export type CheckedHost = { readonly node: string } & (
+  | { readonly state: 'checked'; readonly findings: readonly HostFinding[] }
+  | { readonly state: 'failed'; readonly failure: string }
+  | { readonly state: 'unreachable' | 'outdated' | 'late' }
+);
 
 export interface ServiceStatus {
   readonly sid: string;
@@ -184,6 +215,8 @@ export interface Warning extends Problem {
    * fixing.
    */
   readonly level: 'problem' | 'warning' | 'note';
+  /** Only this node reports it, although its check is about the whole cluster. Absent if not. */
+  readonly isLocal?: true;
 }
 
 /** During `taking-over` and `giving-back`, neither HA manager recovers a guest. */

@@ -8,7 +8,7 @@ import { isHeld } from '../core/fencing/lease.js';
 import { untilTakeoverMs } from '../core/fencing/takeover.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { protocolOf } from '../core/log/compatibility.js';
-import { isQuorate } from '../core/log/membership.js';
+import { isLive, isQuorate, loadsOf } from '../core/log/membership.js';
 import { isMine, type LocalService } from '../core/lrm/lrm.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -30,6 +30,7 @@ import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { isHeardOnDiskOnly, isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
+import { failoverTimes, reportedDetails } from './node-details.js';
 import { withDeviceTimes } from './quorum-device.js';
 import type {
   LeaseStatus,
@@ -170,6 +171,9 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   const measured = reported?.node.cpus === 0 && reported.node.memoryBytes === 0 ? null : reported;
   const record = node.log.committed.nodes[nodeId];
   const services = Object.values(node.log.committed.services);
+  const peer = cluster.peers.get(nodeId);
+  const isHeard = peer !== undefined && isLive(peer, cluster.selfId, nowMs);
+  const failover = failoverTimes(node, cluster, nodeId);
   return {
     nodeId,
     name: nodeName(cluster.electorate, nodeId),
@@ -193,6 +197,8 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     otherGuests: measured?.otherGuests ?? null,
     quorumLeft: quorumWithout(node, cluster, nodeId),
     load: measured?.node ?? null,
+    ...(isHeard && reportedDetails(loadsOf(new Map([[nodeId, peer]]), nowMs).get(nodeId))),
+    ...(failover && { failover }),
   };
 }
 

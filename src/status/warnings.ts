@@ -28,6 +28,7 @@ import { heartbeatDiskWarnings } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { isolationOf, isolationWarning, othersIsolated } from './isolation.js';
 import { type Losses, lossWarnings } from './losses.js';
+import { withMarkedRemedy } from './remedies.js';
 import type { StatusReport, Warning } from './report.js';
 import { versionWarnings } from './upgrade.js';
 
@@ -59,12 +60,16 @@ export interface ReportInput {
 
 type Line = readonly [Warning['about'], Warning['level'], Problem | null | false | undefined];
 
+function local(found: Problem): Problem & Pick<Warning, 'isLocal'> {
+  return { ...found, isLocal: true };
+}
+
 export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] {
   const { node, keeper, watchdog } = input;
   const { cluster } = node;
   const protection = presentProtection(input);
   const failure = cluster?.watchdog.detail ?? null;
-  const watchdogProblem = failure === null ? input.watchdogProblem : problem(failure);
+  const watchdogProblem = failure === null ? input.watchdogProblem : withMarkedRemedy(failure);
   const needsWatchdog = !protection.startsWith('not needed');
   const lines: readonly Line[] = [
     [
@@ -85,7 +90,7 @@ export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] 
     [
       'store',
       'problem',
-      input.storeProblem !== null && problem(`this node cannot store the log: ${input.storeProblem}`),
+      input.storeProblem !== null && prefixed('this node cannot store the log: ', withMarkedRemedy(input.storeProblem)),
     ],
     ...(keeper?.state === 'armed' ? keeperWeaknesses(keeper) : []).map((found): Line => ['watchdog', 'warning', found]),
     [
@@ -111,7 +116,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
       'problem',
       refusal !== null &&
         refusal !== input.watchdogProblem?.text &&
-        problem(`nothing can start on this node: ${refusal}`),
+        local(prefixed('nothing can start on this node: ', withMarkedRemedy(refusal))),
     ],
     ...each('versions', 'problem', versionWarnings(cluster)),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
@@ -128,7 +133,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', healthWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
     ...each('services', 'problem', ioErrorWarnings(node.log.committed, cluster, nowMs)),
-    ['services', 'warning', input.unwatched],
+    ['services', 'warning', input.unwatched && local(input.unwatched)],
     ...each('services', 'warning', overdueWarnings(cluster)),
     ...each('nodes', 'warning', crashWarnings(node)),
     ...each('services', 'warning', lossWarnings(node, input.losses ?? new Map())),
@@ -197,7 +202,12 @@ function outOfRing(cluster: ClusterPart, nowMs: number): Problem[] {
   return linkReports(cluster, nowMs)
     .filter(({ nodeId, inRing }) => !inRing && nodeId !== cluster.selfId)
     .map(({ nodeId }) => nodeName(cluster.electorate, nodeId))
-    .map((name) => problem(`corosync is not running on ${name}, but its agent is`, "run 'holdfast doctor' there"));
+    .map((name) =>
+      problem(
+        `corosync is not running on ${name}, but its agent is`,
+        "check its network links, then corosync's journal there",
+      ),
+    );
 }
 
 function notConnected(cluster: ClusterPart | null): Problem {

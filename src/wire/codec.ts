@@ -10,7 +10,7 @@
 
 import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
-import { type Message, proxmoxStages } from '../core/protocol/messages.js';
+import { findingLevels, type Message, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { diskHearing } from './disk-hearing.js';
 import { forOlderAgents } from './older-agents.js';
@@ -155,6 +155,32 @@ const proxmoxReport = z.object({
   refusals: problems,
 });
 
+/** The most members that a group can have (CPG_MEMBERS_MAX of corosync). */
+const maxGroupMembers = 128;
+
+/** Limits of `HostReport`, which its sender must respect. */
+export const hostLimits = { findings: 64, nameCharacters: 128, textCharacters: 512 } as const;
+const hostName = z.string().max(hostLimits.nameCharacters);
+const hostText = z.string().max(hostLimits.textCharacters);
+const hostFinding = z.object({
+  check: hostName,
+  level: z.enum(findingLevels),
+  text: hostText,
+  remedy: hostText.nullable(),
+  missing: z.exactOptional(hostName),
+});
+const hostReport = z.object({
+  watchdog: z.object({ device: hostName, identity: hostName }).nullable(),
+  request: z.exactOptional(shortText),
+  answer: z.exactOptional(
+    z.object({
+      requests: z.array(shortText).max(maxGroupMembers),
+      findings: z.array(hostFinding).max(hostLimits.findings),
+      failure: z.exactOptional(hostText),
+    }),
+  ),
+});
+
 const nodeReport = z.object({
   sinceIndex: count,
   node: z.object({ cpus: amount, memoryBytes: amount, usedCpus: amount, usedMemoryBytes: amount }),
@@ -179,10 +205,8 @@ const nodeReport = z.object({
   storage: z.exactOptional(storageReport),
   supplies: z.exactOptional(healthReport),
   proxmox: z.exactOptional(proxmoxReport),
+  host: z.exactOptional(hostReport),
 });
-
-/** The most members that a group can have (CPG_MEMBERS_MAX of corosync). */
-const maxGroupMembers = 128;
 
 const protocol = z.exactOptional(count);
 const ack = z.object({ type: z.literal('ack'), epoch: count, index: count, valid: z.boolean() });

@@ -247,6 +247,36 @@ export interface NodeReport {
   readonly supplies?: HealthReport;
   /** For the agents only (src/proxmox). Absent on other hosts. */
   readonly proxmox?: ProxmoxReport;
+  /** For display and for `holdfast doctor` (agent/host-checks.ts). Older agents do not send it, and answer no request. */
+  readonly host?: HostReport;
+}
+
+export interface HostReport {
+  /** Null if the agent has none. */
+  readonly watchdog: { readonly device: string; readonly identity: string } | null;
+  /** Asks the other agents to check their hosts. Absent while nobody waits for that, as is the answer. */
+  readonly request?: string;
+  readonly answer?: HostAnswer;
+}
+
+export interface HostAnswer {
+  /** The requests that were open when the checks began. */
+  readonly requests: readonly string[];
+  readonly findings: readonly HostFinding[];
+  /** Why there are no findings, as a clause. Absent if the checks have run. */
+  readonly failure?: string;
+}
+
+export const findingLevels = ['good', 'note', 'warning', 'problem'] as const;
+
+export interface HostFinding {
+  readonly check: string;
+  /** `good`: the check has found nothing. The other levels are those of a warning in the status. */
+  readonly level: (typeof findingLevels)[number];
+  readonly text: string;
+  readonly remedy: string | null;
+  /** What was never set up, such as `heartbeat disk`. Absent from other findings. */
+  readonly missing?: string;
 }
 
 /** How far a Proxmox VE host is on the way from its own HA manager to Holdfast. */

@@ -1,0 +1,17 @@
+/** Marks the remedy in sentences that are stored, or sent by other agents, as plain text. */
+
+import { type Problem, problem } from '../core/problem.js';
+
+/**
+ * For display only, and only for sources whose sentences end with a remedy after a colon. A colon in parentheses belongs
+ * to a quoted error.
+ */
+export function withMarkedRemedy(sentence: string): Problem {
+  let depth = 0;
+  for (let at = sentence.length - 1; at > 0; at--) {
+    if (sentence[at] === ')') depth++;
+    if (sentence[at] === '(') depth--;
+    if (depth === 0 && sentence.startsWith(': ', at)) return problem(sentence.slice(0, at), sentence.slice(at + 2));
+  }
+  return problem(sentence);
+}
