@@ -11,6 +11,7 @@ import type { Libvirt } from '../libvirt.js';
 import { hasBlockJob, mayUse } from '../qemu-process.js';
 import { Capabilities } from './capabilities.js';
 import type { Requirements } from './requirements.js';
+import { unsafeMigration } from './unsafe-migration.js';
 
 /** Why a VM must not start, with the remedy; or the drives whose optional media do not answer, and are left out of this run. */
 export type StartPlan = { readonly refusal: string } | { readonly emptyDrives: readonly string[] };
@@ -56,6 +57,7 @@ export class Preflight {
         "it cannot be live-migrated until its block jobs have finished: see 'virsh domblklist' and 'virsh blockjob'",
       immovable !== null &&
         `it cannot be live-migrated, because ${immovable}: use 'holdfast relocate', which restarts it`,
+      await this.#unsafeMigration(definition, domain),
       hasLocalTpm &&
         'its TPM state stays on this node, so on another node the guest may ask for its disk recovery key: keep that key at hand',
       lacksVariables &&
@@ -63,6 +65,12 @@ export class Preflight {
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),
     ];
     return remarks.filter((remark) => remark !== false);
+  }
+
+  async #unsafeMigration(definition: string, { disks }: Domain): Promise<string | false> {
+    // Storage that does not answer is reported by the health checks.
+    const mounts = await this.#locator.mountsOfFiles(await this.#requirements.filesOf(disks)).catch(() => new Map());
+    return (await unsafeMigration(definition, mounts, this.#root)) ?? false;
   }
 
   /** Returns the cause and the remedy for each requirement of a VM that this node does not meet. */

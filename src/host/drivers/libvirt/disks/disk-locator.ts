@@ -16,6 +16,7 @@ const withSharedInodes = ['nfs', 'nfs4', 'ceph', 'fuse.glusterfs', 'gfs2', 'ocfs
 const networkTypes = [...withSharedInodes, 'cifs', 'smb3'];
 const localTypes = ['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs', 'jfs', 'bcachefs', 'tmpfs', 'overlay'];
 const blockDevice = 0o060000;
+const regularFile = 0o100000;
 const fileTypeBits = 0o170000;
 
 /**
@@ -43,21 +44,40 @@ export class DiskLocator {
 
   /** Rejects if the storage does not answer. */
   async locate(files: readonly string[]): Promise<LocatedDisks> {
-    const paths = [...new Set(files)].filter((path) => isPlainPath(path) && path.length <= limits.text);
-    if (paths.length === 0) return new Map();
-    const program = ['sh', '-c', script, join(this.#root, 'proc/self/mountinfo')];
-    const { stdout, truncated } = await this.#inspections.run('check:locations', program, paths);
-    const records = stdout.split('\0');
-    if (truncated || records.length !== 2 * paths.length + 1) throw new Error('its disks cannot be located');
-    const mounts = parseMounts(records.at(-1) ?? '');
+    const { inspected, mounts } = await this.#inspect(files);
     const located = new Map<string, DiskLocation | null>();
-    for (const [i, path] of paths.entries()) {
-      const [real = '', facts = ''] = records.slice(2 * i);
-      const found = real === '' ? null : await this.#storageOf(real, facts.split(' '), mounts);
+    for (const { path, real, facts } of inspected) {
+      const found = real === '' ? null : await this.#storageOf(real, facts, mounts);
       const fit = (text: string) => text.slice(0, limits.text);
       located.set(path, found && { path, ...found, storage: fit(found.storage), id: fit(found.id) });
     }
     return located;
+  }
+
+  /** Returns the mount of each of these that is a regular file. Rejects if the storage does not answer. */
+  async mountsOfFiles(files: readonly string[]): Promise<ReadonlyMap<string, Mount>> {
+    const { inspected, mounts } = await this.#inspect(files);
+    return new Map(
+      inspected.flatMap(({ path, real, facts: [mode = ''] }) => {
+        const isFile = real !== '' && (Number.parseInt(mode, 16) & fileTypeBits) === regularFile;
+        const mount = isFile ? mountOf(real, mounts) : undefined;
+        return mount === undefined ? [] : [[path, mount] as const];
+      }),
+    );
+  }
+
+  async #inspect(files: readonly string[]) {
+    const paths = [...new Set(files)].filter((path) => isPlainPath(path) && path.length <= limits.text);
+    if (paths.length === 0) return { inspected: [], mounts: [] };
+    const program = ['sh', '-c', script, join(this.#root, 'proc/self/mountinfo')];
+    const { stdout, truncated } = await this.#inspections.run('check:locations', program, paths);
+    const records = stdout.split('\0');
+    if (truncated || records.length !== 2 * paths.length + 1) throw new Error('its disks cannot be located');
+    const inspected = paths.map((path, i) => {
+      const [real = '', facts = ''] = records.slice(2 * i);
+      return { path, real, facts: facts.split(' ') };
+    });
+    return { inspected, mounts: parseMounts(records.at(-1) ?? '') };
   }
 
   async #storageOf(real: string, facts: readonly string[], mounts: readonly Mount[]): Promise<Storage> {

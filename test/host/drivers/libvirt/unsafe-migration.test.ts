@@ -1,0 +1,29 @@
+import { join } from 'node:path';
+import t from 'tap';
+import { Inspections } from '../../../../src/host/drivers/libvirt/checks/inspections.js';
+import { unsafeMigration } from '../../../../src/host/drivers/libvirt/checks/unsafe-migration.js';
+import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
+
+const vm = (disk = '') => `<domain><devices>${disk}</devices></domain>`;
+
+t.test('a file is unsafe unless libvirt knows its file system to be shared, or is told so', async (t) => {
+  const conf = '#shared_filesystems = ["/srv/old"]\nshared_filesystems = [\n  "/srv/moose",\n]\n';
+  const root = t.testdir({ etc: { libvirt: { 'qemu.conf': conf } } });
+  const verdict = (file: string, type: string) => unsafeMigration(vm(), new Map([[file, { type }]]), root);
+  for (const type of ['nfs4', 'ceph', 'fuse.glusterfs', 'ocfs2']) t.equal(await verdict('/srv/a', type), null);
+  t.match(await verdict('/srv/a', 'ext4'), /as unsafe.* \/srv\/a \(ext4\) .*: move the disk/);
+  t.equal(await verdict('/srv/moose/a', 'fuse'), null);
+  for (const file of ['/srv/moose2/a', '/srv/old/a']) t.match(await verdict(file, 'fuse'), /unsafe/);
+});
+
+t.test('an NVMe disk of the host is unsafe if it is writable', async (t) => {
+  t.match(await unsafeMigration(vm('<disk type="nvme"/>'), new Map(), '/'), /NVMe/);
+  t.equal(await unsafeMigration(vm('<disk type="nvme"><readonly/></disk>'), new Map(), '/'), null);
+});
+
+t.test('only regular files are judged by their file system', async (t) => {
+  const directory = t.testdir({ disk: '' });
+  const [file, gone] = [join(directory, 'disk'), join(directory, 'gone')];
+  const mounts = await new DiskLocator(new Inspections()).mountsOfFiles([file, gone, '/dev/null']);
+  t.same([...mounts.keys()], [file]);
+});
