@@ -37,6 +37,7 @@ import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { EventHistory } from './history.js';
+import type { HostChecks } from './host-checks.js';
 import { NodeReporter } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
@@ -67,6 +68,8 @@ export interface AgentPorts {
   readonly sharedStorage?: () => readonly SharedStorage[];
   /** Absent unless this is a Proxmox VE host. It returns the same object until the report changes. */
   readonly proxmox?: () => ProxmoxReport | null;
+  /** If absent, `holdfast doctor` cannot check this host from other nodes. */
+  readonly hostChecks?: Pick<HostChecks, 'advance'>;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   readonly log: AgentLog;

@@ -26,6 +26,7 @@ import type { Incident } from '../incidents/story.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
+  CheckedHost,
   DiskReport,
   FenceDeviceStatus,
   LossReport,
@@ -43,6 +44,7 @@ export interface Reads {
   '/v1/status': StatusReport;
   '/v1/timing': TimingReport;
   '/v1/disks': DiskReport;
+  '/v1/host-checks': { readonly hosts: readonly CheckedHost[] };
   '/v1/proxmox': ProxmoxStatus;
   '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };

@@ -142,6 +142,9 @@ export const routes: readonly Route[] = [
   local('/v1/disks', 'the heartbeat disk on each node, and the storage that could serve as one', (control) =>
     control.disks(),
   ),
+  ask('/v1/host-checks', "the findings of 'holdfast doctor' on each of the other nodes", async (control) => ({
+    hosts: (await control.reports.checkHosts?.()) ?? [],
+  })),
   { method: 'GET', path: '/v1/events', description: 'a stream of server-sent events', events: true },
   read('/v1/decisions', 'the latest decisions, newest first; ?limit=N&service=&node=&user=&since=&until=', decisions, {
     query: ['limit', 'service', 'node', 'user', 'since', 'until'],

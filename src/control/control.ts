@@ -13,6 +13,7 @@ import type { ResetsReport } from '../resets/report.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   AgentEvent,
+  CheckedHost,
   DiskReport,
   LossReport,
   StatusReport,
@@ -71,6 +72,8 @@ export interface NodeReports {
   resets(): ResetsReport;
   /** Acknowledges all resets. Resolves with the number of unexpected ones that were new. Rejects with HF_STORE. */
   acknowledgeResets(): Promise<number>;
+  /** Asks the other nodes to check their hosts. Absent if this agent cannot. */
+  checkHosts?(): Promise<readonly CheckedHost[]>;
 }
 
 /** The back end on a Proxmox VE host. */

@@ -55,6 +55,7 @@ import { type BootNotes, NotesWriter } from '../resets/notes.js';
 import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
+import { createHostChecks } from './host-checks.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports, ownResets } from './reports.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
@@ -145,6 +146,12 @@ async function main(argv: readonly string[]): Promise<void> {
     clock,
     log,
   });
+  const hostChecks = createHostChecks(
+    { configFile, socket: config.socket, run },
+    own.incarnation,
+    watchdog.info,
+    clock,
+  );
   const agent = new Agent(
     options,
     record,
@@ -169,6 +176,7 @@ async function main(argv: readonly string[]): Promise<void> {
       }),
       sharedStorage: () => proxmox?.withStorage(foundStorage()) ?? foundStorage(),
       ...(proxmox && { proxmox: () => proxmox.report }),
+      hostChecks,
       startGuard,
       log,
       lastWords: async (): Promise<void> => notes.look(),
@@ -215,7 +223,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const control = new LocalControl(
     agent,
     drivers,
-    { ...reports, testNotifications: () => notifications.test() },
+    { ...reports, testNotifications: () => notifications.test(), checkHosts: () => hostChecks.ask() },
     proxmox,
   );
   const adminGroup = new AdminGroup(config.adminGroup, { log });
