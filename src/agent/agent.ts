@@ -4,7 +4,7 @@ import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
 import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
-import { isIdleWitness } from '../core/node/members.js';
+import { isIdleWitness, isInView, isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
@@ -520,7 +520,16 @@ export class Agent {
 
   #followIncidents(entry: Entry, text: string, state: ClusterState): void {
     const nameOf = (nodeId: number | null): string => this.#nodeName(nodeId);
-    this.#ports.incidents?.follow({ entry, text, state, nameOf });
+    const { cluster } = this.node;
+    const silentMs = (nodeId: number): number | null => {
+      // A node that is catching up was not there to hear it.
+      if (cluster === null || cluster.replica.view?.epoch !== entry.epoch || isInView(cluster, nodeId)) return null;
+      const heardMs = cluster.heartbeats.heardMs.get(nodeId);
+      if (heardMs === undefined) return null;
+      return Math.floor(this.#ports.clock.bootMs()) - Math.max(heardMs, cluster.links.heard.get(nodeId)?.atMs ?? 0);
+    };
+    const witness = (nodeId: number): boolean => cluster !== null && isWitness(cluster, nodeId);
+    this.#ports.incidents?.follow({ entry, text, state, nameOf, silentMs, isWitness: witness });
   }
 
   #eventOf(entry: Entry): Omit<AgentEvent, 'number'> {

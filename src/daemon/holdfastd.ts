@@ -57,7 +57,7 @@ import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
 import { createHostChecks } from './host-checks.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
-import { createReports, ownResets } from './reports.js';
+import { createReports } from './reports.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
 /**
@@ -142,7 +142,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const history = await ResetHistory.open(resetFiles);
   const incidents = await IncidentBook.open({
     store: new IncidentFile(config.stateDir),
-    ownResets: () => ownResets(history),
+    ownResets: () => history.forIncidents(),
     clock,
     log,
   });

@@ -8,24 +8,25 @@ import { HoldfastError } from '../core/errors.js';
 import type { IncidentGossip } from '../core/protocol/messages.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
+import { endOf, type Folded, fold, idOf, isFailed, isUnseen, seriesFor } from './fold.js';
 import { type Committed, follow, type Records } from './follow.js';
+import type { ViewStart } from './outage.js';
 import {
   earlierOf,
   type IncidentRecord,
-  isFailure,
+  lastEventMs,
   merge,
   type Observation,
   parseRecord,
   recordLimits,
+  subjectOf,
   textOf,
 } from './record.js';
-import { type Incident, incidentFrom, isWorthNotifying } from './story.js';
+import { recordsToDrop } from './retention.js';
+import { type Incident, incidentFrom } from './story.js';
 
-const keptMs = 365 * 86_400_000;
-/**
- * The limit for each kind of record. A script may change thousands of resources, and must not displace the failures.
- */
-const mostKept = { failures: 1_000, others: 3_000 } as const;
+/** While nodes differ, one batch in this many has the records that changed last. The others cycle through all. */
+const latestEvery = 3;
 /** The size of a batch of records, in characters. A longer record is sent alone. */
 const partCharacters = 16_384;
 /** Changed records are written together after this time. */
@@ -50,6 +51,8 @@ export interface OwnReset {
   readonly bootId: string;
   /** Null if the node was shut down on purpose. */
   readonly cause: string | null;
+  /** Its last sign of life, if there is one. */
+  readonly aliveMs?: number | null;
 }
 
 /** A notification about something that is not in the log. */
@@ -62,7 +65,7 @@ export interface BookOptions {
   readonly log: { warn(detail: object, text: string): void };
 }
 
-export class IncidentBook implements Records {
+export class IncidentBook {
   readonly #options: BookOptions;
   readonly #kept = new Map<string, Kept>();
   readonly #open = new Set<string>();
@@ -70,12 +73,15 @@ export class IncidentBook implements Records {
   #sorted: readonly IncidentRecord[] | null = null;
   /** The file may still contain records that were dropped earlier. */
   #isPruned = false;
-  /** Log index of the last command that was followed. */
-  #throughIndex = 0;
+  /** How far the stored records have followed the log. */
+  readonly #marks: readonly Mark[];
+  #view: ViewStart | null = null;
   /** Another node has sent a different digest since this node's last gossip. */
   #differs = false;
   /** The id of the last record that was sent. */
   #sentId = '';
+  /** The number of batches since the digests began to differ. */
+  #partsSent = 0;
   #unsaved = new Set<string>();
   #lines = 0;
   #isSaving = false;
@@ -90,8 +96,7 @@ export class IncidentBook implements Records {
       // The last line for an id is the newest one.
       if (record !== null) this.#keep(record);
     }
-    for (const { record } of this.#kept.values())
-      this.#throughIndex = Math.max(this.#throughIndex, record.throughIndex);
+    this.#marks = marksOf(this.all());
   }
 
   /** Never rejects: incidents that cannot be read must not keep an agent from starting. */
@@ -114,10 +119,6 @@ export class IncidentBook implements Records {
     return [...this.#open].flatMap((id) => this.#kept.get(id)?.record ?? []).sort(byTime);
   }
 
-  lastWith(sid: string): IncidentRecord | null {
-    return this.all().findLast(({ services }) => services?.[sid] !== undefined) ?? null;
-  }
-
   put(record: IncidentRecord): void {
     this.#keep(record);
     this.#isPruned = false;
@@ -126,16 +127,44 @@ export class IncidentBook implements Records {
 
   /** Processes the next committed command. A restarted agent sees the last ones again. */
   follow(committed: Committed): void {
-    const { index } = committed.entry;
-    if (index <= this.#throughIndex) return;
-    this.#throughIndex = index;
-    follow(this, committed);
+    const { index, epoch, wallMs } = committed.entry;
+    if (this.#view?.epoch !== epoch) this.#view = { epoch, index, wallMs };
+    if (this.#marks.some((mark) => mark.index === index || (mark.index > index && mark.wallMs >= wallMs))) return;
+    follow(this.#derived, committed, this.#view);
+  }
+
+  /** The records as they are derived from the log, and from this node's faults. */
+  readonly #derived: Records = {
+    all: () => this.all(),
+    open: () => this.open(),
+    lastWith: (sid) => this.all().findLast(({ services }) => services?.[sid] !== undefined) ?? null,
+    put: (record) => this.put(this.#inSeries(record)),
+  };
+
+  /** A record is a repeat or not from its start, unless more resources join it. */
+  #inSeries(record: IncidentRecord): IncidentRecord {
+    if (record.kind !== 'services' && record.kind !== 'trouble') return record;
+    const known = this.#kept.get(record.id)?.record;
+    if (known !== undefined && subjectOf(known) === subjectOf(record))
+      return known.series === undefined ? record : { ...record, series: known.series };
+    const { series: _, ...alone } = record;
+    const series = seriesFor(alone, this.all());
+    return series === undefined ? alone : { ...alone, series };
   }
 
   noteFault({ id, status, node, title }: Fault, beganMs: number): void {
     const known = this.#kept.get(id)?.record;
     if (status === 'problem') {
-      this.put({ id, kind: 'trouble', atMs: beganMs, endedMs: null, events: 1, throughIndex: 0, node, text: title });
+      this.#derived.put({
+        id,
+        kind: 'trouble',
+        atMs: beganMs,
+        endedMs: null,
+        events: 1,
+        throughIndex: 0,
+        node,
+        text: title,
+      });
     } else if (known !== undefined) {
       this.put({ ...known, endedMs: this.#options.clock.wallMs(), events: known.events + 1 });
     }
@@ -146,18 +175,30 @@ export class IncidentBook implements Records {
     if (known !== undefined) this.put({ ...known, observed: earlierOf(known.observed, observation) ?? observation });
   }
 
-  /** Only the node that was reset knows why. */
+  /** Only the node that was reset knows why, and until when it was alive. */
   #explainOwnResets(): void {
     const resets = this.#options.ownResets();
     if (resets.length === 0) return;
     for (const record of this.all()) {
-      const { kind, bootId = '', cause, isPlanned, events } = record;
-      const reset = kind === 'node' ? resets.find((each) => `.${bootId}`.endsWith(`.${each.bootId}`)) : undefined;
-      if (reset === undefined || cause !== undefined || isPlanned === true) continue;
-      const found =
-        reset.cause === null ? { isPlanned: true } : { cause: reset.cause.slice(0, recordLimits.textCharacters) };
-      this.put({ ...record, ...found, events: events + 1 });
+      // The node may have been unreachable for a while earlier in that boot.
+      if (record.kind !== 'node' || record.back?.hasBooted === false) continue;
+      const reset = resets.find(({ bootId }) => isAboutBoot(record, bootId));
+      if (reset === undefined) continue;
+      const { cause, aliveMs = null } = reset;
+      const why = cause === null ? { isPlanned: true } : { cause: cause.slice(0, recordLimits.textCharacters) };
+      const found = {
+        ...(record.cause === undefined && record.isPlanned !== true && why),
+        ...(record.aliveMs === undefined && aliveMs !== null && { aliveMs }),
+      };
+      if (Object.keys(found).length > 0) this.put({ ...record, ...found, events: record.events + 1 });
     }
+  }
+
+  /** Returns the failure in which this boot of a node ended; null if there is none. */
+  failureOfBoot(bootId: string): Incident | null {
+    const isLoss = (record: IncidentRecord) => isAboutBoot(record, bootId) && record.back?.hasBooted !== false;
+    const found = this.#folded().findLast((each) => isFailed(each) && each.records.some(isLoss));
+    return found === undefined ? null : incidentFrom(found);
   }
 
   /** A restarted agent has forgotten its faults. Those that persist are recorded again. */
@@ -169,25 +210,23 @@ export class IncidentBook implements Records {
 
   /** Returns the newest unacknowledged failures, oldest first. */
   unseen(most: number): readonly Incident[] {
-    const nowMs = this.#options.clock.wallMs();
-    const records = this.all().filter((record) => isUnseen(record) && isWorthNotifying(record, nowMs));
-    return records.slice(-most).map(incidentFrom);
+    return this.#folded().filter(isUnseen).slice(-most).map(incidentFrom);
   }
 
   /** Returns what users have changed, oldest first. */
   changes(): readonly Incident[] {
     return this.all()
       .filter(({ kind }) => kind === 'change')
-      .map(incidentFrom);
+      .map((lead) => incidentFrom({ form: 'series', lead, records: [lead] }));
   }
 
   /** Returns the incidents for display, oldest first. For `sinceMs` see `AgentControl`. */
   tell(sinceMs: number): readonly Incident[] {
     const nowMs = this.#options.clock.wallMs();
-    return this.all()
-      .filter((record) => (record.endedMs ?? nowMs) >= sinceMs || isUnseen(record))
-      .filter((record) => isWorthNotifying(record, nowMs))
-      .map(incidentFrom);
+    return fold(this.all(), nowMs)
+      .filter((each) => (endOf(each) ?? nowMs) >= sinceMs || isUnseen(each))
+      .map(incidentFrom)
+      .sort((a, b) => a.beganMs - b.beganMs);
   }
 
   /**
@@ -195,17 +234,25 @@ export class IncidentBook implements Records {
    * @throws HF_NOT_FOUND, and acknowledges none, if one of the ids is unknown
    */
   acknowledge(ids: readonly string[] | null, by: NonNullable<IncidentRecord['by']>): number {
-    const unknown = ids?.find((id) => !this.#kept.has(id));
+    const all = this.#folded();
+    // An id stays valid when its record is folded into another incident.
+    const isNamed = (each: Folded, id: string) => idOf(each) === id || each.records.some((record) => record.id === id);
+    const unknown = ids?.find((id) => !this.#kept.has(id) && !all.some((each) => isNamed(each, id)));
     if (unknown !== undefined) {
       const text = `there is no incident ${unknown}: 'holdfast incidents' lists them with their ids`;
       throw new HoldfastError('HF_NOT_FOUND', text);
     }
-    const atMs = this.#options.clock.wallMs();
-    const fresh = this.all().filter(
-      (record) => isUnseen(record) && isWorthNotifying(record, atMs) && (ids?.includes(record.id) ?? true),
-    );
-    for (const record of fresh) this.put({ ...record, acknowledged: { ...by, atMs } });
+    const acknowledged = { ...by, atMs: this.#options.clock.wallMs() };
+    const fresh = all.filter((each) => isUnseen(each) && (ids?.some((id) => isNamed(each, id)) ?? true));
+    for (const record of fresh.flatMap(({ records }) => records))
+      if (record.acknowledged === undefined) this.put({ ...record, acknowledged });
     return fresh.length;
+  }
+
+  /** Returns all but the changes. */
+  #folded(): readonly Folded[] {
+    const records = this.all().filter(({ kind }) => kind !== 'change');
+    return fold(records, this.#options.clock.wallMs());
   }
 
   // ---- gossip ----
@@ -213,10 +260,14 @@ export class IncidentBook implements Records {
   /** Returns what this node gossips now. */
   news(): IncidentGossip {
     this.#explainOwnResets();
-    if (!this.#isPruned) this.#prune();
+    if (!this.#isPruned) for (const { id } of recordsToDrop(this.all(), this.#options.clock.wallMs())) this.#drop(id);
     this.#isPruned = true;
     const digest = this.#digest;
-    if (!this.#differs) return { digest, records: [] };
+    if (!this.#differs) {
+      this.#partsSent = 0;
+      this.#sentId = '';
+      return { digest, records: [] };
+    }
     this.#differs = false;
     return { digest, records: this.#nextPart() };
   }
@@ -238,20 +289,20 @@ export class IncidentBook implements Records {
     return sum.toString(16);
   }
 
-  /** Cycles through all records, newest first. */
   #nextPart(): string[] {
-    const all = [...this.#kept.values()].sort((a, b) => byTime(b.record, a.record));
-    const at = all.findIndex(({ record }) => record.id === this.#sentId) + 1;
-    const part: string[] = [];
-    let characters = 0;
-    for (const kept of [...all.slice(at), ...all.slice(0, at)]) {
-      const { text } = lineOf(kept);
-      characters += text.length;
-      if (part.length > 0 && characters > partCharacters) break;
-      part.push(text);
-      this.#sentId = kept.record.id;
+    const all = [...this.#kept.values()];
+    if (this.#partsSent++ % latestEvery === 0) {
+      const changes = all.map((kept) => ({
+        kept,
+        atMs: Math.max(lastEventMs(kept.record), kept.record.acknowledged?.atMs ?? 0),
+      }));
+      return batchOf(changes.sort((a, b) => b.atMs - a.atMs).map(({ kept }) => kept)).map((each) => lineOf(each).text);
     }
-    return part;
+    all.sort((a, b) => byTime(b.record, a.record));
+    const at = all.findIndex(({ record }) => record.id === this.#sentId) + 1;
+    const batch = batchOf([...all.slice(at), ...all.slice(0, at)]);
+    this.#sentId = batch.at(-1)?.record.id ?? '';
+    return batch.map((each) => lineOf(each).text);
   }
 
   // ---- the records ----
@@ -266,21 +317,6 @@ export class IncidentBook implements Records {
     this.#sorted = null;
     this.#kept.delete(id);
     this.#open.delete(id);
-  }
-
-  /** Every node keeps the same records: these rules depend only on the records, and on the time within a year. */
-  #prune(): void {
-    const all = this.all();
-    const sinceMs = this.#options.clock.wallMs() - keptMs;
-    const failures = all.filter(isFailure);
-    const others = all.filter((record) => !isFailure(record));
-    const excess = [
-      ...failures.slice(0, Math.max(0, failures.length - mostKept.failures)),
-      ...others.slice(0, Math.max(0, others.length - mostKept.others)),
-      ...all.filter((record) => record.atMs < sinceMs && record.endedMs !== null),
-      ...partsOfOthers(all),
-    ];
-    for (const { id } of excess) this.#drop(id);
   }
 
   // ---- the file ----
@@ -323,6 +359,16 @@ export class IncidentBook implements Records {
   }
 }
 
+/** Returns the first records, as many as fit into one batch. */
+function batchOf(all: readonly Kept[]): readonly Kept[] {
+  let characters = 0;
+  const end = all.findIndex((kept, at) => {
+    characters += lineOf(kept).text.length;
+    return at > 0 && characters > partCharacters;
+  });
+  return end < 0 ? all : all.slice(0, end);
+}
+
 function lineOf(kept: Kept): Line {
   if (kept.line === null) {
     const text = textOf(kept.record);
@@ -331,24 +377,27 @@ function lineOf(kept: Kept): Line {
   return kept.line;
 }
 
-/** A node that missed the start of an incident may have opened its own with a later command. */
-function partsOfOthers(all: readonly IncidentRecord[]): IncidentRecord[] {
-  /** For each lost boot of a node, the last log index of the incidents so far. */
-  const through = new Map<string, number>();
-  const byIndex = all
-    .filter(({ kind, throughIndex }) => kind === 'node' && throughIndex > 0)
-    .sort((a, b) => Number(a.id) - Number(b.id));
-  return byIndex.filter(({ id, node, bootId, throughIndex }) => {
-    const boot = `${node} ${bootId}`;
-    const known = through.get(boot) ?? 0;
-    through.set(boot, Math.max(known, throughIndex));
-    return Number(id) <= known;
-  });
+/** A position in the log. */
+interface Mark {
+  readonly index: number;
+  readonly wallMs: number;
 }
 
-/** It still has to be acknowledged. */
-function isUnseen(record: IncidentRecord): boolean {
-  return isFailure(record) && record.acknowledged === undefined;
+/**
+ * Returns how far the records have followed the log. That is one mark, unless an index is damaged or a clock was wrong.
+ * See `hasSeen` for why a mark needs both.
+ */
+function marksOf(records: readonly IncidentRecord[]): Mark[] {
+  const all = records.map((record) => ({ index: record.throughIndex, wallMs: lastEventMs(record) }));
+  const marks: Mark[] = [];
+  for (const mark of all.sort((a, b) => b.index - a.index))
+    if (mark.wallMs > (marks.at(-1)?.wallMs ?? -1)) marks.push(mark);
+  return marks;
+}
+
+/** The agent knows the whole boot id only if it left notes in that boot. */
+function isAboutBoot({ kind, bootId = '' }: IncidentRecord, endedBootId: string): boolean {
+  return kind === 'node' && `.${bootId}`.endsWith(`.${endedBootId}`);
 }
 
 function byTime(a: IncidentRecord, b: IncidentRecord): number {

@@ -6,10 +6,13 @@
 import type { Entry } from '../core/protocol/messages.js';
 import { userOf } from '../core/protocol/origin.js';
 import { type ClusterState, type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
-import { type Fate, type IncidentRecord, recordLimits } from './record.js';
+import { followOutage, type ViewStart } from './outage.js';
+import { type Fate, hasSeen, type IncidentRecord, recordLimits } from './record.js';
 
 /** The records so far. */
 export interface Records {
+  /** Oldest first. */
+  all(): readonly IncidentRecord[];
   /** Those that have not ended, oldest first. */
   open(): readonly IncidentRecord[];
   /** The newest one that tracks this resource, or null. */
@@ -24,6 +27,9 @@ export interface Committed {
   /** The result of all commands up to this one. */
   readonly state: ClusterState;
   readonly nameOf: (nodeId: number | null) => string;
+  /** For how long this node has not heard that one; null if it never has, or if the command is an old one. */
+  readonly silentMs?: (nodeId: number) => number | null;
+  readonly isWitness?: (nodeId: number) => boolean;
 }
 
 /** Resources that fail within this time probably have the same cause, so they form one incident. */
@@ -31,12 +37,15 @@ const togetherMs = 15_000;
 /** A resource that is enabled this soon after it was disabled has only been retried. */
 const retryMs = 300_000;
 
-export function follow(records: Records, committed: Committed): void {
+export function follow(records: Records, committed: Committed, view: ViewStart): void {
   const { entry } = committed;
   const { command, origin } = entry;
   const user = origin === null ? null : userOf(origin.requestId);
   if (origin !== null && user !== null) noteChange(records, committed, { user, node: committed.nameOf(origin.nodeId) });
-  for (const part of partsOf(command)) followPart(records, committed, part);
+  for (const part of partsOf(command)) {
+    followPart(records, committed, part);
+    followOutage(records, committed, part, view);
+  }
 }
 
 function followPart(records: Records, committed: Committed, command: Command): void {
@@ -46,6 +55,9 @@ function followPart(records: Records, committed: Committed, command: Command): v
     case 'node-released':
     case 'node-up':
       followNode(records, committed, command);
+      break;
+    case 'node-power':
+      if (command.phase === 'off' && command.testedLevel === null) notePowerOff(records, committed, command.nodeId);
       break;
     case 'service-state':
       followService(records, committed, command);
@@ -69,7 +81,7 @@ function followPart(records: Records, committed: Committed, command: Command): v
 
 /** Returns the record with one more event. Another node may already have gossiped this one. */
 function add(record: IncidentRecord, { entry }: Committed, changes: Partial<IncidentRecord>): IncidentRecord {
-  if (record.throughIndex >= entry.index) return record;
+  if (hasSeen(record, entry)) return record;
   return { ...record, ...changes, events: record.events + 1, throughIndex: entry.index };
 }
 
@@ -133,24 +145,33 @@ function followNode(
   const isPlanned = isReleased || lost?.maintenance === true || lost?.power?.testedLevel != null;
   const record = open ?? begin(committed, { kind: 'node', node: name, ...(isPlanned ? { isPlanned } : {}) });
   const bootId = 'bootId' in command ? command.bootId : state.nodes[command.nodeId]?.bootId;
+  const silentMs = isNew && !isReleased ? (committed.silentMs?.(command.nodeId) ?? null) : null;
   const known = {
+    ...(silentMs === null ? {} : { heardMs: Math.max(0, atMs - silentMs) }),
     ...(record.bootId === undefined && bootId !== undefined ? { bootId } : {}),
-    ...(command.type === 'node-fenced' ? { proved: { atMs, proof: command.proof } } : {}),
+    ...(command.type === 'node-fenced' ? { proved: { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') } : {}),
     ...(isReleased && !isNew
-      ? { proved: { atMs, proof: 'withdrawal' }, ...withdrawn(records, record, committed) }
+      ? { proved: { atMs, proof: 'withdrawal' }, ...lostWith(records, record, committed, 'recovery') }
       : {}),
   };
   records.put(isNew ? { ...record, ...known } : add(record, committed, known));
 }
 
+function notePowerOff(records: Records, committed: Committed, nodeId: number): void {
+  const name = committed.nameOf(nodeId);
+  const open = records.open().find(({ kind, node, back }) => kind === 'node' && node === name && back === undefined);
+  if (open !== undefined) records.put(add(open, committed, { powerOffAskedMs: Math.max(0, committed.entry.wallMs) }));
+}
+
 /**
- * The command that records a node's release also recovers its resources, so no other command shows that they are down.
+ * The commands that declare a node fenced or released also change the state of its resources. After a release or a quick
+ * reboot, no other command shows that they are down.
  */
-function withdrawn(records: Records, record: IncidentRecord, { entry, state }: Committed): Partial<IncidentRecord> {
+function lostWith(records: Records, record: IncidentRecord, { entry, state }: Committed, now: 'fence' | 'recovery'): Partial<IncidentRecord> {
   const fate: Fate = { state: 'away', node: null, atMs: Math.max(0, entry.wallMs) };
   const open = records.open();
   const away = Object.values(state.services)
-    .filter((service) => service.state === 'recovery' && service.uid === entry.index)
+    .filter((service) => service.state === now && service.uid === entry.index)
     .filter(({ sid }) => !open.some(({ services }) => isUnsettled(services?.[sid])));
   if (away.length === 0) return {};
   const { services = {}, uncounted = 0 } = record;
@@ -232,7 +253,7 @@ function reopen(records: Records, committed: Committed, sid: string): void {
   const atMs = Math.max(0, committed.entry.wallMs);
   if (record === null || fate?.state !== 'left' || atMs - fate.atMs >= retryMs) return;
   // Another node may have gossiped what has happened to it since.
-  if (record.throughIndex >= committed.entry.index) return;
+  if (hasSeen(record, committed.entry)) return;
   records.put({ ...withFate(record, committed, sid, { ...fate, state: 'away', atMs }), endedMs: null });
 }
 

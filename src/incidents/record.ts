@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { sidPattern } from '../core/names.js';
+import type { Entry } from '../core/protocol/messages.js';
 
 export const recordLimits = {
   /** Resources that are tracked individually. The others are only counted. */
@@ -41,11 +42,17 @@ export type Observation = z.infer<typeof observationSchema>;
 
 const userSchema = z.object({ user: name, node: name });
 
-/** Later versions may add fields and kinds. They are kept and passed on, so that all nodes have the same. */
+/**
+ * Later versions may add fields and kinds. They are kept and passed on, so that all nodes have the same. That does not
+ * hold for new fields of the nested objects.
+ */
 export const recordSchema = z.looseObject({
   /** The log index of its first command, or the id of a notification about something that is not in the log. */
   id: z.string().min(1).max(320),
-  /** `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change. */
+  /**
+   * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
+   * `outage`: the whole cluster was down; it begins when the cluster is back, and ends when the first resource runs.
+   */
   kind: z.string().max(64),
   atMs: instant,
   /** Null while it lasts. */
@@ -57,6 +64,18 @@ export const recordSchema = z.looseObject({
   node: name.nullable(),
   /** The boot of the node that was lost. */
   bootId: z.exactOptional(name),
+  /** When the other nodes last heard it. Corosync reports its loss seconds later. */
+  heardMs: z.exactOptional(instant),
+  /** Its last sign of life on its own disk, which it reports when it is back. */
+  aliveMs: z.exactOptional(instant),
+  /** When its fence devices were asked to power it off. Only `proved` says whether they did. */
+  powerOffAskedMs: z.exactOptional(instant),
+  /** The log index of the first command after an outage. */
+  resumedIndex: z.exactOptional(z.int().min(0)),
+  /** The ids of the node losses in an outage. */
+  parts: z.exactOptional(z.array(z.string().max(320))),
+  /** It repeats a failure: the id and the start of the first one, and how many there have been with this one. */
+  series: z.exactOptional(z.object({ id: z.string().min(1).max(320), atMs: instant, count: z.int().min(2) })),
   /** The node had announced its shutdown. */
   isPlanned: z.exactOptional(z.boolean()),
   /** Since when the node is known to run nothing, and how. */
@@ -97,18 +116,61 @@ export function isFailure({ kind, isPlanned, services = {} }: IncidentRecord): b
   return !isPlanned || Object.values(services).some(({ state, failure }) => state === 'away' || failure !== undefined);
 }
 
+/** What a record is about. Records with the same subject are repeats of each other. */
+export function subjectOf({ kind, node, services = {}, text, by, command, proved }: IncidentRecord): string {
+  if (kind === 'change') return `${kind} ${by?.user} ${command}`;
+  if (kind === 'node') return `${kind} ${node} ${proved !== undefined}`;
+  return `${kind} ${node} ${text} ${Object.keys(services).sort().join(' ')}`;
+}
+
+export function lastEventMs({ atMs, endedMs, proved, back, powerOffAskedMs, services = {} }: IncidentRecord): number {
+  const times = [
+    endedMs,
+    proved?.atMs,
+    back?.atMs,
+    powerOffAskedMs,
+    ...Object.values(services).map((each) => each.atMs),
+  ];
+  return Math.max(atMs, ...times.map((each) => each ?? 0));
+}
+
+/**
+ * True if the record is at least as new as this command. Its time has to confirm its index: an index that is damaged, or
+ * from another log, would otherwise hide all commands up to it.
+ */
+export function hasSeen(record: IncidentRecord, { index, wallMs }: Pick<Entry, 'index' | 'wallMs'>): boolean {
+  return record.throughIndex === index || (record.throughIndex > index && lastEventMs(record) >= wallMs);
+}
+
 /** Merges two nodes' versions of an incident. The result is the same in either order, so all nodes converge. */
 export function merge(a: IncidentRecord, b: IncidentRecord): IncidentRecord {
   const [base, other] = isNewer(a, b) ? [a, b] : [b, a];
   const cause = base.cause ?? other.cause;
   const acknowledged = firstOf(base.acknowledged, other.acknowledged);
   const observed = earlierOf(base.observed, other.observed);
-  return {
+  const merged = {
     ...base,
     ...(observed === undefined ? {} : { observed }),
     ...(cause === undefined ? {} : { cause }),
     ...(acknowledged === undefined ? {} : { acknowledged }),
   };
+  const facts = addedFacts(base, other);
+  // Released agents do not merge these fields. They take them over only from a version with more events.
+  return Object.keys(facts).length === 0 ? merged : { ...merged, ...facts, events: base.events + 1 };
+}
+
+/** Returns the facts that only some nodes know, as far as `other` knows them better. */
+function addedFacts(base: IncidentRecord, other: IncidentRecord): Partial<IncidentRecord> {
+  const facts: Partial<IncidentRecord> = {};
+  for (const key of ['heardMs', 'aliveMs', 'powerOffAskedMs'] as const) {
+    const ms = other[key];
+    if (ms !== undefined && ms > (base[key] ?? -1)) facts[key] = ms;
+  }
+  if (other.isPlanned && !base.isPlanned) facts.isPlanned = true;
+  const { series } = other;
+  if (series !== undefined && series.count > (base.series?.count ?? 0) && subjectOf(base) === subjectOf(other))
+    facts.series = series;
+  return facts;
 }
 
 function isNewer(a: IncidentRecord, b: IncidentRecord): boolean {

@@ -3,13 +3,15 @@
 import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { counted, durationText, list, plural } from '../core/text.js';
-import { type Fate, type IncidentRecord, isFailure, type Observation } from './record.js';
+import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs } from './fold.js';
+import type { Fate, IncidentRecord, Observation } from './record.js';
 
 /** An incident as users and their scripts get it. */
 export interface Incident {
   readonly id: string;
   /** `failure`: it needs attention. `change`: a user made it. `note`: nothing was wrong. */
   readonly kind: 'failure' | 'change' | 'note';
+  /** For a lost node, its last sign of life. */
   readonly beganMs: number;
   /** Null while it lasts. */
   readonly endedMs: number | null;
@@ -17,6 +19,8 @@ export interface Incident {
   readonly title: string;
   /** One sentence about its consequences; null if there were none. */
   readonly outcome: string | null;
+  /** How often it has happened. The title and the outcome are those of the last time. Older agents do not send it. */
+  readonly count?: number;
   /** Its timeline. */
   readonly steps: readonly { readonly atMs: number; readonly text: string }[];
   readonly node: string | null;
@@ -28,32 +32,109 @@ export interface Incident {
   readonly acknowledged: { readonly user: string; readonly node: string; readonly atMs: number } | null;
 }
 
-/** An agent or corosync restart takes less, and interrupts nothing. */
-const briefMs = 15_000;
-
-/** Filters out what was over before it could have been noticed. */
-export function isWorthNotifying({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowMs: number): boolean {
-  if (kind !== 'node' || proved !== undefined || services !== undefined) return true;
-  return (endedMs ?? nowMs) - atMs >= briefMs;
-}
-
-export function incidentFrom(record: IncidentRecord): Incident {
-  const { id, kind, atMs, endedMs, node, sid, by, acknowledged } = record;
-  const resources = sid === undefined ? Object.keys(record.services ?? {}).sort() : [sid];
+export function incidentFrom(folded: Folded): Incident {
+  const { lead, records } = folded;
+  const { kind, node, sid, by, acknowledged } = lead;
+  const sids = sid === undefined ? records.flatMap(({ services = {} }) => Object.keys(services)) : [sid];
   return {
-    id,
-    kind: kind === 'change' ? 'change' : isFailure(record) ? 'failure' : 'note',
-    beganMs: atMs,
-    endedMs,
-    title: titleOf(record),
-    outcome: outcomeOf(record),
-    steps: stepsOf(record),
+    id: idOf(folded),
+    kind: kind === 'change' ? 'change' : isFailed(folded) ? 'failure' : 'note',
+    endedMs: endOf(folded),
+    ...(folded.form === 'outage'
+      ? outageStory(folded)
+      : lead.series
+        ? seriesStory(folded, lead.series)
+        : storyOf(lead)),
+    count: lead.series?.count ?? 1,
     node,
-    resources,
-    change: record.command ?? null,
+    resources: sortedUnique(sids),
+    change: lead.command ?? null,
     by: by ?? null,
     acknowledged: acknowledged ?? null,
   };
+}
+
+type Story = Pick<Incident, 'beganMs' | 'title' | 'outcome' | 'steps'>;
+
+function storyOf(record: IncidentRecord): Story {
+  const { atMs, heardMs, aliveMs } = record;
+  const beganMs = Math.min(atMs, heardMs ?? aliveMs ?? atMs);
+  const outcome = joined([unconfirmedPowerOff(record), ...consequences(record, beganMs)]);
+  return { beganMs, title: titleOf(record), outcome, steps: inOrder(stepsOf(record)) };
+}
+
+/** The timeline shows this many of the latest repeats. */
+const repeatsShown = 10;
+
+function seriesStory({ lead, records }: Folded, { atMs, count }: NonNullable<IncidentRecord['series']>): Story {
+  const { title, outcome } = storyOf(lead);
+  const times = `${count} times in ${durationText(lead.atMs - atMs)}`;
+  return {
+    beganMs: atMs,
+    title,
+    outcome: joined([times, outcome === null ? null : `${lead.endedMs === null ? '' : 'the last time, '}${outcome}`]),
+    steps: inOrder(records.slice(-repeatsShown).flatMap(stepsOf)),
+  };
+}
+
+function outageStory({ lead, records, downMs, isPlanned }: FoldedOutage): Story {
+  const parts = records.filter((record) => record !== lead);
+  const beganMs = downMs ?? lead.atMs;
+  const services = Object.assign({}, ...parts.map((part) => part.services));
+  const uncounted = parts.find((part) => part.uncounted !== undefined)?.uncounted;
+  const absent = parts.flatMap(({ node, back, endedMs }) =>
+    back === undefined && endedMs === null ? (node ?? []) : [],
+  );
+  const duration = downMs === null ? 'an unknown time' : durationText((lead.endedMs ?? lead.atMs) - downMs);
+  // A cluster without resources has no more to wait for once it is back.
+  const what = lead.endedMs === lead.atMs && lead.events === 1 ? 'it was' : 'all resources were';
+  const all = { ...lead, services, ...(uncounted === undefined ? {} : { uncounted }) };
+  const isLate = (fate: Fate): boolean => fate.state !== 'runs' || fate.atMs - (lead.endedMs ?? 0) >= laterMs;
+  const late = Object.fromEntries(Object.entries<Fate>(services).filter(([, fate]) => isLate(fate)));
+  const steps = parts.flatMap((part) => {
+    const atMs = stoppedMs(part, lead);
+    const how = part.isPlanned ? 'shut down cleanly' : `stopped${part.cause === undefined ? '' : `: ${part.cause}`}`;
+    return [
+      ...(atMs === null ? [] : [{ atMs, text: `${part.node} ${how}` }]),
+      ...(part.back === undefined ? [] : [{ atMs: part.back.atMs, text: `${part.node} is back` }]),
+    ];
+  });
+  return {
+    beganMs,
+    title: isPlanned ? 'the whole cluster was shut down' : 'the whole cluster was down',
+    outcome: joined([
+      lead.endedMs === null
+        ? `it was back after ${duration}, but no resource is running yet`
+        : `${what} down for ${duration}`,
+      ...(lead.endedMs === null || downMs === null ? [] : consequences({ ...all, services: late }, downMs)),
+      absent.length === 0 ? null : `${list(absent)} ${plural(absent.length, 'is', 'are')} not back yet`,
+    ]),
+    steps: inOrder([...steps, ...stepsOf(all)]),
+  };
+}
+
+/** After an outage, resources that start this much later than the first one are mentioned separately. */
+const laterMs = 30_000;
+
+function joined(parts: readonly (string | null)[]): string | null {
+  return parts.filter((part) => part !== null).join('; ') || null;
+}
+
+function inOrder(steps: Incident['steps']): Incident['steps'] {
+  return steps.toSorted((a, b) => a.atMs - b.atMs);
+}
+
+function unconfirmedPowerOff({ powerOffAskedMs, proved }: IncidentRecord): string | null {
+  if (powerOffAskedMs === undefined || proved === undefined) return null;
+  const waits: Readonly<Record<string, string>> = {
+    takeover: 'its watchdog',
+    reboot: 'its reboot',
+    operator: 'an operator',
+  };
+  const awaited = waits[proved.proof];
+  return awaited === undefined
+    ? null
+    : `its fence devices did not confirm a power-off, so the failover waited for ${awaited}`;
 }
 
 function titleOf(record: IncidentRecord): string {
@@ -85,21 +166,18 @@ function inState({ services = {} }: IncidentRecord, ...states: readonly Fate['st
   return Object.entries(services).filter(([, { state }]) => states.includes(state));
 }
 
-function outcomeOf(record: IncidentRecord): string | null {
+function consequences(record: IncidentRecord, beganMs: number): (string | null)[] {
   const runs = inState(record, 'runs');
   const down = inState(record, 'away', 'failed');
-  const parts = [
-    runs.length === 0
-      ? null
-      : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - record.atMs)}`,
+  return [
+    runs.length === 0 ? null : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - beganMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
     record.kind === 'trouble' && record.endedMs !== null
       ? `resolved after ${durationText(record.endedMs - record.atMs)}`
       : null,
     record.observed === undefined ? null : comparison(record.observed),
     record.uncounted === undefined ? null : 'further resources were affected, but not tracked individually',
-  ].filter((part) => part !== null);
-  return parts.length === 0 ? null : parts.join('; ');
+  ];
 }
 
 function comparison({ guests, provedAfterMs, recoveredAfterMs }: Observation): string {
@@ -128,8 +206,10 @@ function lastOf(services: readonly [string, Fate][]): number {
 }
 
 function stepsOf(record: IncidentRecord): Incident['steps'] {
-  const { kind, node, atMs, proved, back, isPlanned } = record;
+  const { kind, node, atMs, endedMs, heardMs, powerOffAskedMs, proved, back, isPlanned, series, text } = record;
   if (kind === 'change') return [];
+  if (kind === 'trouble' && series !== undefined)
+    return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
   const steps = Object.entries(record.services ?? {}).flatMap(([sid, { state, node: on, atMs: sinceMs, failure }]) => [
     ...(failure === undefined
       ? []
@@ -138,7 +218,10 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
     ...(state === 'left' ? [{ atMs: sinceMs, text: `${sid} is no longer supposed to run` }] : []),
   ]);
   if (kind === 'node') {
+    if (heardMs !== undefined) steps.push({ atMs: Math.min(heardMs, atMs), text: `${node} was last heard` });
     steps.push({ atMs, text: `${node} ${isPlanned ? 'shut down cleanly' : 'was lost'}` });
+    if (powerOffAskedMs !== undefined)
+      steps.push({ atMs: powerOffAskedMs, text: `the fence devices of ${node} were asked to power it off` });
     if (proved !== undefined)
       steps.push({
         atMs: proved.atMs,
@@ -146,5 +229,5 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
       });
     if (back !== undefined) steps.push({ atMs: back.atMs, text: `${node} is back` });
   }
-  return steps.sort((a, b) => a.atMs - b.atMs);
+  return steps;
 }

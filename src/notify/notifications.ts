@@ -219,9 +219,17 @@ export class Notifications {
       if (outgoing.isSent || outgoing.sender !== this.#self) continue;
       outgoing.isSent = true;
       notifier.send(outgoing.notification);
-      if (unlogged.includes(outgoing.notification.event)) incidents?.noteFault(outgoing.notification, outgoing.beganMs);
+      if (this.#isIncident(outgoing.notification)) incidents?.noteFault(outgoing.notification, outgoing.beganMs);
     }
     this.#outgoing = this.#outgoing.filter(({ atMs }) => clock.bootMs() - atMs < repeatedMs);
+  }
+
+  /** Debian starts corosync with a sample cluster of one node, and watchdogs are validated before resources are added. */
+  #isIncident({ event, status }: Notification): boolean {
+    if (!unlogged.includes(event)) return false;
+    const { cluster, log } = this.#known.node;
+    const isBeingSetUp = event === 'node-unprotected' || cluster?.configuration.nodes.length === 1;
+    return status !== 'problem' || !isBeingSetUp || Object.keys(log.committed.services).length > 0;
   }
 
   get #self(): string {

@@ -173,7 +173,7 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
     else if (command.type === 'node-state' && command.state === 'unknown')
       said.push(`they lost contact with this node at ${at}`);
     else if (command.type === 'node-power' && command.bootId === bootId && command.phase === 'off')
-      said.push(`they had its fence devices power this node off at ${at}`);
+      said.push(`they asked its fence devices to power this node off at ${at}`);
     else if (command.type === 'node-released' && command.bootId === bootId)
       said.push(`this node reported at ${at} that it was shutting down and no longer ran any resources`);
     else if (command.type === 'node-fenced' && command.bootId === bootId)
@@ -184,18 +184,28 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
 }
 
 /**
- * Returns why the other nodes powered this node off in that boot; null if they did not, or if the log does not show it.
+ * Returns what fence devices have to do with the end of that boot; null if nothing, or if the log does not show it. A
+ * request to power the node off proves nothing: its BMC may have lost power with it.
  */
 export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetReport, 'cause' | 'summary'> | null {
-  for (const { command } of log.record.entries) {
-    if (command.type !== 'node-power' || command.bootId !== bootId || command.phase !== 'off') continue;
-    return command.testedLevel === null
-      ? {
-          cause: 'switched-off',
-          summary:
-            'the other nodes had lost this node, and had its fence devices power it off; it may already have lost power',
-        }
-      : { cause: 'validation', summary: "'holdfast fence validate' powered the node off on purpose" };
+  const commands = log.record.entries
+    .filter(({ index }) => index <= log.record.commitIndex)
+    .map((each) => each.command);
+  let isAsked = false;
+  let testedNodeId: number | null = null;
+  for (const command of commands) {
+    if (command.type === 'node-power' && command.bootId === bootId) {
+      isAsked ||= command.phase === 'off' && command.testedLevel === null;
+      testedNodeId = command.testedLevel === null || command.phase === 'done' ? null : command.nodeId;
+    } else if (command.type === 'node-state' && command.nodeId === testedNodeId) {
+      return { cause: 'validation', summary: "'holdfast fence validate' powered the node off on purpose" };
+    } else if (command.type === 'node-up' && command.bootId === bootId) isAsked = false;
+    else if (command.type === 'node-fenced' && command.bootId === bootId && command.proof === 'device') {
+      const summary = 'the other nodes had lost the node, and its fence devices powered it off';
+      return { cause: 'switched-off', summary: `${summary}, unless it had already lost power` };
+    }
   }
-  return null;
+  if (!isAsked) return null;
+  const summary = 'the node stopped without a trace and its fence devices did not confirm a power-off';
+  return { cause: 'unknown', summary: `${summary}, as when it loses power together with its BMC` };
 }

@@ -128,6 +128,14 @@ export async function examineLastReset(
   };
 }
 
+/** Finds the cluster's incident about the end of a boot. */
+export type IncidentOfBoot = (
+  bootId: string,
+) => { readonly id: string; readonly acknowledged: { readonly atMs: number } | null } | null;
+
+/** Released versions stored no `reason`, only a summary that begins with these words. */
+const releasedPrefix = 'the node fenced itself because ';
+
 /** The resets of this node, as its agent knows them. */
 export class ResetHistory {
   readonly #files: ResetFiles;
@@ -137,6 +145,9 @@ export class ResetHistory {
   /** False while the file has earlier resets that are not in `#resets`. */
   #isComplete: boolean;
   #examining = true;
+  /** The summary of the newest reset may still change. */
+  #isAwaitingPeers = true;
+  #incidentOf: IncidentOfBoot = () => null;
   #saved: Promise<string | null> = Promise.resolve(null);
 
   private constructor(
@@ -176,7 +187,8 @@ export class ResetHistory {
   /** Adds what the other nodes decided about that reset, as soon as this node has caught up with the log. */
   awaitPeers(node: LocalNode): void {
     const timer = setInterval(() => {
-      if (this.addPeers(node)) clearInterval(timer);
+      this.#isAwaitingPeers = !this.addPeers(node);
+      if (!this.#isAwaitingPeers) clearInterval(timer);
     }, 1_000);
     timer.unref();
   }
@@ -195,13 +207,41 @@ export class ResetHistory {
     return true;
   }
 
+  /** From now on, a reset is acknowledged together with its incident, on whichever node that is done. */
+  linkTo(incidentOf: IncidentOfBoot): void {
+    this.#incidentOf = incidentOf;
+  }
+
+  /** Returns what this node contributes to the incidents of the cluster. */
+  forIncidents(): { readonly bootId: string; readonly cause: string | null; readonly aliveMs: number | null }[] {
+    return this.#linked().flatMap((reset, at) => {
+      const { endedBootId: bootId, lastSeenMs, summary, reason = summary.replace(releasedPrefix, '') } = reset;
+      if (bootId === null || (at === 0 && reset.cause === 'unknown' && this.#isAwaitingPeers)) return [];
+      return [{ bootId, cause: isIntended(reset) ? null : reason, aliveMs: lastSeenMs }];
+    });
+  }
+
+  /** Returns the resets, the unacknowledged ones with their incidents. It stores acknowledgements, which outlive those. */
+  #linked(): readonly ResetReport[] {
+    return this.#resets.map((reset): ResetReport => {
+      const isOpen = !isIntended(reset) && reset.acknowledgedMs === null;
+      const incident = isOpen && reset.endedBootId !== null ? this.#incidentOf(reset.endedBootId) : null;
+      if (incident === null) return reset;
+      if (incident.acknowledged === null) return { ...reset, incidentId: incident.id };
+      const acknowledged = { ...reset, acknowledgedMs: Math.round(incident.acknowledged.atMs) };
+      this.#resets = this.#resets.map((each) => (each === reset ? acknowledged : each));
+      void this.#save();
+      return acknowledged;
+    });
+  }
+
   report(): ResetsReport {
-    return { resets: this.#resets, problem: this.#problem, examining: this.#examining };
+    return { resets: this.#linked(), problem: this.#problem, examining: this.#examining };
   }
 
   /** Returns the unintended resets that are unacknowledged, newest first. */
   unexplained(): readonly ResetReport[] {
-    return this.#resets.filter((reset) => !isIntended(reset) && reset.acknowledgedMs === null);
+    return this.#linked().filter((reset) => !isIntended(reset) && reset.acknowledgedMs === null);
   }
 
   /**

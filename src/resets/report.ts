@@ -65,6 +65,8 @@ export const resetSchema = z
     /** Start of the kernel in the boot `bootId`. */
     bootedMs: instantSchema,
     acknowledgedMs: instantSchema.nullable(),
+    /** The incident about it, while that is not acknowledged. It is not stored. */
+    incidentId: z.exactOptional(z.string()),
   })
   .readonly();
 
@@ -85,16 +87,16 @@ export function isIntended({ cause }: ResetReport): boolean {
 }
 
 /** Status warnings for the unacknowledged resets, newest first. */
-export function resetWarnings([newest, ...earlier]: readonly ResetReport[]): readonly Problem[] {
+export function resetWarnings(resets: readonly ResetReport[]): readonly (Problem & { readonly incidentId?: string })[] {
+  const [newest, ...earlier] = resets;
   if (newest === undefined) return [];
   const when = newest.lastSeenMs === null ? '' : ` after ${localTime(newest.lastSeenMs)}`;
   const more = earlier.length === 0 ? '' : ` (and ${earlier.length} more before that)`;
-  return [
-    problem(
-      `this node was reset${when}${more}: ${newest.summary}`,
-      "'holdfast why' shows the evidence, and 'holdfast why --ack' dismisses this warning",
-    ),
-  ];
+  const fault = `this node was reset${when}${more}: ${newest.summary}`;
+  const incidentId = resets.every((each) => each.incidentId !== undefined) ? newest.incidentId : undefined;
+  const command = incidentId === undefined ? 'why' : 'incidents';
+  const remedy = `'holdfast why' shows the evidence, and 'holdfast ${command} --ack' dismisses this warning`;
+  return [{ ...problem(fault, remedy), ...(incidentId === undefined ? {} : { incidentId }) }];
 }
 
 /** Makes foreign text safe to store and print: one line of bounded length without control characters. */

@@ -2,18 +2,29 @@
 
 import type { NodeStatus, ServiceStatus, StatusReport } from './report.js';
 
-type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'>;
+type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'> & Partial<Pick<StatusReport, 'disarm'>>;
 
 export interface Running {
-  /** The number of resources that should run. */
+  /** The number of resources that should run, without the unmonitored ones. */
   readonly wanted: number;
   /** Those of them that are not running, or whose state is unknown. */
   readonly missing: readonly ServiceStatus[];
+  /** The number of resources that should run, and that the disarmed cluster has left as they were. */
+  readonly unmonitored: number;
 }
 
 export function runningOf(report: Known): Running {
-  const wanted = report.services.filter(shouldRun);
-  return { wanted: wanted.length, missing: wanted.filter((service) => !runs(service, report)) };
+  const all = report.services.filter(shouldRun);
+  const wanted = all.filter((service) => !isUnmonitored(service, report));
+  const missing = wanted.filter((service) => !runs(service, report));
+  return { wanted: wanted.length, missing, unmonitored: all.length - wanted.length };
+}
+
+/** On a node that is known to run nothing, a frozen resource is known not to run. */
+export function isUnmonitored({ state, node }: ServiceStatus, { disarm, nodes }: Known): boolean {
+  if (disarm == null || state !== (disarm.mode === 'freeze' ? 'freeze' : 'ignored')) return false;
+  const host = nodes.find(({ name }) => name === node)?.state;
+  return state === 'ignored' || (host !== 'fenced' && host !== 'released');
 }
 
 /** False for a resource that is being removed. */

@@ -100,6 +100,7 @@ t.test('an isolated node has released its resources, and was not shut down', asy
       title,
       outcome: /^vm:\d was running again on node[13] after [12]\d s$/,
       steps: [
+        { text: 'node2 was last heard' },
         { text: 'node2 was lost' },
         { text: 'node2 has released its resources, so they can start elsewhere' },
         { text: /^vm:\d is running again on node[13]$/ },
@@ -108,7 +109,7 @@ t.test('an isolated node has released its resources, and was not shut down', asy
   ]);
   world.heal();
   await world.runFor(60_000);
-  for (const { book } of kept) t.match(book.tell(0), [{ title, steps: { length: 4 } }]);
+  for (const { book } of kept) t.match(book.tell(0), [{ title, steps: { length: 5 } }]);
 });
 
 t.test('an interruption too brief to notice is not reported', async (t) => {

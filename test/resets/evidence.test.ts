@@ -7,7 +7,7 @@ import t from 'tap';
 import type { LocalNode } from '../../src/core/node/local-node.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ProcessRequest } from '../../src/host/os/process.js';
-import { findPanic, type Machine, peersEvidence, readLog } from '../../src/resets/evidence.js';
+import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog } from '../../src/resets/evidence.js';
 import { resetLimits } from '../../src/resets/report.js';
 import { world } from '../fixtures/agent/fake-ports.js';
 
@@ -152,4 +152,21 @@ t.test('the replicated log shows what the other nodes decided', async (t) => {
   t.match(said(), [/was shutting down and no longer ran any resources/, /come back/]);
   log.record = { ...log.record, entries: [] };
   t.strictSame(said(), ['the replicated log does not go back to this reset']);
+});
+
+t.test('a request to power the node off is not taken for its success', async (t) => {
+  const { agent, settle } = world();
+  await settle();
+  const causeAfter = (...commands: readonly Command[]) => {
+    rewriteLog(agent.node, commands);
+    return powerFencingIn(agent.node, 'b0');
+  };
+  const off = { type: 'node-power', nodeId: 1, bootId: 'b0', phase: 'off', testedLevel: null } as const;
+  const fenced = { type: 'node-fenced', nodeId: 1, bootId: 'b0', proof: 'takeover' } as const;
+  const lost = { type: 'node-state', nodeId: 1, state: 'unknown' } as const;
+  t.match(causeAfter(lost, off, fenced), { cause: 'unknown', summary: /did not confirm a power-off/ });
+  t.match(causeAfter(lost, off, { ...fenced, proof: 'device' }), { cause: 'switched-off' });
+  const test = { ...off, testedLevel: 1 };
+  t.match(causeAfter(test, lost), { cause: 'validation' });
+  t.equal(causeAfter(test, { ...test, phase: 'done' }, lost, fenced), null, 'the validation had failed earlier');
 });

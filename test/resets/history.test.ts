@@ -189,3 +189,17 @@ t.test('a full disk: resets are still reported, and an acknowledgement fails', a
   t.equal(await history.acknowledge(6), 0);
   t.match((await node.boot('two')).report(), { resets: [{ acknowledgedMs: 5 }], problem: null });
 });
+
+t.test('a reset is acknowledged together with its incident', async (t) => {
+  const node = await newNode();
+  await node.boot('one', { trouble: noQuorum });
+  const history = await node.boot('two');
+  let acknowledged: { readonly atMs: number } | null = null;
+  history.linkTo((bootId) => (bootId === 'one' ? { id: '25', acknowledged } : null));
+  t.match(resetWarnings(history.unexplained()), [{ incidentId: '25', text: /'holdfast incidents --ack'/ }]);
+  t.strictSame(history.forIncidents(), [{ bootId: 'one', cause: 'it had no quorum', aliveMs }]);
+  acknowledged = { atMs: bootedMs + 1 };
+  t.strictSame(history.unexplained(), []);
+  await history.acknowledge(bootedMs + 2);
+  t.match(await node.files.loadHistory(), [{ acknowledgedMs: bootedMs + 1 }]);
+});

@@ -57,7 +57,9 @@ export function addInformationCommands(program: Command, finish: Finish): void {
   program
     .command('incidents [id...]')
     .description('show what has happened since yesterday: failures with their consequences, and who changed what')
-    .addOption(since('omit what ended before this time').default(dayMs, 'a day ago'))
+    .addOption(
+      since('apart from unacknowledged failures, omit what ended before this time').default(dayMs, 'a day ago'),
+    )
     .option('--ack', 'acknowledge these incidents, or all')
     .action(async (ids: readonly string[], { since: ageMs, ack }, command: Command) => {
       const { acknowledge, incidents } = await import('./incidents.js');
@@ -126,7 +128,7 @@ function oneNode(node: string, earlier: string | undefined): string {
 export function addWhy(program: Command, finish: Finish): void {
   withConfig(program.command('why').description('show why this node was last reset, with the evidence'))
     .option('--all', 'show all known resets, one per line')
-    .option('--ack', 'acknowledge all resets, so that the status no longer shows them')
+    .option('--ack', 'acknowledge all resets and their incidents, so that the status no longer shows them')
     .action(async ({ all, ack, config }, command) => {
       const { acknowledge, why } = await import('./why.js');
       const options = { json: common(command).json, socket: namedSocket(command), config, all: all === true };

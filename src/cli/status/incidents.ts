@@ -56,9 +56,13 @@ export async function acknowledge({ socket, json }: CommonOptions, ids: readonly
 
 const mostUnseen = 3;
 
+export function shownUnseen({ incidents }: Pick<StatusReport, 'incidents'>): StatusReport['incidents'] {
+  return incidents.slice(-mostUnseen);
+}
+
 /** Returns the newest unacknowledged failures, for the status. */
 export function renderUnseen({ incidents }: Pick<StatusReport, 'incidents'>, paint: Paint): readonly string[] {
-  const lines = incidents.slice(-mostUnseen).map(({ beganMs, endedMs, title, outcome }) => {
+  const lines = shownUnseen({ incidents }).map(({ beganMs, endedMs, title, outcome }) => {
     const mark = paint(endedMs === null ? 'bad' : 'notable', 'INCIDENT:');
     return `${mark} ${localTime(beganMs)} ${printable([title, outcome].filter((part) => part !== null).join('; '))}`;
   });
@@ -119,7 +123,7 @@ function renderLines(incident: Incident, paint: Paint): readonly string[] {
   const tone = kind === 'note' ? 'faint' : isOpen ? 'bad' : acknowledged === null ? 'notable' : 'good';
   const more = [outcome, isOpen ? 'ongoing' : null].filter((part) => part !== null);
   return [
-    `${time}  ${paint(tone, printable(title))} ${paint('faint', `(${printable(id)})`)}`,
+    `${time}  ${paint(tone, printable(title))} ${paint('faint', `(incident ${printable(id)})`)}`,
     ...more.map((part) => `    ${printable(part)}`),
   ];
 }

@@ -1,13 +1,13 @@
 /** The status as text. Its lines follow those of `ha-manager status`. */
 
-import { list } from '../../core/text.js';
+import { counted, list } from '../../core/text.js';
 import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
 import { fenceLine, hasFenceDevice } from '../fence-devices/render.js';
 import { seconds } from '../kit/format.js';
 import { type Paint, printable, type Tone } from '../kit/output.js';
-import { renderUnseen } from './incidents.js';
+import { renderUnseen, shownUnseen } from './incidents.js';
 
 export function renderStatus(report: StatusReport, paint: Paint, verbose: boolean): readonly string[] {
   return [
@@ -41,19 +41,30 @@ function warningLines(report: StatusReport, paint: Paint): readonly string[] {
     const remedy =
       report.cutOff?.kind === 'no-network' ? 'no node knows more until the network is back' : 'ask another node';
     const hint = `this node does not know what is running, and shows the last known states: ${remedy}`;
-    return [...agentWarnings(report, paint), `${paint('bad', 'UNKNOWN:')} ${hint}`];
+    return [...agentWarnings(withoutRepeats(report), paint), `${paint('bad', 'UNKNOWN:')} ${hint}`];
   }
-  const { missing } = runningOf(report);
+  const { missing, unmonitored } = runningOf(report);
   const more = missing.length - maxMissing;
+  const left = `${counted(unmonitored, 'resource')}, left as ${unmonitored === 1 ? 'it was' : 'they were'} when the cluster was disarmed`;
   return [
-    ...agentWarnings(report, paint),
+    ...agentWarnings(withoutRepeats(report), paint),
+    ...(unmonitored > 0 ? [`${paint('notable', 'NOT MONITORED:')} ${left}`] : []),
     ...missing.slice(0, maxMissing).map((service) => {
       const isPassing = isUnderWay(service, report);
       const word = isPassing ? paint('notable', 'NOT RUNNING YET:') : paint('bad', 'NOT RUNNING:');
       return `${word} ${printable(service.sid)} (${factsOf(service, report, paint, false)})`;
     }),
-    ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${more} more resources`] : []),
+    ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${counted(more, 'more resource')}`] : []),
   ];
+}
+
+/** Omits the warning about a reset if its incident is shown as well. */
+function withoutRepeats(report: StatusReport): StatusReport {
+  const shown = shownUnseen(report).map(({ id }): unknown => id);
+  return {
+    ...report,
+    warnings: report.warnings.filter((each) => !('incidentId' in each && shown.includes(each.incidentId))),
+  };
 }
 
 function agentWarnings({ warnings }: StatusReport, paint: Paint): readonly string[] {
@@ -88,7 +99,9 @@ export function heartbeatDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>
   const took = good.flatMap(({ tookMs }) => tookMs ?? []);
   const slowest = took.length === 0 ? '' : `, ${Math.ceil(Math.max(...took))} ms`;
   const verdict = verdictOnDisk(pulseDisk);
-  return [`heartbeat disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${nodes.length} nodes${slowest})`];
+  return [
+    `heartbeat disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${counted(nodes.length, 'node')}${slowest})`,
+  ];
 }
 
 const diskTones = { OK: 'good', UNKNOWN: 'notable', INCOMPLETE: 'notable', USELESS: 'bad' } as const;
@@ -100,7 +113,7 @@ export function verdictOnDisk({ nodes, isReachedByMajority }: HeartbeatDiskStatu
 }
 
 function quorumLine({ cluster }: StatusReport, paint: Paint): string {
-  const votes = `${cluster.votes} of ${cluster.expectedVotes} votes, ${cluster.quorumVotes} needed`;
+  const votes = `${cluster.votes} of ${counted(cluster.expectedVotes, 'vote')}, ${cluster.quorumVotes} needed`;
   if (!cluster.connected) return `quorum ${paint('bad', 'UNKNOWN')} (the agent is not connected to corosync)`;
   return cluster.quorate ? `quorum ${paint('good', 'OK')} (${votes})` : `quorum ${paint('bad', 'NONE')} (${votes})`;
 }

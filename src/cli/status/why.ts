@@ -57,7 +57,10 @@ export async function why({ json, all, ...where }: WhyOptions): Promise<ExitCode
 
 /** Needs the agent, because only the agent writes the history. */
 export async function acknowledge({ json, ...where }: WhyOptions): Promise<ExitCode> {
-  const answer = await new AgentClient(socketOf(where)).act('/v1/resets/acknowledge', {}, acknowledgeMs);
+  const client = new AgentClient(socketOf(where));
+  const ids = (await client.get('/v1/resets')).resets.flatMap(({ incidentId }) => incidentId ?? []);
+  const answer = await client.act('/v1/resets/acknowledge', {}, acknowledgeMs);
+  if (ids.length > 0) await client.act('/v1/incidents/acknowledge', { ids }, acknowledgeMs);
   const { acknowledged } = answer;
   if (json) await printJson(answer);
   else if (acknowledged === 0) await print('there was nothing to acknowledge');

@@ -99,6 +99,7 @@ function whatHappens(service: ServiceRecord, round: Round): string {
     case 'request_start_balance':
       return service.hasVanished ? 'It is not known whether or where it is running' : 'It is waiting to be started';
     case 'started':
+      if (round.input.members.size === 0) return `It was last known to be on ${host}; this node is not in a view now`;
       if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is unreachable`;
       return service.running ? `It is running on ${host}` : `It is being started on ${host}`;
     case 'request_stop':
@@ -164,11 +165,13 @@ function future(service: ServiceRecord, round: Round, selection: NodeSelection):
 function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
   const { state, order } = service;
   if (!isWanted(service) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
+  if (round.input.members.size === 0) return null;
   if (nodeId === null) {
     const isSaid = whyWaiting(service, round) === reason || whyBlocked(service, round) !== null;
     return isSaid ? null : `No node can take it now, because ${reason}.`;
   }
-  if (nodeId === service.nodeId && mayRun(state)) return `It stays there: ${reason}.`;
+  if (nodeId === service.nodeId && mayRun(state))
+    return reason === service.reason ? 'It stays there.' : `It stays there: ${reason}.`;
   return `The best node for it now is ${nameOf(round, nodeId)}: ${reason}.`;
 }
 

@@ -69,9 +69,9 @@ function problemAfterAnswer(
   }
   const tooSlow = (seconds: number | string) =>
     `answers, but is too slow, and has not changed the power within ${seconds} s`;
-  if (end.kind === 'timeout') return `${tooSlow(limitMs / 1_000)}: check its own log`;
+  if (end.kind === 'timeout') return `${tooSlow(secondsOf(limitMs))}: check its own log`;
   if (!/Timed out waiting to power/.test(end.stderr)) return undefined;
-  return `${tooSlow(parameters.power_timeout ?? limitMs / 1_000)}: unset power_timeout`;
+  return `${tooSlow(parameters.power_timeout ?? secondsOf(limitMs))}: unset power_timeout`;
 }
 
 /** Returns the problem as a clause about the device, with the remedy. It contains no password. */
@@ -96,7 +96,12 @@ export function problemOf(
 }
 
 export function noAnswer(limitMs: number): string {
-  return `did not answer within ${limitMs / 1_000} s: ${checkPath}`;
+  return `did not answer within ${secondsOf(limitMs)} s: ${checkPath}`;
+}
+
+/** The limit is often what is left of a lease, which is not a round number. */
+function secondsOf(limitMs: number): number {
+  return limitMs < 1_000 ? limitMs / 1_000 : Math.round(limitMs / 1_000);
 }
 
 /** The last line of many agents, whatever has happened. */

@@ -1,5 +1,9 @@
-/** The incidents that this node knows, in the file `incidents` of its state directory. */
+/**
+ * The incidents that this node knows, in the file `incidents` of its state directory. Each line is followed by a line
+ * with its checksum. Released versions skip those, and write none.
+ */
 
+import { createHash } from 'node:crypto';
 import { open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
@@ -9,6 +13,16 @@ import { refuseNewerFormat } from './stored-format.js';
 
 /** The first line. Later formats have another one, and are read by their own code. */
 const format = 'holdfast-incidents-1';
+
+const sumPrefix = '# ';
+
+function sumOf(line: string): string {
+  return sumPrefix + createHash('sha256').update(line).digest('hex').slice(0, 8);
+}
+
+function textOf(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n${sumOf(line)}\n`).join('');
+}
 
 export class IncidentFile implements IncidentStore {
   readonly #directory: string;
@@ -43,7 +57,11 @@ export class IncidentFile implements IncidentStore {
     }
     this.#exists = true;
     this.#isTruncated = lines.pop() !== '';
-    return lines;
+    // The other nodes have a good copy of a damaged line.
+    return lines.filter((line, at) => {
+      const next = lines[at + 1];
+      return !line.startsWith(sumPrefix) && (next?.startsWith(sumPrefix) !== true || next === sumOf(line));
+    });
   }
 
   async append(lines: readonly string[]): Promise<void> {
@@ -51,7 +69,7 @@ export class IncidentFile implements IncidentStore {
     try {
       const file = await open(this.#path, 'a');
       try {
-        await file.writeFile(`${this.#isTruncated ? '\n' : ''}${lines.map((line) => `${line}\n`).join('')}`);
+        await file.writeFile(`${this.#isTruncated ? '\n' : ''}${textOf(lines)}`);
         await file.datasync();
       } finally {
         await file.close();
@@ -66,7 +84,7 @@ export class IncidentFile implements IncidentStore {
   async replace(lines: readonly string[]): Promise<void> {
     refuseNewerFormat(this.#path, this.#foundFormat);
     try {
-      await writeDurably(this.#path, () => [format, ...lines, ''].join('\n'));
+      await writeDurably(this.#path, () => `${format}\n${textOf(lines)}`);
     } catch (error) {
       throw storeError('write', this.#path, error);
     }

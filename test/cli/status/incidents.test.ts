@@ -37,7 +37,7 @@ t.test('a night in a few lines', async (t) => {
   const open = { ...reset, endedMs: null, outcome: null };
   const seen = { ...reset, acknowledged: { user: 'bob', node: 'node3', atMs: began } };
   t.strictSame(renderIncidents([reset, change(100, 'rule r was removed')], 0, plain), [
-    `${localTime(began)}  node2 was reset: it had no quorum (23)`,
+    `${localTime(began)}  node2 was reset: it had no quorum (incident 23)`,
     '    17 resources were running again on node1 and node3 after 62 s',
     `${localTime(began + 100_000)}  alice as root on node1: rule r was removed`,
     "one failure is not acknowledged: run 'holdfast incidents --ack'",

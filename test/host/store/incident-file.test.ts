@@ -10,7 +10,7 @@ t.test('lines are kept in order, and an interrupted write damages only itself', 
   await file.append(['a']);
   await file.append(['b', 'c']);
   const path = join(directory, 'incidents');
-  t.equal(readFileSync(path, 'utf8'), 'holdfast-incidents-1\na\nb\nc\n');
+  t.match(readFileSync(path, 'utf8'), /^holdfast-incidents-1\na\n# \w{8}\nb\n# \w{8}\nc\n# \w{8}\n$/);
   writeFileSync(path, 'holdfast-incidents-1\na\nb\nhalf');
   const next = new IncidentFile(directory);
   await next.load();
@@ -18,6 +18,14 @@ t.test('lines are kept in order, and an interrupted write damages only itself', 
   t.strictSame(await new IncidentFile(directory).load(), ['a', 'b', 'half', 'd']);
   await next.replace(['e']);
   t.strictSame(await new IncidentFile(directory).load(), ['e']);
+});
+
+t.test('a changed line costs only itself', async (t) => {
+  const directory = t.testdir();
+  await new IncidentFile(directory).append(['one', 'two', 'three']);
+  const path = join(directory, 'incidents');
+  writeFileSync(path, readFileSync(path, 'utf8').replace('two', 'tw0'));
+  t.strictSame(await new IncidentFile(directory).load(), ['one', 'three']);
 });
 
 t.test('a file in another format is kept', async (t) => {

@@ -1,0 +1,100 @@
+/** What the incidents say about outages, failed power-offs and repeats in a simulated cluster. */
+
+import t from 'tap';
+import type { OwnReset } from '../../src/incidents/book.js';
+import type { SimNodeOptions } from '../../src/sim/world/options.js';
+import { World } from '../../src/sim/world/world.js';
+import { KeptIncidents } from '../fixtures/agent/kept-incidents.js';
+import { add } from '../fixtures/core/add-resource.js';
+
+const ids = [1, 2, 3];
+
+async function cluster() {
+  const resets = ids.map((): OwnReset[] => []);
+  const kept = resets.map((own) => new KeptIncidents(() => own));
+  const nodes = kept.map(({ open }, i): SimNodeOptions => ({ nodeId: i + 1, name: `node${i + 1}`, incidents: open }));
+  const world = new World({ seed: 7, nodes });
+  await world.run(5_000);
+  for (let i = 1; i <= 6; i++) world.request('node1', add(`vm:${i}`)).catch(() => undefined);
+  await world.runFor(60_000);
+  /** Notes what the node finds on its disk after the next boot. Returns the time. */
+  const noteEnd = (nodeId: number, cause: string | null): number => {
+    const aliveMs = world.node(nodeId).clock.wallMs();
+    resets[nodeId - 1]?.push({ bootId: world.node(nodeId).bootId, cause, aliveMs });
+    return aliveMs;
+  };
+  const cutPower = (nodeId: number): void => {
+    noteEnd(nodeId, 'it lost power');
+    world.node(nodeId).powerOff();
+  };
+  return { world, kept, noteEnd, cutPower, incidents: () => kept[0]?.book.tell(0) ?? [] };
+}
+
+t.test('a failover is counted from the last sign of life', async (t) => {
+  const { world, kept, incidents } = await cluster();
+  const diedMs = world.node(1).clock.wallMs();
+  world.node(2).powerOff();
+  await world.runFor(120_000);
+  const [incident] = incidents();
+  const lostMs = incident?.steps.find(({ text }) => text === 'node2 was lost')?.atMs ?? 0;
+  t.ok(lostMs - diedMs > 2_000, 'corosync takes a while');
+  t.ok(Math.abs((incident?.beganMs ?? 0) - diedMs) <= 1_100, `${(incident?.beganMs ?? 0) - diedMs} ms`);
+  const tookS = Math.round(((incident?.steps.at(-1)?.atMs ?? 0) - (incident?.beganMs ?? 0)) / 1_000);
+  t.match(incident?.outcome, new RegExp(`after ${tookS} s$`));
+  t.equal(kept[0]?.book.news().digest, kept[2]?.book.news().digest);
+});
+
+t.test('a power failure of all nodes is one incident', async (t) => {
+  const { world, kept, cutPower, incidents } = await cluster();
+  for (const id of ids) cutPower(id);
+  await world.runFor(20 * 60_000);
+  for (const id of [1, 2]) world.node(id).powerOn();
+  await world.runFor(180_000);
+  const outage = 'the whole cluster was down. all resources were down for 20 min';
+  t.match(kept[0]?.told, {
+    length: 1,
+    0: new RegExp(`^${outage}; 2 resources .* after 21 min; node3 is not back yet$`),
+  });
+  world.node(3).powerOn();
+  await world.runFor(90_000);
+  for (const node of world.nodes) node.killAgent(1_000);
+  await world.runFor(60_000);
+  for (const { told } of kept) t.match(told, { length: 1, 0: new RegExp(`^${outage}; [^;]*$`) });
+  t.match(incidents(), [{ kind: 'failure', endedMs: Number, resources: { length: 6 } }]);
+  t.equal(kept[1]?.book.acknowledge([incidents()[0]?.id ?? ''], { user: 'alice', node: 'node2' }), 1);
+  await world.runFor(30_000);
+  t.strictSame(kept[0]?.book.unseen(9), []);
+});
+
+t.test('a shutdown of all nodes is not a failure, and does not hide an earlier one', async (t) => {
+  const { world, kept, noteEnd, cutPower, incidents } = await cluster();
+  cutPower(3);
+  await world.runFor(120_000);
+  for (const id of [1, 2]) {
+    noteEnd(id, null);
+    world.node(id).shutDown('poweroff', 30 * 60_000);
+  }
+  await world.runFor(29 * 60_000);
+  world.node(3).powerOn();
+  await world.runFor(240_000);
+  t.match(kept[0]?.told, {
+    length: 2,
+    0: /^node3 was reset: it lost power/,
+    1: /^the whole cluster was shut down. all resources were down for 3[01] min/,
+  });
+  t.match(incidents(), [{ kind: 'failure' }, { kind: 'note' }]);
+});
+
+t.test('a rolling reboot is not an outage, nor is a restart of all agents', async (t) => {
+  const { world, kept } = await cluster();
+  for (const id of ids) {
+    world.node(id).shutDown('reboot', 20_000);
+    await world.runFor(45_000);
+  }
+  for (const node of world.nodes) node.killAgent(1_000);
+  await world.runFor(60_000);
+  t.strictSame(
+    kept[0]?.book.tell(0).map(({ title }) => title),
+    ids.map((id) => `node${id} was rebooted`),
+  );
+});
