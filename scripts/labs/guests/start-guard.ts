@@ -126,17 +126,17 @@ async function whileItRuns(trial: Trial, step: Step): Promise<void> {
   });
   await step('doctor notices a hook that is missing or not loaded', async () => {
     const doctor = async (words: string) => {
-      const said = await trial.sh(3, 'holdfast doctor | grep start-guard:');
+      const said = await trial.sh(3, 'holdfast doctor --local | grep start-guard:');
       if (!said.includes(words)) throw new Error(`doctor does not say "${words}": ${said}`);
     };
     const hook = '/etc/libvirt/hooks/qemu.d/holdfast';
-    await doctor('this node refuses');
+    await doctor('cannot be started');
     await trial.sh(3, `chmod -x ${hook}; systemctl restart libvirtd`);
     await doctor('not executable');
     await trial.sh(3, `virsh list; chmod +x ${hook}`);
     await doctor('has not loaded');
     await trial.sh(3, 'systemctl reload libvirtd; sleep 1');
-    await doctor('this node refuses');
+    await doctor('cannot be started');
     await trial.refused(3, create, 'node1');
   });
 }

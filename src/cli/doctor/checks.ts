@@ -1,23 +1,28 @@
 /**
- * The checks of `holdfast doctor`. Each is a function of facts that were collected beforehand. The agent's own warnings
- * are not checked again; each names the check that it belongs to.
+ * The checks of `holdfast doctor` on one node. Each is a function of facts that were collected beforehand. The agent's
+ * own warnings are not checked again; each names the check that it belongs to. cluster.ts adds the other nodes.
  */
 
 import type { Problem } from '../../core/problem.js';
 import { prefixed, problem, withoutRemedy } from '../../core/problem.js';
-import { list, plural } from '../../core/text.js';
-import { type CorosyncConf, isDebianDefault } from '../../host/corosync/conf.js';
+import type { HostFinding } from '../../core/protocol/messages.js';
+import { counted, list, plural } from '../../core/text.js';
+import { isDebianDefault } from '../../host/corosync/conf.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
-import type { StatusReport, Warning } from '../../status/report.js';
+import { withMarkedRemedy } from '../../status/remedies.js';
+import type { CheckedHost, StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
 import { protectionLevel, protectionWarning } from '../../status/warnings.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import type { CorosyncFacts } from './corosync-facts.js';
+import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts } from './setup.js';
 
-export interface Facts extends CorosyncFacts {
-  /** Null if the agent does not answer. */
-  readonly status: StatusReport | null;
+export interface Facts extends CorosyncFacts, SetupFacts {
+  /** The name of this node. */
+  readonly name: string;
+  /** What the other nodes have found; empty if they were not asked. */
+  readonly hosts: readonly CheckedHost[];
   /** This node is a witness according to corosync.conf. */
   readonly isWitness: boolean;
   /** Why the agent does not answer, or would not start again. */
@@ -50,18 +55,26 @@ export interface FileFacts {
   readonly isSecret: boolean;
 }
 
-export interface Finding {
-  readonly check: string;
-  /** `good`: the check has found nothing. The other levels are those of `Warning`. */
-  readonly level: 'good' | Warning['level'];
-  readonly text: string;
-  readonly remedy: string | null;
+export interface Finding extends HostFinding {
+  /** The nodes whose own checks have found it; empty if it is about the cluster. */
+  readonly nodes: readonly string[];
 }
 
-type Line = readonly [Warning['level'], Problem];
+type Line = readonly [Warning['level'], Problem & Pick<Finding, 'missing'>];
 
 interface Check {
-  readonly name: Warning['about'] | 'boot' | 'clock' | 'encryption' | 'moves' | 'permissions' | 'sleep' | 'start-guard';
+  readonly name:
+    | Warning['about']
+    | 'boot'
+    | 'clock'
+    | 'configuration'
+    | 'encryption'
+    | 'moves'
+    | 'permissions'
+    | 'sleep'
+    | 'start-guard';
+  /** Every node would find the same, except through `findHere`. Otherwise, each node has its own result. */
+  readonly isClusterWide?: true;
   /** Returns false if there is nothing to check, and so nothing to report. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
@@ -70,6 +83,10 @@ interface Check {
   readonly unknown?: (facts: Facts) => string | null;
   /** Finds what the agent does not warn about. */
   readonly find?: (facts: Facts) => readonly Line[];
+  /** For a cluster-wide check: finds what only this node can see. */
+  readonly findHere?: (facts: Facts) => readonly Line[];
+  /** For the agent's warnings that have no remedy of their own. */
+  readonly remedy?: string;
 }
 
 const withoutAgent = ({ status }: Facts): string | null => (status === null ? 'the agent does not answer' : null);
@@ -82,6 +99,12 @@ const withoutConf = ({ corosyncConf }: Facts): string | null =>
 function runsResources({ status, isWitness }: Facts): boolean {
   return status === null ? !isWitness : !status.protection.startsWith('not needed');
 }
+
+function hasOtherNodes({ nodes }: StatusReport): boolean {
+  return nodes.filter(({ state }) => state !== 'gone').length > 1;
+}
+
+const notes = (found: readonly Line[1][]): Line[] => found.map((each) => ['note', each]);
 
 export const checks: Readonly<Record<string, readonly Check[]>> = {
   Daemons: [
@@ -106,46 +129,53 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'watchdog',
       isNeeded: runsResources,
-      good: ({ watchdogs }) => `${watchdogs.choice?.device} resets this node, and no other program uses it`,
+      good: ({ watchdogs }) => `${watchdogs.choice?.device} resets the node, and no other program uses it`,
       find: checkWatchdog,
     },
     {
       name: 'sleep',
       isNeeded: runsResources,
-      good: () => 'systemd neither suspends nor hibernates this node',
+      good: () => 'systemd neither suspends nor hibernates the node',
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
       find: checkSleep,
     },
     { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
-    { name: 'resets', good: () => 'all unexpected resets of this node are acknowledged', unknown: withoutAgent },
+    { name: 'resets', good: () => 'all unexpected resets are acknowledged', unknown: withoutAgent },
   ],
   Cluster: [
     {
       name: 'quorum',
-      good: ({ status }) => `${status?.cluster.votes} votes, ${status?.cluster.quorumVotes} needed`,
+      isClusterWide: true,
+      good: ({ status }) => `${counted(status?.cluster.votes ?? 0, 'vote')}, ${status?.cluster.quorumVotes} needed`,
       unknown: withoutCorosync,
     },
     {
       name: 'links',
-      good: ({ corosyncConf }) => `corosync has ${corosyncConf && linksIn(corosyncConf)} links, and all of them are up`,
+      isClusterWide: true,
+      good: (facts) => `corosync has ${counted(linksOf(facts), 'link')}, and no link is down`,
       unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
       find: checkLinks,
+      findHere: brokenLinks,
     },
     {
       name: 'disk',
-      isNeeded: ({ status }) => status !== null && status.pulseDisk !== null,
+      isClusterWide: true,
+      isNeeded: ({ status }) => status !== null && (status.pulseDisk !== null || hasOtherNodes(status)),
       good: () => 'all nodes hear each other through the disk, and it has no known dependency on the cluster network',
       unknown: ({ status }) => {
         const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
         return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
       },
-      find: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
+      find: (facts) => notes(missingDisk(facts)),
+      findHere: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
     },
     {
       name: 'fence-devices',
-      isNeeded: ({ status }) => status !== null && status.fenceDevices.length > 0,
+      isClusterWide: true,
+      isNeeded: ({ status }) => status !== null && (status.fenceDevices.length > 0 || hasOtherNodes(status)),
       good: () => 'every node that runs resources has a working fence device',
       find: checkFenceDevices,
+      remedy: 'check the address and the credentials of the device',
     },
     {
       name: 'encryption',
@@ -155,12 +185,14 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'nodes',
-      good: ({ status }) => `all other nodes are present${status?.proxmox === 'proxmox' ? '' : ' and protected'}`,
+      isClusterWide: true,
+      good: () => 'all nodes are present',
       unknown: withoutCorosync,
       find: checkNodes,
     },
     {
       name: 'versions',
+      isClusterWide: true,
       good: ({ status }) =>
         `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
       unknown: withoutCorosync,
@@ -168,12 +200,14 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'services',
+      isClusterWide: true,
       good: () => 'all resources that should run are running, and none starts by itself or runs twice',
       unknown: withoutCorosync,
       find: checkServices,
     },
     {
       name: 'proxmox',
+      isClusterWide: true,
       isNeeded: ({ status }) => status?.proxmox !== undefined,
       good: ({ status }) =>
         status?.proxmox === 'holdfast'
@@ -184,21 +218,22 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
-      good: () => 'this node refuses to start the VMs and containers that it does not own',
+      good: () => 'the VMs and containers of other nodes cannot be started',
       find: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
     },
     {
       name: 'moves',
       isNeeded: (facts) => runsResources(facts) && facts.status?.proxmox === undefined,
-      good: () => 'nothing prevents the VMs on this node from migrating',
+      good: () => 'nothing prevents the VMs from migrating',
       unknown: withoutCorosync,
       find: ({ moveProblems }) => moveProblems,
     },
   ],
-  'This node': [
+  Hosts: [
     {
       name: 'store',
-      good: () => 'this node can store the cluster state, and keeps it across a reset',
+      good: () => 'the cluster state can be stored, and is kept across a reset',
+      remedy: 'free up space in stateDir, or repair its disk',
       unknown: withoutAgent,
       find: ({ volatileWarning }) => (volatileWarning === null ? [] : [['warning', volatileWarning]]),
     },
@@ -206,6 +241,14 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'notifications',
       good: () => "none has failed; 'holdfast notify test' tests them",
       unknown: withoutAgent,
+      find: (facts) => notes(missingChannel(facts)),
+      remedy: "fix the channel, then run 'holdfast notify test'",
+    },
+    {
+      name: 'configuration',
+      good: () => 'holdfast.conf overrides no cluster option',
+      unknown: withoutAgent,
+      find: overrides,
     },
     {
       name: 'permissions',
@@ -227,28 +270,40 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   ],
 };
 
+/** Returns the findings of this node. */
 export function diagnose(facts: Facts): readonly Finding[] {
   return Object.values(checks)
     .flat()
     .filter(({ isNeeded }) => isNeeded?.(facts) ?? true)
     .flatMap((check) => {
-      const reported = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
-      const lines = [...reported.map((warning): Line => [warning.level, warning]), ...(check.find?.(facts) ?? [])];
-      const found = lines.map(([level, each]) => ({
+      const finding = ([level, each]: Line, isLocal: boolean): Finding => ({
         check: check.name,
         level,
         text: withoutRemedy(each),
-        remedy: each.remedy ?? null,
-      }));
-      return found.some(({ level }) => level !== 'note') ? found : [verdict(check, facts), ...found];
+        remedy: each.remedy ?? check.remedy ?? null,
+        nodes: isLocal || !check.isClusterWide ? [facts.name] : [],
+        ...(each.missing && { missing: each.missing }),
+      });
+      const reported = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
+      const found = [
+        ...reported.map((warning) => finding([warning.level, warning], warning.isLocal === true)),
+        ...(check.find?.(facts) ?? []).map((line) => finding(line, false)),
+        ...(check.findHere?.(facts) ?? []).map((line) => finding(line, true)),
+      ];
+      return found.some(rulesOutGood) ? found : [verdict(check, facts), ...found];
     });
 }
 
+export function rulesOutGood({ level, missing }: HostFinding): boolean {
+  return level === 'warning' || level === 'problem' || missing !== undefined;
+}
+
 /** Returns the finding of a check that has found nothing wrong. */
-function verdict({ name, good, unknown }: Check, facts: Facts): Finding {
+function verdict({ name, good, unknown, isClusterWide }: Check, facts: Facts): Finding {
   const why = unknown?.(facts) ?? null;
-  if (why !== null) return { check: name, level: 'note', text: `unknown, because ${why}`, remedy: null };
-  return { check: name, level: 'good', text: good(facts), remedy: null };
+  const rest = { remedy: null, nodes: isClusterWide ? [] : [facts.name] };
+  if (why !== null) return { check: name, level: 'note', text: `unknown, because ${why}`, ...rest };
+  return { check: name, level: 'good', text: good(facts), ...rest };
 }
 
 // ---- corosync ----
@@ -275,8 +330,8 @@ function checkCorosync({ status, neighbours, corosyncConf, confProblem }: Facts)
   return [['problem', problem('corosync does not answer', "run 'systemctl start corosync', or check its journal")]];
 }
 
-function linksIn({ nodes }: CorosyncConf): number {
-  return Math.max(0, ...nodes.map(({ addresses }) => addresses.length));
+export function linksOf({ corosyncConf }: CorosyncFacts): number {
+  return Math.max(0, ...(corosyncConf?.nodes ?? []).map(({ addresses }) => addresses.length));
 }
 
 function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null {
@@ -285,40 +340,41 @@ function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null 
   return missing > 0 ? `corosync cannot reach ${missing} of the other nodes` : null;
 }
 
-function checkLinks({ status, corosyncConf, neighbours }: Facts): Line[] {
+function checkLinks(facts: Facts): Line[] {
+  const { status, corosyncConf } = facts;
   const lines: Line[] = [];
   const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
   if (isolated.length > 0) {
     lines.push(['problem', problem(`all links to ${list(isolated)} are down`, 'check the cables and switches')]);
+  } else if (status?.cutOff) {
+    // Corosync may still list its neighbours, or a node may not write to the disk.
+    lines.push(['problem', problem(`all links of ${facts.name} are down`, 'check the cables and switches')]);
   }
-  if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksIn(corosyncConf) < 2) {
+  if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksOf(facts) < 2) {
     const text = 'corosync has a single link, so one cable or switch failure can isolate a node';
     lines.push(['warning', problem(text, 'add a second network (ring1_addr in corosync.conf)')]);
   }
-  // Corosync lists only reachable nodes, so these links are down while another one works.
-  const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
-  const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
-  if (pairs.length > 0)
-    lines.push(['warning', problem(`corosync has no connection ${list(pairs)}`, 'check that network')]);
   return lines;
 }
 
-function checkFenceDevices({ status, corosyncConf }: Facts): Line[] {
-  const { fenceDevices = [], nodes = [] } = status ?? {};
-  const without = nodes
-    .filter(({ name, isWitness }) => !isWitness && !fenceDevices.some(({ node }) => node === name))
-    .map(({ name }) => name);
+/** Corosync lists only reachable nodes, so these links are down while another one works. */
+function brokenLinks({ neighbours }: Facts): Line[] {
+  const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
+  const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
+  if (pairs.length === 0) return [];
+  return [['warning', problem(`corosync has no connection ${list(pairs)}`, 'check that network')]];
+}
+
+function checkFenceDevices(facts: Facts): Line[] {
+  const { status, corosyncConf } = facts;
+  const { fenceDevices = [] } = status ?? {};
   const addresses = (corosyncConf?.nodes ?? []).flatMap((node) => node.addresses);
   // Most networks have such prefixes, and a wrong guess only costs a note.
   const networkOf = (address: string): string => address.slice(0, address.lastIndexOf('.') + 1);
   const shared = fenceDevices.filter(({ parameters: { ip = '' } }) => {
     return ip !== null && networkOf(ip) !== '' && addresses.some((address) => networkOf(address) === networkOf(ip));
   });
-  const lines: Line[] = [];
-  if (without.length > 0) {
-    const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so a failover takes a minute`;
-    lines.push(['note', problem(text, "run 'holdfast fence add'")]);
-  }
+  const lines = notes(missingFenceDevices(facts));
   if (shared.length > 0) {
     const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
     lines.push(['note', problem(text, 'connect the devices to a different switch if you can')]);
@@ -341,8 +397,8 @@ const rivalTexts = {
   systemd: problem('systemd will grab it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
 } as const;
 
-function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes }, rivals }: Facts): Line[] {
-  const lines: Line[] = notes.map((note) => ['warning', problem(note)]);
+function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes: remarks }, rivals }: Facts): Line[] {
+  const lines: Line[] = remarks.map((remark) => ['warning', withMarkedRemedy(remark)]);
   if (status?.disarm) {
     lines.push([
       'warning',
@@ -374,15 +430,37 @@ function checkSleep({ sleepModes }: Facts): Line[] {
 
 // ---- nodes and files ----
 
-function checkNodes({ status }: Facts): Line[] {
+/** A node that was checked reports its own faults in detail. */
+function checkNodes({ status, hosts }: Facts): Line[] {
   if (!status?.cluster.connected) return [];
   const others = status.nodes.filter(({ nodeId, state }) => nodeId !== status.local.nodeId && state !== 'gone');
-  const faults = others.flatMap(({ name, mode, protection, storeOk }) => {
-    if (mode === null) return [`${name} is missing`];
-    if (protection?.startsWith('UNPROTECTED')) return [`${name} is ${protection}`];
-    return storeOk === false ? [`${name} cannot write to its disk`] : [];
+  const faults = others.flatMap(({ name, mode, protection, storeOk }): Problem | Problem[] => {
+    const host = hosts.find(({ node }) => node === name);
+    if (host?.state === 'checked') return [];
+    if (mode === null || host?.state === 'unreachable') {
+      return problem(
+        `${name} is unreachable, so its state is unknown`,
+        'power it on, or check its network, corosync and agent',
+      );
+    }
+    return [
+      ...(host === undefined ? [] : [notChecked(host)]),
+      ...(protection?.startsWith('UNPROTECTED')
+        ? [problem(`${name} is ${protection}`, "run 'holdfast watchdog list' there")]
+        : []),
+      ...(storeOk === false ? [problem(`${name} cannot write to its disk`, 'free up space there, or repair it')] : []),
+    ];
   });
-  return faults.length === 0 ? [] : [['warning', problem(list(faults), "run 'holdfast doctor' there")]];
+  return faults.map((fault) => ['warning', fault]);
+}
+
+function notChecked(host: CheckedHost): Problem {
+  const unknown = `the state of ${host.node} is unknown, because`;
+  if (host.state === 'outdated') {
+    return problem(`${unknown} its agent is too old to be asked`, 'upgrade Holdfast there');
+  }
+  const why = host.state === 'failed' ? host.failure : 'it did not answer in time';
+  return problem(`${unknown} ${why}`, "try again, or run 'holdfast doctor --local' there");
 }
 
 /** More lines than this would hide the others. */
@@ -401,7 +479,16 @@ function checkServices({ status }: Facts): Line[] {
   });
   const more = missing.length - maxServices;
   return more > 0
-    ? [...lines, ['problem', problem(`${more} more resources should be running, but are not`, "see 'holdfast status'")]]
+    ? [
+        ...lines,
+        [
+          'problem',
+          problem(
+            `${counted(more, 'more resource')} should be running, but ${plural(more, 'is', 'are')} not`,
+            "see 'holdfast status'",
+          ),
+        ],
+      ]
     : lines;
 }
 

@@ -5,9 +5,12 @@ import { common, type Finish, namedSocket, withConfig } from '../kit/command-lin
 
 export function addDoctor(program: Command, finish: Finish): void {
   withConfig(program.command('doctor'))
-    .description('check this node and its cluster, with a remedy for each problem')
-    .action(async ({ config }, command: Command) => {
+    .description('check all nodes, with a remedy for each problem, and show what the cluster would survive')
+    .option('--local', 'do not ask the other nodes')
+    .action(async ({ config, local }: { readonly config?: string; readonly local?: true }, command: Command) => {
       const { doctor } = await import('./doctor.js');
-      finish(await doctor({ json: common(command).json, socket: namedSocket(command), config }));
+      finish(
+        await doctor({ json: common(command).json, socket: namedSocket(command), config, isLocal: local === true }),
+      );
     });
 }

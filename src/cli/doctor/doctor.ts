@@ -1,12 +1,13 @@
-/** `holdfast doctor`: collects facts about this node and its cluster, checks them, and prints the findings. */
+/** `holdfast doctor`: collects facts about this node, checks them, adds what the other nodes have found, and prints the findings. */
 
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { answerMs } from '../../agent/host-checks.js';
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import type { Problem } from '../../core/problem.js';
 import { migrateUriOf } from '../../core/state/settings.js';
-import { counted } from '../../core/text.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { findSelf } from '../../host/corosync/setup.js';
 import { Bus } from '../../host/drivers/dbus/bus.js';
@@ -15,23 +16,15 @@ import { Libvirt } from '../../host/drivers/libvirt/libvirt.js';
 import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { volatileWarning } from '../../host/os/machine.js';
 import { deviceKey } from '../../host/watchdog/devices.js';
-import type { StatusReport } from '../../status/report.js';
+import { withMarkedRemedy } from '../../status/remedies.js';
+import type { CheckedHost, StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
-import { section } from '../kit/format.js';
-import {
-  type ExitCode,
-  exitCodes,
-  type Paint,
-  paintFor,
-  print,
-  printable,
-  printJson,
-  type Tone,
-  withProgress,
-} from '../kit/output.js';
+import { type ExitCode, exitCodes, paintFor, print, printJson, withProgress } from '../kit/output.js';
 import { readWatchdogs } from '../watchdog/list.js';
-import { checks, diagnose, type Facts, type FileFacts, type Finding } from './checks.js';
+import type { Facts, FileFacts, Finding } from './checks.js';
+import { diagnoseCluster } from './cluster.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
+import { renderFindings } from './render.js';
 import { allowedSleepModes } from './sleep-modes.js';
 import { startGuardProblems } from './start-guard.js';
 
@@ -41,14 +34,16 @@ export interface DoctorOptions {
   readonly socket: string | null;
   /** The agent's configuration file, if the user named one. */
   readonly config: string | undefined;
+  /** The other nodes are not asked. */
+  readonly isLocal: boolean;
 }
 
-export async function doctor({ json, socket, config }: DoctorOptions): Promise<ExitCode> {
+export async function doctor(options: DoctorOptions): Promise<ExitCode> {
   if (process.getuid?.() !== 0) {
     throw new HoldfastError('HF_FORBIDDEN', 'only root can run all checks: run this as root');
   }
-  const findings = diagnose(await withProgress('the checks', collect(socket, config)));
-  if (json) await printJson(findings);
+  const findings = diagnoseCluster(await withProgress('the checks', collect(options)));
+  if (options.json) await printJson(findings);
   else await print(renderFindings(findings, paintFor()).join('\n'));
   return exitCodeFor(findings);
 }
@@ -60,9 +55,14 @@ export function exitCodeFor(findings: readonly Finding[]): ExitCode {
 
 // ---- the facts ----
 
-async function collect(socket: string | null, configFile: string | undefined): Promise<Facts> {
+async function collect({ socket, config: configFile, isLocal }: DoctorOptions): Promise<Facts> {
   const { config, problem } = loadConfigOrDefaults(configFile);
-  const agent = await statusFrom(socket ?? config.socket);
+  const client = new AgentClient(socket ?? config.socket);
+  const agent = await statusFrom(client);
+  // The other nodes check their hosts while this one checks its own.
+  const hosts = isLocal || agent.status === null ? [] : otherHosts(client, agent.status);
+  const disks = agent.status?.pulseDisk === null ? await answerOf(client.get('/v1/disks')) : null;
+  const notifications = agent.status && (await answerOf(client.get('/v1/notifications')));
   const watchdogs = await readWatchdogs(config);
   const { confPath, keyPath, ...corosync } = await corosyncFacts();
   const files = [
@@ -75,6 +75,10 @@ async function collect(socket: string | null, configFile: string | undefined): P
   const clock = await outputOf('timedatectl', 'show', '--property=NTPSynchronized', '--value');
   return {
     status: agent.status,
+    name: agent.status?.local.name ?? hostname(),
+    config,
+    hasClusterChannel: (notifications?.channels.length ?? 0) > 0,
+    diskCandidates: disks?.candidates ?? [],
     isWitness: (await findSelf(corosync.corosyncConf?.nodes ?? []).catch(() => undefined))?.isWitness === true,
     agentProblems: [problem, agent.problem].filter((each) => each !== null),
     unitState: await outputOf('systemctl', 'show', '--property=UnitFileState', '--value', 'holdfast.service'),
@@ -88,7 +92,26 @@ async function collect(socket: string | null, configFile: string | undefined): P
     moveProblems: await moveProblems(agent.status, migrateUriOf(config.migrateUri, agent.status?.options ?? {})),
     diskProblems: await diskProblems(agent.status, corosync),
     startGuardProblems: await guardProblems(agent.status),
+    hosts: await hosts,
   };
+}
+
+async function otherHosts(client: AgentClient, { nodes, local }: StatusReport): Promise<readonly CheckedHost[]> {
+  try {
+    return (await client.get('/v1/host-checks', undefined, answerMs + 5_000)).hosts;
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    const failure = `this node's agent could not ask it (${error.message})`;
+    return nodes.flatMap(({ name }) => (name === local.name ? [] : { node: name, state: 'failed', failure }));
+  }
+}
+
+/** Returns null if the agent is too old for the request. */
+function answerOf<Answer>(request: Promise<Answer>): Promise<Answer | null> {
+  return request.catch((error: unknown) => {
+    if (error instanceof HoldfastError) return null;
+    throw error;
+  });
 }
 
 async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {
@@ -100,7 +123,8 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
   const here = (status?.services ?? []).filter(({ sid, node }) => sid.startsWith('vm:') && node === self);
   const settings = { migrateUri, nodes: nodes.map(({ name }) => name), sids: here.map(({ sid }) => sid) };
   const bus = new Bus();
-  return findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
+  const found = await findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
+  return found.map(([level, each]) => [level, each.remedy === undefined ? withMarkedRemedy(each.text) : each]);
 }
 
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
@@ -118,10 +142,10 @@ async function diskProblems(status: StatusReport | null, corosync: CorosyncFacts
 }
 
 async function statusFrom(
-  socket: string,
+  client: AgentClient,
 ): Promise<{ readonly status: StatusReport | null; readonly problem: Problem | null }> {
   try {
-    return { status: await new AgentClient(socket).get('/v1/status'), problem: null };
+    return { status: await client.get('/v1/status'), problem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     return { status: null, problem: error.problem };
@@ -151,38 +175,4 @@ async function rivalsFor(device: string | null, ofCorosync: string): Promise<Fac
 
 function managerProperty(name: string): Promise<string | null> {
   return outputOf('systemctl', 'show', `--property=${name}`, '--value');
-}
-
-// ---- the output ----
-
-const marks: Readonly<Record<Finding['level'], readonly [string, Tone]>> = {
-  good: ['good', 'good'],
-  note: ['note', 'faint'],
-  warning: ['WARNING', 'notable'],
-  problem: ['PROBLEM', 'bad'],
-};
-const markWidth = 9;
-
-/** The first line is a summary, because monitoring shows only that. */
-export function renderFindings(findings: readonly Finding[], paint: Paint): readonly string[] {
-  const named = (level: Finding['level']) => findings.filter((each) => each.level === level).map(({ check }) => check);
-  const count = (level: Finding['level']) => {
-    const names = named(level);
-    return names.length === 0 ? [] : [`${counted(names.length, level)} (${[...new Set(names)].join(', ')})`];
-  };
-  const summary = [...count('problem'), ...count('warning')].join(', ') || 'no problems found';
-  const groups = Object.entries(checks).flatMap(([heading, group]) => {
-    const found = group.flatMap(({ name }) => findings.filter(({ check }) => check === name));
-    return section(
-      heading,
-      found.flatMap((finding) => renderFinding(finding, paint)),
-    );
-  });
-  return [summary, ...groups];
-}
-
-function renderFinding({ check, level, text, remedy }: Finding, paint: Paint): readonly string[] {
-  const [mark, tone] = marks[level];
-  const line = `${paint(tone, mark)}${' '.repeat(markWidth - mark.length)}${check}: ${printable(text)}`;
-  return remedy === null ? [line] : [line, `${' '.repeat(markWidth)}-> ${printable(remedy)}`];
 }

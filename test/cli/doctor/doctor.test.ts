@@ -4,98 +4,29 @@ import { join } from 'node:path';
 import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { checks, diagnose, type Facts, type Finding } from '../../../src/cli/doctor/checks.js';
-import { exitCodeFor, renderFindings } from '../../../src/cli/doctor/doctor.js';
+import { exitCodeFor } from '../../../src/cli/doctor/doctor.js';
+import { renderFindings } from '../../../src/cli/doctor/render.js';
 import { allowedSleepModes } from '../../../src/cli/doctor/sleep-modes.js';
 import { plain } from '../../../src/cli/kit/output.js';
 import { deriveBudget } from '../../../src/core/fencing/budget.js';
 import { problem } from '../../../src/core/problem.js';
 import { parseConf } from '../../../src/host/corosync/conf.js';
-import type {
-  FenceDeviceStatus,
-  NodeStatus,
-  ServiceStatus,
-  StatusReport,
-  Warning,
-} from '../../../src/status/report.js';
-import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import type { NodeStatus, ServiceStatus, Warning } from '../../../src/status/report.js';
+import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
-import { needsRoot } from '../../fixtures/needs-root.js';
-
-const node = (nodeId: number, of: Partial<NodeStatus> = {}): NodeStatus => {
-  const [first] = healthyReport.nodes;
-  if (first === undefined) throw new Error('one node is needed');
-  return { ...first, nodeId, name: `node${nodeId}`, ...of };
-};
-const disk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 1, problem: null } as const;
-const pulseDisk = { isReachedByMajority: true, nodes: [disk] };
-const device = (nodeId: number, ip = `203.0.113.${nodeId}`): FenceDeviceStatus => ({
-  ...{ id: `node${nodeId}/1`, node: `node${nodeId}`, level: 1, agent: 'fence_ipmilan', parameters: { ip } },
-  ...{ state: 'validated', problem: null, failures: [] },
-});
-const fenceDevices = [device(1), device(2), device(3)];
-const status: StatusReport = { ...healthyReport, nodes: [node(1), node(2), node(3)], pulseDisk, fenceDevices };
-
-const confText = `totem {
-  crypto_cipher: aes256
-  crypto_hash: sha256
-}
-resources {
-  watchdog_device: off
-}
-nodelist {
-  node {
-    ring0_addr: 192.0.2.1
-    ring1_addr: 198.51.100.1
-  }
-  node {
-    ring0_addr: 192.0.2.2
-    ring1_addr: 198.51.100.2
-  }
-}`;
-const corosyncConf = parseConf(confText);
-
-const neighbours = `Local node ID 1, transport knet
-nodeid: 2 reachable
-   LINK: 0 udp (192.0.2.1->192.0.2.2) enabled connected mtu: 1397
-   LINK: 1 udp (198.51.100.1->198.51.100.2) enabled connected mtu: 1397
-`;
-
-const choice = {
-  device: '/dev/watchdog0',
-  reason: 'hardware',
-  protection: 'protected',
-  problem: null,
-  holder: null,
-} as const;
-
-const healthy: Facts = {
-  status,
-  isWitness: false,
-  agentProblems: [],
-  unitState: 'enabled',
-  watchdogs: {
-    watchdogs: [],
-    choice,
-    notes: [],
-    board: '',
-    firmware: '',
-    machine: null,
-  },
-  rivals: [],
-  corosyncConf,
-  confProblem: null,
+import {
+  choice,
+  confText,
+  device,
+  disk,
+  fenceDevices,
+  healthy,
   neighbours,
-  volatileWarning: null,
-  files: [
-    { path: '/etc/holdfast/holdfast.conf', userId: 0, mode: 0o100644, isSecret: false },
-    { path: '/etc/corosync/authkey', userId: 0, mode: 0o100400, isSecret: true },
-  ],
-  isClockSynchronized: true,
-  sleepModes: [],
-  moveProblems: [],
-  diskProblems: [],
-  startGuardProblems: [],
-};
+  node,
+  pulseDisk,
+  status,
+} from '../../fixtures/doctor-facts.js';
+import { needsRoot } from '../../fixtures/needs-root.js';
 
 const warned = (...warnings: readonly Warning[]): Partial<Facts> => ({ status: { ...status, warnings } });
 const withNodes = (...nodes: readonly NodeStatus[]): Partial<Facts> => ({ status: { ...status, nodes } });
@@ -124,11 +55,6 @@ t.test('a healthy node has one good line for each check', async (t) => {
   t.match(findings.find(({ check }) => check === 'links')?.text, /2 links/);
   t.equal(exitCodeFor(findings), 0);
   t.equal(renderFindings(findings, plain)[0], 'no problems found');
-});
-
-t.test('nothing is reported about a heartbeat disk or fence devices where there are none', async (t) => {
-  const findings = diagnose({ ...healthy, status: { ...status, pulseDisk: null, fenceDevices: [] } });
-  t.notOk(findings.some(({ check }) => ['disk', 'fence-devices'].includes(check)));
 });
 
 t.test('what cannot be confirmed is not reported as good', async (t) => {
@@ -186,7 +112,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     'fence-devices',
     'note',
     /^node1 has no fence device/,
-    /^run 'holdfast fence add'$/,
+    /^run 'holdfast fence scan --add' on that node$/,
   ],
   [
     'a fence device in the network of corosync',
@@ -278,14 +204,56 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     /anyone/,
     /crypto_hash to sha256/,
   ],
-  ['a missing node', withNodes(node(1), node(2, { mode: null })), 'nodes', 'warning', /^node2 is missing$/, /^run/],
   [
-    'an unprotected node',
-    withNodes(node(1), node(2, { protection: 'UNPROTECTED (unvalidated)' }), node(3, { storeOk: false })),
+    'a missing node',
+    withNodes(node(1), node(2, { mode: null })),
     'nodes',
     'warning',
-    /^node2 is UNPROTECTED \(unvalidated\) and node3 cannot write to its disk$/,
-    /^run 'holdfast doctor' there/,
+    /^node2 is unreachable/,
+    /^power it on/,
+  ],
+  [
+    'an unprotected node that was not asked',
+    withNodes(node(1), node(2, { protection: 'UNPROTECTED (unvalidated)' })),
+    'nodes',
+    'warning',
+    /^node2 is UNPROTECTED \(unvalidated\)$/,
+    /^run 'holdfast watchdog list' there/,
+  ],
+  [
+    'a node that has lost all links',
+    { status: { ...status, cutOff: { kind: 'no-network', ms: 20_000 } } },
+    'links',
+    'problem',
+    /^all links of node1 are down$/,
+    /^check the cables/,
+  ],
+  [
+    'an overridden option',
+    {
+      status: { ...status, options: { ...status.options, migrateUri: 'qemu+tls://{node}/system' } },
+      config: { ...healthy.config, migrateUri: 'qemu+tcp://{node}/system' },
+    },
+    'configuration',
+    'warning',
+    /sets migrateUri to qemu\+tcp.* option migrate-uri=qemu\+tls/,
+    /^remove migrateUri/,
+  ],
+  [
+    'a remark on a watchdog, which arrives as one sentence',
+    { watchdogs: { ...healthy.watchdogs, notes: ['/w cannot be read (EIO: i/o error): repair it (see: dmesg)'] } },
+    'watchdog',
+    'warning',
+    /^\/w cannot be read \(EIO: i\/o error\)$/,
+    /^repair it \(see: dmesg\)$/,
+  ],
+  [
+    'a failing notification channel',
+    warned({ about: 'notifications', level: 'warning', text: 'notifications cannot be sent (webhook): 500' }),
+    'notifications',
+    'warning',
+    /: 500$/,
+    /holdfast notify test/,
   ],
   [
     'different versions',
@@ -375,7 +343,7 @@ t.test('without the agent, the rest is checked, and the watchdog is assessed as 
   const unknown = findings.filter(({ text }) => text === 'unknown, because the agent does not answer');
   t.same(
     unknown.map(({ check }) => check),
-    ['times', 'resets', 'quorum', 'nodes', 'versions', 'services', 'moves', 'store', 'notifications'],
+    ['times', 'resets', 'quorum', 'nodes', 'versions', 'services', 'moves', 'store', 'notifications', 'configuration'],
   );
   t.equal(findings.find(({ check }) => check === 'watchdog')?.level, 'good');
   const untested = chosen({
@@ -428,7 +396,7 @@ t.test('the command', needsRoot, async (t) => {
   await server.listen();
   t.teardown(() => server.close());
   const findings = JSON.parse((await runHoldfast([...args, '--json'])).stdout) as readonly Finding[];
-  t.match(findings[0], { check: 'agent', level: 'good', text: 'holdfastd 0.1.0 is running', remedy: null });
+  t.match(findings[0], { check: 'agent', level: 'good', text: /holdfastd 0\.1\.0 is running$/, remedy: null });
 });
 
 t.test('a witness needs no watchdog, whether or not its agent answers', async (t) => {
