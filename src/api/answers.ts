@@ -24,6 +24,7 @@ import type { Group } from '../core/state/cluster-state.js';
 import type { ClusterOptions } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { ShutdownStatus } from '../status/cluster-shutdown.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   CheckedHost,
@@ -46,6 +47,7 @@ export interface Reads {
   '/v1/disks': DiskReport;
   '/v1/host-checks': { readonly hosts: readonly CheckedHost[] };
   '/v1/proxmox': ProxmoxStatus;
+  '/v1/cluster/shutdown': ShutdownStatus;
   '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };
   '/v1/decisions': DecisionAnswer;

@@ -224,7 +224,11 @@ export const routes: readonly Route[] = [
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({
     devices: control.reports.summary().fenceDevices,
   })),
-  ...changeRoutes('/v1/fence-devices', '/v1/force-quorum'),
+  ...changeRoutes('/v1/fence-devices', '/v1/cluster/shutdown'),
+  read('/v1/cluster/shutdown', 'the progress of a shutdown or start of the whole cluster', (control) =>
+    control.clusterShutdown(),
+  ),
+  ...changeRoutes('/v1/cluster/shutdown', '/v1/force-quorum'),
   local('/v1/force-quorum', 'the nodes that must be powered off before quorum is forced, and the risks', (control) =>
     control.forcedQuorumPlan(),
   ),

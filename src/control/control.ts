@@ -10,6 +10,7 @@ import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription } from '../ports/resource-driver.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { ShutdownStatus } from '../status/cluster-shutdown.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   AgentEvent,
@@ -102,6 +103,8 @@ export interface AgentControl {
   disks(): DiskReport;
   /** @throws HF_CONFLICT, HF_BUSY or HF_NO_QUORUM if quorum cannot be forced now */
   forcedQuorumPlan(): ForcedQuorumPlan;
+  /** @throws HF_NO_QUORUM without corosync */
+  clusterShutdown(): ShutdownStatus;
   /** Sorted by name. */
   resources(): readonly ResourceConfig[];
   /** @throws HF_NOT_FOUND with the most similar name; HF_NO_QUORUM while this node knows nothing of the cluster */

@@ -17,6 +17,7 @@ import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription, ResourceDriver } from '../ports/resource-driver.js';
 import { stoppingWith } from '../status/blocked.js';
+import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import { isolationOf, isolationWarning } from '../status/isolation.js';
 import { lossReport } from '../status/losses.js';
@@ -99,6 +100,10 @@ export class LocalControl implements AgentControl {
 
   forcedQuorumPlan(): ForcedQuorumPlan {
     return forcedQuorumPlan(this.#agent.node, clusterOf(this.#agent), managerInputOf(this.#agent).nowMs);
+  }
+
+  clusterShutdown(): ShutdownStatus {
+    return shutdownStatus(this.#agent.node, clusterOf(this.#agent), managerInputOf(this.#agent).nowMs);
   }
 
   resources(): readonly ResourceConfig[] {

@@ -1,8 +1,10 @@
 /** Declares the commands that change the cluster as a whole. */
 
 import { Argument, type Command, Option } from 'commander';
+import { defaultNodeWaitS, longestShutdownWaitS } from '../../core/state/cluster-shutdown.js';
 import type { Change } from '../kit/agent-client.js';
-import { changeOptions, changing, collect, common, type Finish } from '../kit/command-line.js';
+import { changeOptions, changing, collect, common, type Finish, parseInteger } from '../kit/command-line.js';
+import { withWaitTimeout } from '../nodes/commands.js';
 
 export function disarmMode(required = false): Argument {
   return new Argument(
@@ -34,9 +36,38 @@ export function addForceQuorum(program: Command, finish: Finish): void {
     });
 }
 
-/** Adds the commands that change corosync.conf. */
+function addShutdownCommands(cluster: Command, finish: Finish): void {
+  const seconds = (name: string, description: string): Option =>
+    new Option(`${name} <seconds>`, description).argParser((text) => parseInteger(name, text, 0, longestShutdownWaitS));
+  const nodeWait = 'how long a resource waits for its node before it starts on another one';
+  const waiting = (command: Command): Command =>
+    withWaitTimeout(command.option('--no-wait', 'return as soon as the request is committed'), 'how long to wait');
+  const optionsOf = (command: Command) => {
+    const { wait, waitTimeout } = command.opts<{ readonly wait: boolean; readonly waitTimeout: number }>();
+    return { ...changeOptions(command), waits: wait, waitMs: waitTimeout };
+  };
+  waiting(changing(cluster, 'shutdown', 'stop all resources in order, so that all nodes can power off'))
+    .option('--power-off', 'then power off all nodes except witnesses')
+    .option('--auto-start', 'start the resources again when the nodes have rebooted, as after a power cut')
+    .addOption(seconds('--deadline', 'force stops so that they end within this time'))
+    .addOption(seconds('--node-wait', `in the next start, ${nodeWait}`).default(defaultNodeWaitS))
+    .option('--yes', 'do not ask')
+    .action(async ({ powerOff, autoStart, deadline = null, nodeWait: nodeWaitS, yes }, command: Command) => {
+      const settings = { powersOff: powerOff === true, autoStart: autoStart === true, deadlineS: deadline, nodeWaitS };
+      finish(await (await import('./shutdown.js')).shutDownCluster(settings, yes === true, optionsOf(command)));
+    });
+  waiting(changing(cluster, 'start', 'start the resources again after "cluster shutdown", or cancel that'))
+    .addOption(seconds('--node-wait', `${nodeWait} (default: as in the shutdown)`))
+    .action(async ({ nodeWait: nodeWaitS }, command: Command) =>
+      finish(await (await import('./shutdown.js')).startCluster(nodeWaitS, optionsOf(command))),
+    );
+}
+
+/** Adds the commands that change corosync.conf, and those that shut down and start the cluster. */
 export function addSetupCommands(program: Command, finish: Finish): void {
-  const cluster = program.command('cluster').description('create a corosync cluster, and add or remove nodes');
+  const cluster = program
+    .command('cluster')
+    .description('create, shut down or start the cluster, and add or remove nodes');
   const setup = () => import('./setup.js');
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes over ssh, as root");
   const optionsOf = (command: Command) => ({ ...common(command), ssh: command.opts().ssh === true });
@@ -75,4 +106,5 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .command('status')
     .description("show corosync's nodes and links, and whether all nodes have the same configuration")
     .action(async (_options, command: Command) => finish(await (await setup()).clusterStatus(common(command))));
+  addShutdownCommands(cluster, finish);
 }

@@ -11,7 +11,10 @@ export function addMaintenance(parent: Command, finish: Finish): void {
     ['disable', 'let a node run resources again; those that were evacuated return', false],
   ] as const) {
     const declared = changing(parent, `${action} <node>`, description);
-    if (enabled) withWait(declared);
+    const waits = enabled
+      ? 'wait until the node is empty, and report whether it is safe to power off'
+      : 'wait until the node is back, and its resources have returned';
+    withWaitTimeout(declared.option('--wait', waits), 'the time limit for --wait');
     declared.action(async (node: string, { wait, waitTimeout }, command: Command) => {
       const change: Change = {
         path: `/v1/nodes/${segment(node)}/maintenance`,
@@ -23,20 +26,20 @@ export function addMaintenance(parent: Command, finish: Finish): void {
       };
       const options = changeOptions(command);
       if (wait !== true || options.dryRun) return finish(await run(command, change));
-      const { emptyAndWait } = await import('./maintenance.js');
-      finish(await emptyAndWait(node, change, { ...options, waitMs: waitTimeout }));
+      const andWait = enabled
+        ? (await import('./maintenance.js')).emptyAndWait
+        : (await import('./return.js')).returnAndWait;
+      finish(await andWait(node, change, { ...options, waitMs: waitTimeout }));
     });
   }
 }
 
-function withWait(command: Command): void {
-  command
-    .option('--wait', 'wait until the node is empty, and report whether it is safe to power off')
-    .addOption(
-      new Option('--wait-timeout <seconds>', 'the time limit for --wait')
-        .default(3_600_000, '3600')
-        .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
-    );
+export function withWaitTimeout(command: Command, description: string): Command {
+  return command.addOption(
+    new Option('--wait-timeout <seconds>', description)
+      .default(3_600_000, '3600')
+      .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
+  );
 }
 
 export function addConfirmOff(program: Command, finish: Finish): void {

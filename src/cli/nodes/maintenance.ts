@@ -1,42 +1,25 @@
 /** `holdfast maintenance enable NODE --wait`: evacuates a node, and reports whether it is safe to power off. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
-import { type ChangeOptions, interruptibly } from '../kit/changes.js';
+import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
-
-export interface WaitOptions extends ChangeOptions {
-  readonly waitMs: number;
-  /** The polling interval. */
-  readonly lookMs?: number;
-}
-
-/** An agent restart takes less than this. */
-const silenceMs = 30_000;
+import { commit, polled, type WaitOptions } from './waiting.js';
 
 export async function emptyAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
   const { json } = options;
   const { name, warnings } = await begin(given, wanted, options);
-  const interrupted = new AbortController();
-  const interrupt = (): void => interrupted.abort();
-  process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
-  try {
-    const progress = new Progress(name, warnings, json ? async () => true : (line) => print(printable(line)));
-    const last = await settled(name, options, progress, interrupted.signal);
-    const final = last.maySwitchOff === null ? unfinished(last, interrupted.signal.aborted) : last;
-    if (json) await printJson(final);
-    else await printAnswer(final);
-    if (final.maySwitchOff === true) return exitCodes.done;
-    return interrupted.signal.aborted ? exitCodes.interrupted : exitCodes.failed;
-  } finally {
-    process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
-  }
+  const progress = new Progress(name, warnings, json ? async () => true : (line) => print(printable(line)));
+  const { last, isInterrupted } = await settled(name, options, progress);
+  const final = last.maySwitchOff === null ? unfinished(last, isInterrupted) : last;
+  if (json) await printJson(final);
+  else await printAnswer(final);
+  if (final.maySwitchOff === true) return exitCodes.done;
+  return isInterrupted ? exitCodes.interrupted : exitCodes.failed;
 }
 
 interface Begun {
@@ -62,48 +45,25 @@ async function begin(given: string, wanted: Change, { socket, timeoutMs, json }:
   }
 }
 
-/** Retries a change that was refused for lack of a leader. After the loss of a node, there soon is one again. */
-async function commit(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
-  for (const startMs = performance.now(); ; await sleep(500)) {
-    const leftMs = timeoutMs - (performance.now() - startMs);
-    try {
-      return await client.change(path, body, Math.max(1_000, leftMs));
-    } catch (error) {
-      if (leftMs <= 0 || !(error instanceof HoldfastError) || error.code !== 'HF_NO_QUORUM') throw error;
-    }
-  }
-}
-
 /** Polls the cluster until there is an answer, the timeout expires or the user interrupts. */
-async function settled(
-  name: string,
-  { socket, waitMs, lookMs = 1_000 }: WaitOptions,
-  progress: Progress,
-  signal: AbortSignal,
-): Promise<PowerOffAnswer> {
-  const client = new AgentClient(socket);
-  const startMs = performance.now();
+async function settled(name: string, options: WaitOptions, progress: Progress) {
+  const client = new AgentClient(options.socket);
   const askedWallMs = Date.now();
-  let heardMs = startMs;
-  let last: PowerOffAnswer | null = null;
-  for (;;) {
-    const isOver = signal.aborted || performance.now() - startMs >= waitMs;
-    if (isOver && last !== null) return last;
-    const report = await client.get('/v1/status').catch((error: unknown) => {
-      if (isOver || performance.now() - heardMs >= silenceMs) throw error;
-      return null;
-    });
-    if (report !== null) {
-      heardMs = performance.now();
+  let before: string | null = null;
+  const { last, isInterrupted } = await polled(
+    options,
+    () => client.get('/v1/status'),
+    async (report) => {
       const answer = maySwitchOff(report, name, askedWallMs);
       // A node that leaves or joins can make a refusal wrong for a moment.
-      const isSure = answer.maySwitchOff === true || answer.answer === last?.answer;
-      last = answer;
-      if (answer.maySwitchOff !== null && isSure) return answer;
+      const isSure = answer.maySwitchOff === true || answer.answer === before;
+      before = answer.answer;
+      if (answer.maySwitchOff !== null && isSure) return true;
       await progress.note(report, answer);
-    }
-    await sleep(lookMs, undefined, { signal }).catch(() => undefined);
-  }
+      return false;
+    },
+  );
+  return { last: maySwitchOff(last, name, askedWallMs), isInterrupted };
 }
 
 function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {

@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
+import { defaultNodeWaitS, longestShutdownWaitS } from '../../core/state/cluster-shutdown.js';
 import { noChannels } from '../../core/state/cluster-state.js';
 import { clusterOptions, resourceSettings } from '../../core/state/settings.js';
 import { type ControlledAgent, clusterOf, managerInputOf } from '../controlled-agent.js';
@@ -13,6 +14,7 @@ import { newSid, settingOf } from '../known-names.js';
 import { type BodySchema, parseBody } from '../parse-body.js';
 import { planRetry } from '../retry.js';
 import { fenceAdd, fenceSet, groupAdd, groupSet, resourceAdd, resourceSet, ruleAdd, ruleSet } from './bodies.js';
+import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
@@ -208,6 +210,23 @@ const rows = {
     subject: null,
     body: empty,
     plan: () => planned('', { type: 'arm' }),
+  }),
+  '/v1/cluster/shutdown': row({
+    description: 'stops all resources in order: {powersOff, autoStart, deadlineS, nodeWaitS}',
+    subject: null,
+    body: z.strictObject({
+      powersOff: boolean.default(false),
+      autoStart: boolean.default(false),
+      deadlineS: integer(0, longestShutdownWaitS).nullable().default(null),
+      nodeWaitS: integer(0, longestShutdownWaitS).default(defaultNodeWaitS),
+    }),
+    plan: (context, _name, settings) => planClusterShutdown(context, settings),
+  }),
+  '/v1/cluster/start': row({
+    description: 'starts the resources again after a shutdown of the cluster: {nodeWaitS}',
+    subject: null,
+    body: z.strictObject({ nodeWaitS: z.exactOptional(integer(0, longestShutdownWaitS)) }),
+    plan: (context, _name, { nodeWaitS }) => planClusterStart(context, nodeWaitS),
   }),
   '/v1/force-quorum': row({
     description: 'continues without these nodes, which are confirmed to be off: {off}',

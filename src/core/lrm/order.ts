@@ -11,6 +11,7 @@
 
 import { typeOf } from '../names.js';
 import type { Operation } from '../protocol/effects.js';
+import { isShutDown } from '../state/cluster-shutdown.js';
 import { isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { allRequirementsOf } from '../state/dependencies.js';
 import { managesWorkloads } from '../state/needed-version.js';
@@ -54,6 +55,9 @@ function holdOf(
   nowMs: number,
 ): Hold | null {
   const { stopsAll } = rightsOf[permission.standing];
+  // In a shutdown of the cluster, the manager has waited for the dependants for as long as the deadline allows.
+  const shutdown = lrm.state !== null && isShutDown(lrm.state) ? lrm.state.shutdown : undefined;
+  if (shutdown !== undefined && service.state === 'request_stop' && service.uid > shutdown.index) return null;
   const isHealthy =
     local.condition === 'running' && !isDoomed(lrm, service) && failedRequirement(lrm, service) === null;
   // A stop that is caused by a failure is part of the recovery.

@@ -5,13 +5,15 @@
 
 import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster-shutdown.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
-import { allPredecessorsOf } from '../state/dependencies.js';
+import { allPredecessorsOf, levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
 import { ageMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
 import { decideInFull } from './services/services.js';
 
 /** A forced stop, and the commit of its result, take less than this. */
 export const pastDeadlineMs = 10_000;
+/** A resource that is forced off has ended within this time. */
+const forcingMs = 3_000;
 /** A node whose probes hang cannot release its watchdog. The others wait for that only this long. */
 const releaseMs = 30_000;
 
@@ -19,7 +21,7 @@ export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command
   if (shutdown.autoStart && hasPowerReturned(round.input))
     return [{ type: 'cluster-start', nodeWaitS: shutdown.nodeWaitS }];
   const pending = round.services.filter((service) => isPending(service, round));
-  const ordered = { ...round, dependants: successorsOf(pending, round) };
+  const ordered = { ...round, dependants: successorsOf(inTime(pending, shutdown, round), round) };
   for (const service of round.services) {
     const command = round.decided.has(service.sid) ? null : nextStop(service, ordered);
     if (command !== null) round.commands.push(command);
@@ -53,8 +55,17 @@ export function isPending(service: ServiceRecord, round: Round): boolean {
   return service.state !== 'fence' && ageMs(memory, service, nowMs) < leaseMs;
 }
 
+/** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */
+function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input, services }: Round) {
+  if (deadlineS === null) return pending;
+  const { state, shutdownAgeMs = 0 } = input;
+  const levels = 1 + services.reduce((most, service) => Math.max(most, levelsBelow(state, service)), 0);
+  const endMs = (service: ServiceRecord): number => (1 - levelsBelow(state, service) / levels) * deadlineS * 1_000;
+  return pending.filter((service) => shutdownAgeMs < endMs(service) + forcingMs);
+}
+
 /** Returns, for each resource, a pending one that has to stop before it. */
-export function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependants'] {
+function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependants'] {
   return new Map(
     pending.flatMap((service) => allPredecessorsOf(input.state, service).map(({ sid }) => [sid, [service.sid]])),
   );

@@ -15,6 +15,7 @@ import {
   protectNode,
   raiseNode,
   releaseNode,
+  setElectorate,
   setMaintenance,
   setNodeState,
 } from './nodes.js';
@@ -134,8 +135,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'quorum-forced':
       return done;
     case 'electorate':
-      state.electorate = command.electorate;
-      return done;
+      return setElectorate(state, command.electorate);
     case 'node-up':
       return raiseNode(state, command);
     case 'node-state':

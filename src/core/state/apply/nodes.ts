@@ -13,6 +13,7 @@ import {
   refuse,
   type ServiceRecord,
 } from '../cluster-state.js';
+import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
 import { managesWorkloads } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
@@ -182,6 +183,17 @@ export function setMaintenance(state: ClusterState, nodeId: number, enabled: boo
   state.nodes[nodeId] = { ...node, maintenance: enabled };
   // An operator who ends maintenance is assumed to have repaired the node.
   return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;
+}
+
+/** A node was put into maintenance to be removed. It may be added again long before it counts as `gone`. */
+export function setElectorate(state: ClusterState, electorate: Electorate): ApplyResult {
+  const removed = managesWorkloads(state) ? (state.electorate?.nodes ?? []) : [];
+  for (const { nodeId } of removed.filter((old) => !electorate.nodes.some((each) => each.nodeId === old.nodeId))) {
+    const node = state.nodes[nodeId];
+    if (node?.maintenance && node.state !== 'online') state.nodes[nodeId] = { ...node, maintenance: false };
+  }
+  state.electorate = electorate;
+  return done;
 }
 
 export function forgetCrashes(state: ClusterState, nodeId: number): ApplyResult {

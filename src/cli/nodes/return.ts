@@ -1,0 +1,124 @@
+/** `holdfast maintenance disable NODE --wait`: returns when the node is back and its resources are running on it again. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { list, plural } from '../../core/text.js';
+import type { ServiceStatus, StatusReport } from '../../status/report.js';
+import { AgentClient, type Change } from '../kit/agent-client.js';
+import { printLines } from '../kit/answers.js';
+import { interruptibly } from '../kit/changes.js';
+import { type ExitCode, exitCodes, printJson, warn } from '../kit/output.js';
+import { commit, polled, type WaitOptions } from './waiting.js';
+
+/** The command prints this with --json. */
+export interface ReturnAnswer {
+  readonly node: string;
+  /** The node is online, and nothing is on its way there any more. */
+  readonly isBack: boolean;
+  readonly answer: string;
+  /** The resources that left the node for its maintenance, and are not running on it yet. */
+  readonly remaining: readonly string[];
+}
+
+/**
+ * The manager begins a move within a second, or retries a failed one within 20 s. What has not begun to return in this
+ * time is kept away by a rule, by the memory limit or by repeated failures.
+ */
+const patienceMs = 30_000;
+
+export async function returnAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
+  const client = new AgentClient(options.socket);
+  const name = await begin(client, given, wanted, options);
+  const watch = new ReturnWatch(name, Date.now());
+  let printed = '';
+  const { last, isInterrupted } = await polled(
+    options,
+    async () => watch.judge(await client.get('/v1/status')),
+    async ({ isBack, answer }) => {
+      if (!isBack && !options.json && answer !== printed) await printLines([answer]);
+      printed = answer;
+      return isBack;
+    },
+  );
+  const cause = isInterrupted ? 'was interrupted' : 'timed out';
+  const answer = last.isBack ? last.answer : `the wait ${cause}, and ${last.answer}: repeat the command to wait again`;
+  if (options.json) await printJson({ ...last, answer });
+  else await printLines([answer]);
+  if (!last.isBack) return isInterrupted ? exitCodes.interrupted : exitCodes.failed;
+  return last.remaining.length === 0 ? exitCodes.done : exitCodes.warned;
+}
+
+/** Ends maintenance mode unless it is already off, since the command can be repeated at any time. */
+async function begin(client: AgentClient, given: string, wanted: Change, options: WaitOptions): Promise<string> {
+  const message = 'interrupted: maintenance mode may or may not have been disabled; check before you retry';
+  try {
+    const { node, warnings } = await interruptibly('the commit', message, commit(client, wanted, options.timeoutMs));
+    for (const warning of warnings) warn(warning);
+    return node ?? given;
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return given;
+    throw error;
+  }
+}
+
+/** Judges one status after another. */
+export class ReturnWatch {
+  readonly #name: string;
+  readonly #askedWallMs: number;
+  /** When the node was last absent, or something was last on its way there. */
+  #busyWallMs: number | null = null;
+  #wereRunning: ReadonlySet<string> | null = null;
+
+  constructor(name: string, askedWallMs: number) {
+    this.#name = name;
+    this.#askedWallMs = askedWallMs;
+  }
+
+  judge(report: StatusReport): ReturnAnswer {
+    const name = this.#name;
+    const wanted = report.services.filter(({ requested }) => requested === 'started');
+    const arriving = wanted.filter((service) => isArriving(service, name)).map(({ sid }) => sid);
+    const away = wanted.filter(({ origin, node }) => origin === name && node !== name).map(({ sid }) => sid);
+    const remaining = [...new Set([...arriving, ...away])].sort();
+    // Their dependants on other nodes are restarted, and the next node must not be drained before that.
+    const restarting = wanted.filter((service) => this.#wereRunning?.has(service.sid) && !isUp(service));
+    this.#wereRunning ??= new Set(wanted.filter(isUp).map(({ sid }) => sid));
+    const absence = this.#whyAbsent(report);
+    if (absence !== null || arriving.length > 0 || this.#busyWallMs === null) this.#busyWallMs = report.wallMs;
+    const verdict = (isBack: boolean, answer: string): ReturnAnswer => ({ node: name, isBack, answer, remaining });
+    if (absence !== null) return verdict(false, absence);
+    const isPatient = report.wallMs - this.#busyWallMs < patienceMs;
+    if (remaining.length === 0 && restarting.length > 0 && (isPatient || restarting.some(isStarting)))
+      return verdict(
+        false,
+        `${list(restarting.map(({ sid }) => sid))} ${plural(restarting.length, 'is', 'are')} not running yet`,
+      );
+    if (remaining.length === 0) return verdict(true, `${name} is back, and its resources have returned`);
+    const have = `${list(remaining)} ${plural(remaining.length, 'has', 'have')}`;
+    if (isPatient) return verdict(false, `${have} yet to return to ${name}`);
+    return verdict(true, `${name} is back, but ${have} not returned: 'holdfast explain ${remaining[0]}' says why`);
+  }
+
+  #whyAbsent({ nodes, cluster, leader, wallMs }: StatusReport): string | null {
+    const node = nodes.find(({ name }) => name === this.#name);
+    if (!cluster.quorate || leader === null) return 'this node has no quorum';
+    if (node?.maintenance) return `${this.#name} is in maintenance again`;
+    // The log shows a node as online for some seconds after it has gone down.
+    const isHeard = node?.lastHeardAgoMs != null && wallMs - node.lastHeardAgoMs > this.#askedWallMs;
+    return node?.state === 'online' && node.mode === 'active' && isHeard ? null : `${this.#name} is not back yet`;
+  }
+}
+
+/** A relocated resource passes through `request_start` while it waits for what it requires. */
+function isArriving(service: ServiceStatus, name: string): boolean {
+  return (
+    service.target === name || (service.node === name && (service.state === 'request_start' || isStarting(service)))
+  );
+}
+
+function isStarting({ state, running }: ServiceStatus): boolean {
+  return state === 'started' && !running;
+}
+
+function isUp({ state, running }: ServiceStatus): boolean {
+  return state === 'started' && running;
+}
