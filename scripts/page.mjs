@@ -27,7 +27,11 @@ async function bundle(entry, options) {
 }
 
 const worker = await bundle('src/page/simulator/worker.ts', {
-  alias: { 'node:util': file('src/page/shims/util.ts'), 'node:timers/promises': file('src/page/shims/timers.ts') },
+  alias: {
+    'node:crypto': file('src/page/shims/crypto.ts'),
+    'node:util': file('src/page/shims/util.ts'),
+    'node:timers/promises': file('src/page/shims/timers.ts'),
+  },
 });
 const script = await bundle('src/page/ui/main.tsx', {
   jsx: 'automatic',
