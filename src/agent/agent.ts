@@ -75,6 +75,8 @@ export interface AgentPorts {
   readonly log: AgentLog;
   /** Durably records why this node may be reset soon. */
   readonly lastWords: () => Promise<void>;
+  /** Has the operating system power off this node. If absent, the node stays on after a shutdown of the cluster. */
+  readonly powerOff?: () => Promise<void>;
   /** Encodes messages; as bytes if absent. The simulator saves time with another codec. */
   readonly codec?: MessageCodec;
 }
@@ -452,6 +454,9 @@ export class Agent {
         break;
       case 'power':
         this.#power(effect);
+        break;
+      case 'power-off':
+        this.#ports.powerOff?.().catch(this.#logError);
         break;
       case 'cancel':
         this.#moves.get(effect.operationId)?.abort();

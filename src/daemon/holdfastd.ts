@@ -38,6 +38,7 @@ import { publish, writeDurably } from '../host/os/files.js';
 import { createLogger } from '../host/os/logger.js';
 import { createHostClock, endingUnderWay, hypervisorOf, readBootId, volatileWarning } from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
+import { powerOffHost } from '../host/os/power-off.js';
 import { runProcess } from '../host/os/process.js';
 import { reportToSystemd } from '../host/os/systemd-notify.js';
 import { UserNames } from '../host/os/user-names.js';
@@ -178,6 +179,7 @@ async function main(argv: readonly string[]): Promise<void> {
       ...(proxmox && { proxmox: () => proxmox.report }),
       hostChecks,
       startGuard,
+      powerOff: powerOffHost,
       log,
       lastWords: async (): Promise<void> => notes.look(),
     },

@@ -108,8 +108,9 @@ export class Notifications {
       this.#decisions.look(this.#known.node);
       this.#endEarlierFaults();
       this.#checkThisNode();
-      // Work that was announced with `disarm` must not page anyone.
-      if (this.#known.node.log.committed.disarm === null) {
+      // Work that was announced with `disarm` or `cluster shutdown` must not page anyone.
+      const { disarm, shutdown } = this.#known.node.log.committed;
+      if (disarm === null && shutdown === undefined) {
         this.#followed = this.#followed.filter((followed) => this.#keepsRunning(followed));
       }
       this.#send();

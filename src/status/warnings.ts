@@ -20,6 +20,7 @@ import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedWarnings } from './blocked.js';
+import { shutdownWarnings } from './cluster-shutdown.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
@@ -118,6 +119,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
         refusal !== input.watchdogProblem?.text &&
         local(prefixed('nothing can start on this node: ', withMarkedRemedy(refusal))),
     ],
+    ...each('services', 'warning', shutdownWarnings(node, cluster, nowMs)),
     ...each('versions', 'problem', versionWarnings(cluster)),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),

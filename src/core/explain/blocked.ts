@@ -8,6 +8,7 @@ import { hostOf, isWanted, type ManagerInput, nameOf, type Round } from '../mana
 import { pauseLeftMs } from '../manager/services/moves.js';
 import type { Problem } from '../problem.js';
 import { problem } from '../problem.js';
+import { isShutDown } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 
@@ -42,7 +43,7 @@ export function whyBlocked(service: ServiceRecord, round: Round): Cause | null {
 function causeOf(service: ServiceRecord, round: Round): Cause | null {
   const { state } = round.input;
   const host = hostOf(round, service);
-  if (host === undefined) return null;
+  if (host === undefined || isShutDown(state)) return null;
   switch (service.state) {
     case 'started':
     case 'freeze':

@@ -15,6 +15,7 @@ import {
   wasEvacuated,
 } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
+import { awaitsItsNode } from '../manager/services/cluster-start.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
 import { hasProbedFor } from '../manager/services/probes.js';
 import { whyStartWaits } from '../manager/services/requirements.js';
@@ -23,6 +24,7 @@ import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
 import { type NodeSelection, selectNode } from '../placement/placement.js';
 import type { ConsideredNode } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
+import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
@@ -192,7 +194,10 @@ export function whyWaiting(service: ServiceRecord, round: Round): string | null 
     case 'recovery':
       return whyNotStarted(service, round);
     case 'stopped':
-      return service.requested === 'started' ? lostRequirement(round.input.state, service) : null;
+      if (service.requested !== 'started') return null;
+      if (isShutDown(round.input.state)) return shutDownReason;
+      if (awaitsItsNode(service, round)) return `the cluster is starting, and ${host} is not back yet`;
+      return lostRequirement(round.input.state, service);
     case 'fence':
       return whyNotFenced(service, round);
     case 'freeze':
