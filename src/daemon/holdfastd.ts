@@ -147,6 +147,7 @@ async function main(argv: readonly string[]): Promise<void> {
     clock,
     log,
   });
+  history.linkTo((bootId) => incidents.failureOfBoot(bootId));
   const hostChecks = createHostChecks(
     { configFile, socket: config.socket, run },
     own.incarnation,

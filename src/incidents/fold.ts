@@ -75,6 +75,11 @@ function isBrief({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowM
 /** Returns nothing if it has turned out that a node kept running. Its losses are removed from `nodes`. */
 function foldOutage(lead: IncidentRecord, nodes: Map<string, IncidentRecord>): FoldedOutage[] {
   const all = (lead.parts ?? []).flatMap((id) => nodes.get(id) ?? []);
+  const folded = (parts: readonly IncidentRecord[], downMs: number | null, isPlanned: boolean): FoldedOutage[] => {
+    for (const { id } of parts) nodes.delete(id);
+    return [{ form: 'outage', lead, records: [lead, ...parts], downMs, isPlanned }];
+  };
+  if (lead.isPlanned) return folded(all, lead.stoppedMs ?? null, true);
   if (all.some(({ back, proved, isPlanned }) => back?.hasBooted === false && proved === undefined && !isPlanned))
     return [];
   const stops = all.flatMap((part) => stoppedMs(part, lead) ?? []);
@@ -84,11 +89,10 @@ function foldOutage(lead: IncidentRecord, nodes: Map<string, IncidentRecord>): F
   const downMs = isKnown ? Math.max(...stops) : null;
   const recent = all.filter((part) => !wasNoticed(part, lead) || part.atMs >= (downMs ?? lead.atMs) - sameOutageMs);
   const last = recent.filter((part) => part.back !== undefined && (part.isPlanned || !wasNoticed(part, lead)));
-  const isPlanned = lead.isPlanned === true || (last.length > 0 && last.every((part) => part.isPlanned));
+  const isPlanned = last.length > 0 && last.every((part) => part.isPlanned);
   // A node that failed before the others were shut down must not disappear in a note.
   const parts = recent.filter((part) => !isPlanned || part.isPlanned || !hasFailedAlone(part, lead));
-  for (const { id } of parts) nodes.delete(id);
-  return [{ form: 'outage', lead, records: [lead, ...parts], downMs, isPlanned }];
+  return folded(parts, downMs, isPlanned);
 }
 
 /** True if the cluster still worked when the node was lost. Otherwise its loss is in the log only after the outage. */

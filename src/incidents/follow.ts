@@ -5,8 +5,9 @@
 
 import type { Entry } from '../core/protocol/messages.js';
 import { userOf } from '../core/protocol/origin.js';
+import { isShutDown, tookPart } from '../core/state/cluster-shutdown.js';
 import { type ClusterState, type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
-import { followOutage, type ViewStart } from './outage.js';
+import { followOutage, openOutage, type ViewStart } from './outage.js';
 import { type Fate, hasSeen, type IncidentRecord, recordLimits } from './record.js';
 
 /** The records so far. */
@@ -142,14 +143,19 @@ function followNode(
   // A node that shuts down reports that it runs nothing before it leaves. One that was lost reports that over the
   // heartbeat disk. A node in maintenance is powered off on purpose.
   const lost = state.nodes[command.nodeId];
-  const isPlanned = isReleased || lost?.maintenance === true || lost?.power?.testedLevel != null;
+  const isInShutdown =
+    openOutage(records)?.stoppedMs !== undefined &&
+    (isShutDown(state) || command.type === 'node-fenced' || tookPart(state, command.nodeId, lost?.bootId ?? ''));
+  const isPlanned = isReleased || isInShutdown || lost?.maintenance === true || lost?.power?.testedLevel != null;
   const record = open ?? begin(committed, { kind: 'node', node: name, ...(isPlanned ? { isPlanned } : {}) });
   const bootId = 'bootId' in command ? command.bootId : state.nodes[command.nodeId]?.bootId;
   const silentMs = isNew && !isReleased ? (committed.silentMs?.(command.nodeId) ?? null) : null;
   const known = {
     ...(silentMs === null ? {} : { heardMs: Math.max(0, atMs - silentMs) }),
     ...(record.bootId === undefined && bootId !== undefined ? { bootId } : {}),
-    ...(command.type === 'node-fenced' ? { proved: { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') } : {}),
+    ...(command.type === 'node-fenced'
+      ? { proved: { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') }
+      : {}),
     ...(isReleased && !isNew
       ? { proved: { atMs, proof: 'withdrawal' }, ...lostWith(records, record, committed, 'recovery') }
       : {}),
@@ -167,7 +173,12 @@ function notePowerOff(records: Records, committed: Committed, nodeId: number): v
  * The commands that declare a node fenced or released also change the state of its resources. After a release or a quick
  * reboot, no other command shows that they are down.
  */
-function lostWith(records: Records, record: IncidentRecord, { entry, state }: Committed, now: 'fence' | 'recovery'): Partial<IncidentRecord> {
+function lostWith(
+  records: Records,
+  record: IncidentRecord,
+  { entry, state }: Committed,
+  now: 'fence' | 'recovery',
+): Partial<IncidentRecord> {
   const fate: Fate = { state: 'away', node: null, atMs: Math.max(0, entry.wallMs) };
   const open = records.open();
   const away = Object.values(state.services)

@@ -1,8 +1,9 @@
 /**
  * Recognizes an outage of the whole cluster. Nothing can be committed while it lasts, so it shows only afterwards: in
- * the first view after it, every node that is online has just booted.
+ * the first view after it, every node that is online has just booted. Only `holdfast cluster shutdown` announces one.
  */
 
+import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { type Command, provedDead } from '../core/state/cluster-state.js';
 import type { Committed, Records } from './follow.js';
 import { hasSeen, type IncidentRecord } from './record.js';
@@ -17,13 +18,51 @@ export interface ViewStart {
 /** Call it after the command has been applied to the records of its node. */
 export function followOutage(records: Records, committed: Committed, command: Command, view: ViewStart): void {
   const { type } = command;
-  if (type === 'node-up' || (type === 'node-state' && command.state === 'unknown')) begin(records, committed, view);
-  const open = records.open().find(({ kind }) => kind === 'outage');
-  if (open === undefined || hasSeen(open, committed.entry)) return;
+  const { entry } = committed;
+  const atMs = Math.max(0, entry.wallMs);
+  const open = openOutage(records);
+  if (open === undefined) {
+    if (type === 'node-up' || (type === 'node-state' && command.state === 'unknown')) begin(records, committed, view);
+    if (type === 'cluster-shutdown')
+      records.put({
+        ...outageRecord(`shutdown-${entry.index}`, entry),
+        text: 'the whole cluster was shut down',
+        isPlanned: true,
+      });
+    return;
+  }
+  if (hasSeen(open, entry)) return;
+  const update = (changes: Partial<IncidentRecord>): void =>
+    records.put({ ...open, ...changes, events: open.events + 1, throughIndex: entry.index });
   const mayEndWait = type === 'resource-set' || type === 'resource-stop' || type === 'service-forget';
-  if (type !== 'service-running' && (!mayEndWait || isAnyWanted(committed))) return;
-  const { index, wallMs } = committed.entry;
-  records.put({ ...open, endedMs: Math.max(0, wallMs), events: open.events + 1, throughIndex: index });
+  const isOver = type === 'service-running' || type === 'cluster-started' || (mayEndWait && !isAnyWanted(committed));
+  if (isOver && !isShutDown(committed.state)) update({ endedMs: atMs });
+  else if (type === 'cluster-stopped' && open.stoppedMs === undefined) update({ stoppedMs: atMs });
+  else if (open.isPlanned) {
+    const part = records
+      .open()
+      .find(({ id, kind, isPlanned }) => id === `${entry.index}` && kind === 'node' && isPlanned);
+    if (part !== undefined) update({ parts: [...(open.parts ?? []), part.id] });
+  }
+}
+
+export function openOutage(records: Records): IncidentRecord | undefined {
+  return records.open().find(({ kind }) => kind === 'outage');
+}
+
+/** Released agents show the text of a kind that they do not know. */
+function outageRecord(id: string, { index, wallMs }: Committed['entry']): IncidentRecord {
+  const text = 'the whole cluster was down';
+  return {
+    id,
+    kind: 'outage',
+    atMs: Math.max(0, wallMs),
+    endedMs: null,
+    events: 1,
+    throughIndex: index,
+    node: null,
+    text,
+  };
 }
 
 function begin(records: Records, committed: Committed, view: ViewStart): void {
@@ -46,18 +85,10 @@ function begin(records: Records, committed: Committed, view: ViewStart): void {
   }
   const id = `outage-${view.epoch}`;
   if (!parts.some(({ back }) => back?.hasBooted) || all.some((record) => record.id === id)) return;
-  const atMs = Math.max(0, entry.wallMs);
-  const isEmpty = !isAnyWanted(committed);
+  const record = outageRecord(id, entry);
   records.put({
-    id,
-    kind: 'outage',
-    atMs,
-    endedMs: isEmpty ? atMs : null,
-    events: 1,
-    throughIndex: entry.index,
-    node: null,
-    // Released agents show this for a kind that they do not know.
-    text: 'the whole cluster was down',
+    ...record,
+    endedMs: isAnyWanted(committed) ? null : record.atMs,
     resumedIndex: view.index,
     parts: parts.map((part) => part.id),
   });

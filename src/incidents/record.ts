@@ -51,7 +51,8 @@ export const recordSchema = z.looseObject({
   id: z.string().min(1).max(320),
   /**
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
-   * `outage`: the whole cluster was down; it begins when the cluster is back, and ends when the first resource runs.
+   * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
+   * the first resource runs.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -70,6 +71,8 @@ export const recordSchema = z.looseObject({
   aliveMs: z.exactOptional(instant),
   /** When its fence devices were asked to power it off. Only `proved` says whether they did. */
   powerOffAskedMs: z.exactOptional(instant),
+  /** When all resources had stopped in a shutdown of the whole cluster. */
+  stoppedMs: z.exactOptional(instant),
   /** The log index of the first command after an outage. */
   resumedIndex: z.exactOptional(z.int().min(0)),
   /** The ids of the node losses in an outage. */
@@ -123,12 +126,14 @@ export function subjectOf({ kind, node, services = {}, text, by, command, proved
   return `${kind} ${node} ${text} ${Object.keys(services).sort().join(' ')}`;
 }
 
-export function lastEventMs({ atMs, endedMs, proved, back, powerOffAskedMs, services = {} }: IncidentRecord): number {
+export function lastEventMs(record: IncidentRecord): number {
+  const { atMs, endedMs, proved, back, powerOffAskedMs, stoppedMs, services = {} } = record;
   const times = [
     endedMs,
     proved?.atMs,
     back?.atMs,
     powerOffAskedMs,
+    stoppedMs,
     ...Object.values(services).map((each) => each.atMs),
   ];
   return Math.max(atMs, ...times.map((each) => each ?? 0));

@@ -77,20 +77,19 @@ function seriesStory({ lead, records }: Folded, { atMs, count }: NonNullable<Inc
   };
 }
 
-function outageStory({ lead, records, downMs, isPlanned }: FoldedOutage): Story {
+function outageStory(outage: FoldedOutage): Story {
+  const { lead, records, downMs, isPlanned } = outage;
   const parts = records.filter((record) => record !== lead);
-  const beganMs = downMs ?? lead.atMs;
+  const beganMs = Math.min(downMs ?? lead.atMs, lead.atMs);
   const services = Object.assign({}, ...parts.map((part) => part.services));
   const uncounted = parts.find((part) => part.uncounted !== undefined)?.uncounted;
   const absent = parts.flatMap(({ node, back, endedMs }) =>
     back === undefined && endedMs === null ? (node ?? []) : [],
   );
-  const duration = downMs === null ? 'an unknown time' : durationText((lead.endedMs ?? lead.atMs) - downMs);
-  // A cluster without resources has no more to wait for once it is back.
-  const what = lead.endedMs === lead.atMs && lead.events === 1 ? 'it was' : 'all resources were';
   const all = { ...lead, services, ...(uncounted === undefined ? {} : { uncounted }) };
   const isLate = (fate: Fate): boolean => fate.state !== 'runs' || fate.atMs - (lead.endedMs ?? 0) >= laterMs;
   const late = Object.fromEntries(Object.entries<Fate>(services).filter(([, fate]) => isLate(fate)));
+  const stops = lead.stoppedMs === undefined ? [] : [{ atMs: lead.stoppedMs, text: 'all resources have stopped' }];
   const steps = parts.flatMap((part) => {
     const atMs = stoppedMs(part, lead);
     const how = part.isPlanned ? 'shut down cleanly' : `stopped${part.cause === undefined ? '' : `: ${part.cause}`}`;
@@ -103,14 +102,23 @@ function outageStory({ lead, records, downMs, isPlanned }: FoldedOutage): Story 
     beganMs,
     title: isPlanned ? 'the whole cluster was shut down' : 'the whole cluster was down',
     outcome: joined([
-      lead.endedMs === null
-        ? `it was back after ${duration}, but no resource is running yet`
-        : `${what} down for ${duration}`,
+      downtimeOf(outage),
       ...(lead.endedMs === null || downMs === null ? [] : consequences({ ...all, services: late }, downMs)),
       absent.length === 0 ? null : `${list(absent)} ${plural(absent.length, 'is', 'are')} not back yet`,
     ]),
-    steps: inOrder([...steps, ...stepsOf(all)]),
+    steps: inOrder([...stops, ...steps, ...stepsOf(all)]),
   };
+}
+
+function downtimeOf({ lead, downMs }: FoldedOutage): string {
+  const { atMs, endedMs, events, isPlanned: wasAnnounced } = lead;
+  if (wasAnnounced && endedMs === null)
+    return downMs === null ? 'its resources are stopping' : 'no resource is running';
+  if (wasAnnounced && downMs === null) return 'it was started again before all resources were known to have stopped';
+  const duration = downMs === null ? 'an unknown time' : durationText((endedMs ?? atMs) - downMs);
+  if (endedMs === null) return `it was back after ${duration}, but no resource is running yet`;
+  // Without resources, the outage ends with the command that begins its record.
+  return `${endedMs === atMs && events === 1 ? 'it was' : 'all resources were'} down for ${duration}`;
 }
 
 /** After an outage, resources that start this much later than the first one are mentioned separately. */

@@ -9,6 +9,7 @@
 import { hostname } from 'node:os';
 import type { Agent, AgentLog } from '../agent/agent.js';
 import type { AdoptedView } from '../core/log/replica.js';
+import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -109,8 +110,8 @@ export class Notifications {
       this.#endEarlierFaults();
       this.#checkThisNode();
       // Work that was announced with `disarm` or `cluster shutdown` must not page anyone.
-      const { disarm, shutdown } = this.#known.node.log.committed;
-      if (disarm === null && shutdown === undefined) {
+      const { committed } = this.#known.node.log;
+      if (committed.disarm === null && !isShutDown(committed)) {
         this.#followed = this.#followed.filter((followed) => this.#keepsRunning(followed));
       }
       this.#send();

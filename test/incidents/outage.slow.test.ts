@@ -72,10 +72,10 @@ t.test('a shutdown of all nodes is not a failure, and does not hide an earlier o
   await world.runFor(120_000);
   for (const id of [1, 2]) {
     noteEnd(id, null);
-    world.node(id).shutDown('poweroff', 30 * 60_000);
+    world.node(id).shutDown('poweroff', 0);
   }
-  await world.runFor(29 * 60_000);
-  world.node(3).powerOn();
+  await world.runFor(30 * 60_000);
+  for (const id of ids) world.node(id).powerOn();
   await world.runFor(240_000);
   t.match(kept[0]?.told, {
     length: 2,
@@ -97,4 +97,21 @@ t.test('a rolling reboot is not an outage, nor is a restart of all agents', asyn
     kept[0]?.book.tell(0).map(({ title }) => title),
     ids.map((id) => `node${id} was rebooted`),
   );
+});
+
+t.test('a shutdown by command is one note, even if the power is then cut', async (t) => {
+  const { world, kept, cutPower, incidents } = await cluster();
+  const settings = { powersOff: false, autoStart: true, deadlineS: null, nodeWaitS: 600 };
+  world.request('node1', { type: 'cluster-shutdown', ...settings }).catch(() => undefined);
+  await world.runFor(60_000);
+  t.strictSame(kept[0]?.told, ['the whole cluster was shut down. no resource is running']);
+  cutPower(3);
+  await world.runFor(60_000);
+  for (const id of [1, 2]) cutPower(id);
+  await world.runFor(28 * 60_000);
+  for (const id of ids) world.node(id).powerOn();
+  await world.runFor(120_000);
+  for (const { told } of kept)
+    t.strictSame(told, ['the whole cluster was shut down. all resources were down for 30 min']);
+  t.match(incidents(), [{ kind: 'note', endedMs: Number }]);
 });
