@@ -25,6 +25,9 @@ import { SimKeeper, SimWatchdogDevice } from './watchdog.js';
 /** Corosync's client considers an event loop stuck if it handles no event for this long (host/corosync/cluster.ts). */
 const stuckMs = 10_000;
 
+/** From the request to power off until systemd stops the agent. */
+const systemdMs = 200;
+
 interface Process {
   readonly pid: number;
   readonly state: ProcessState;
@@ -532,6 +535,7 @@ export class SimNode implements Machine {
       ...(this.options.incidents === undefined ? {} : { incidents: this.options.incidents(inLoop) }),
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       lastWords: async () => undefined,
+      powerOff: async () => void timeline.after(systemdMs, () => this.boots === boots && this.shutDown('poweroff')),
       codec: codec.forVersion(this.protocol),
       ...this.#world.portsOf?.({ nodeId: this.nodeId, bootId: this.bootId, isAlive, deliver: state.deliver }),
     };
