@@ -5,27 +5,15 @@ import type { ProxmoxControl } from '../control/control.js';
 import type { Reports } from '../control/local-control.js';
 import type { Problem } from '../core/problem.js';
 import type { HostNotifier } from '../host/notifier.js';
-import type { IncidentBook, OwnReset } from '../incidents/book.js';
+import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResetHistory } from '../resets/history.js';
-import { isIntended, resetWarnings } from '../resets/report.js';
+import { resetWarnings } from '../resets/report.js';
 import { aboutCorosyncConf, proxmoxWarnings } from '../status/proxmox.js';
 import type { StatusSummary, Warning } from '../status/report.js';
 import { statusReport, statusSummary, timingReport } from '../status/status.js';
 import type { ReportInput } from '../status/warnings.js';
 import type { LocalWatchdog } from './watchdog.js';
-
-/** Released versions stored no `reason`, only a summary that begins with these words. */
-const releasedPrefix = 'the node fenced itself because ';
-
-/** Returns what this node knows about its resets, for the incidents of the cluster. */
-export function ownResets(history: ResetHistory): OwnReset[] {
-  return history.report().resets.flatMap((reset) => {
-    const { endedBootId: bootId, summary, reason = summary.replace(releasedPrefix, '') } = reset;
-    if (bootId === null) return [];
-    return [{ bootId, cause: isIntended(reset) ? null : reason }];
-  });
-}
 
 export interface ReportSources {
   readonly agent: Agent;

@@ -193,6 +193,8 @@ export interface LossReport {
 
 /** Something that is wrong, for instance that this node is not protected. */
 export interface Warning extends Problem {
+  /** The unacknowledged incident that tells the same. Absent if there is none. */
+  readonly incidentId?: string;
   /** The check of `holdfast doctor` that it belongs to. */
   readonly about:
     | 'agent'
