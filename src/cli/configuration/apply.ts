@@ -4,7 +4,7 @@ import type { Applied, ApplyPreview } from '../../control/configuration/configur
 import type { Difference, KeyDifference } from '../../control/configuration/differences.js';
 import type { DocumentError, Value } from '../../control/configuration/document.js';
 import { HoldfastError } from '../../core/errors.js';
-import { counted } from '../../core/text.js';
+import { counted, list } from '../../core/text.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
@@ -56,6 +56,8 @@ export async function applyConfiguration(path: string, options: ApplyOptions): P
     client.act('/v1/configuration/preview', request, planMs),
   );
   refuseErrors(file, errors);
+  if (!json && preview.unlisted.length > 0)
+    warn(`the file lacks ${list(preview.unlisted)}, which only --prune would remove`);
   if (!preview.changed) {
     await printAnswer(preview, json, () => ['nothing to change']);
     return exitCodes.done;

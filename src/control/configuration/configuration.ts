@@ -40,6 +40,8 @@ export interface Applied {
 /** If there are errors, everything else is empty. */
 export interface ApplyPreview extends Applied, Pick<Preview, 'moves' | 'unplaced' | 'staying'> {
   readonly errors: readonly DocumentError[];
+  /** The names of the items that only the cluster has, and that are left alone. */
+  readonly unlisted: readonly string[];
   readonly digest: string;
 }
 
@@ -69,13 +71,25 @@ export class Configuration {
   /** Rejects with HF_NO_QUORUM. */
   async preview(request: ApplyRequest): Promise<ApplyPreview> {
     const { plan, errors, command, differences } = await this.#plan(request);
-    if (errors.length > 0 || plan.parts.length === 0) return { ...unchanged, errors };
+    if (errors.length > 0) return { ...unchanged, unlisted: [], errors };
+    const { unlisted } = plan;
+    if (plan.parts.length === 0) return { ...unchanged, unlisted, errors };
     const { moves, unplaced, staying, ...preview } = await unhurried(
       previewSteps(managerInputOf(this.#agent), [[command]]),
     );
     const fixes = await fixFindings(plan.fixes, { fix: true, isReal: false });
     const warnings = [...new Set([...fixes, ...plan.warnings, ...preview.warnings])];
-    return { changed: true, differences, warnings, moves, unplaced, staying, errors, digest: digestOf(command) };
+    return {
+      changed: true,
+      differences,
+      warnings,
+      moves,
+      unplaced,
+      staying,
+      unlisted,
+      errors,
+      digest: digestOf(command),
+    };
   }
 
   /** Resolves when the changes are committed. Rejects with HF_OUTCOME_UNKNOWN if they may still be. */

@@ -43,6 +43,8 @@ const concurrency = 16;
 export class Plan {
   readonly parts: BatchPart[] = [];
   readonly warnings: string[] = [];
+  /** The names of the items that only the cluster has, unless they are pruned. */
+  readonly unlisted: string[] = [];
   /** To be fixed before the batch is submitted. */
   readonly fixes: Finding[] = [];
   /** What changes in each definition, by sid. */
@@ -67,7 +69,7 @@ export class Plan {
     await this.#planDevices(wanted);
     this.#planPolicies(wanted);
     await this.#planResources(wanted);
-    if (this.#options.prune) this.#pruneResources(wanted);
+    this.#pruneResources(wanted);
     // A resource that was refused would be reported again as missing.
     if (this.#errors.all.length === 0) this.#checkReferences(wanted);
     for (const [why, sids] of this.#prevented)
@@ -85,7 +87,10 @@ export class Plan {
 
   /** Returns the names to remove. */
   #pruned(present: object | undefined, wanted: ReadonlyMap<string, unknown>): string[] {
-    return this.#options.prune ? Object.keys(present ?? {}).filter((name) => !wanted.has(name)) : [];
+    const names = Object.keys(present ?? {}).filter((name) => !wanted.has(name));
+    if (this.#options.prune) return names;
+    this.unlisted.push(...names);
+    return [];
   }
 
   #planSettings(wanted: Wanted): void {
@@ -190,6 +195,10 @@ export class Plan {
   #pruneResources({ resources }: Wanted): void {
     for (const { sid, group, removing } of Object.values(this.#context.state.services)) {
       if (resources.has(sid)) continue;
+      if (!this.#options.prune) {
+        if (!removing) this.unlisted.push(sid);
+        continue;
+      }
       // It remains in the state until it has stopped.
       if (group !== null && this.after.groups[group] === undefined)
         this.#add([], { type: 'resource-set', sid, changes: { group: null }, unset: [] });

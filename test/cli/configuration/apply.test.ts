@@ -59,7 +59,10 @@ t.test('what was confirmed is what is applied', async (t) => {
 
 t.test('it removes and resets nothing without --prune', async (t) => {
   const { world, apply } = await start(t, everything);
-  t.match(await apply('format = 1', '--yes'), { stdout: 'nothing to change\n' });
+  t.match(await apply('format = 1', '--yes'), {
+    stdout: 'nothing to change\n',
+    stderr: /lacks node2\/3, front, apart, pin and 4 more/,
+  });
   t.match(await apply('', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
   t.match(await apply('# nothing', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
   t.match(await apply('format = 1', '--yes', '--prune'), { exitCode: 0, stdout: /^- resource vm:web$.*stop/ms });
@@ -175,6 +178,6 @@ t.test('the example in the manual is valid', async (t) => {
   const secrets = cluster.write('s.toml', '"node1/1/password" = "x"');
   t.match(await apply(example.replace('ocf:heartbeat:IPaddr2', 'Dummy'), '--yes', '--secrets', secrets), {
     exitCode: 0,
-    stderr: /^$/,
+    stdout: /applied: /,
   });
 });
