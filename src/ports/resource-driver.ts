@@ -218,6 +218,8 @@ export interface ResourceDriver {
   agentNamed?(name: string): Promise<string>;
   /** Checks the definition, for instance against the metadata of its resource agent. Rejects with a HoldfastError. */
   validate(definition: ResourceDefinition): Promise<void>;
+  /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */
+  validateReplacement?(before: string, after: string): Promise<void>;
   /**
    * Finds a resource that is defined on this node, when it is added. Absent if the type keeps no definition in the
    * cluster. Rejects with a HoldfastError if there is none.

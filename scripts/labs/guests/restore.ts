@@ -71,6 +71,17 @@ export async function restore(lab: GuestLab, step: Step): Promise<void> {
     expect('the second export', await lab.run(2, 'holdfast', 'export'), exported);
     expect('a second run', await apply('--prune'), 'nothing to change\n');
   });
+  await step("an edit of a definition reaches the VM's node, unless libvirt would reject it", async () => {
+    const edit = (to: string) => writeFileSync(lab.shared('cluster.toml'), exported.replaceAll('<acpi/>', to));
+    edit('<acpi/><no-such-feature/>');
+    const refusal = await lab.run(3, 'sh', '-c', '! holdfast apply /shared/cluster.toml --yes 2>&1');
+    expect('the number of refusals', refusal.match(/cluster.toml:\d+: .*HF_ARGUMENT/g)?.length, 3);
+    edit('<acpi/><pae/>');
+    await apply('--yes');
+    const isDefined = async () => (await lab.run(2, 'virsh', 'dumpxml', '--inactive', 'local')).includes('<pae/>');
+    await until('libvirt to have it', isDefined, patienceMs);
+    expect('a second run', await apply(), 'nothing to change\n');
+  });
   await step('a file without items removes everything', async () => {
     writeFileSync(lab.shared('cluster.toml'), 'format = 1\n');
     await apply('--prune', '--yes');
@@ -90,7 +101,7 @@ async function prepareHosts(lab: GuestLab, onAll: (script: string) => Promise<vo
   await lab.untilWhole(patienceMs);
   // Every node has a file of that name, and only that of node2 is the VM's disk.
   await onAll(`truncate --size 4M ${localDisk} /storage/shared.raw`);
-  await lab.addVm('shared', { disk: '/storage/shared.raw' });
+  await lab.addVm('shared', { disk: '/storage/shared.raw', ip: address(60) });
   // libvirt does not know that /storage is shared, so only this one can migrate.
   await lab.addVm('diskless');
   await lab.addVm('local', { disk: localDisk });

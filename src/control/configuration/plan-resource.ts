@@ -92,8 +92,12 @@ async function definitionOf(
       );
     throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
   } catch (error) {
-    throw error instanceof HoldfastError ? new KeyError(['definition'], error.code, error.message) : error;
+    return inDefinition(error);
   }
+}
+
+function inDefinition(error: unknown): never {
+  throw error instanceof HoldfastError ? new KeyError(['definition'], error.code, error.message) : error;
 }
 
 async function planAddition(
@@ -125,8 +129,10 @@ async function planChange(
   const changes: Partial<ResourceSettings> = Object.fromEntries(differing);
   refuseChange(context, known, changes.requested);
   if (differing.length === 0) return null;
-  if (changes.agent !== undefined || changes.parameters !== undefined || changes.definition !== undefined)
-    await driverOf(context, sid).validate({ sid, ...wanted });
+  const driver = driverOf(context, sid);
+  if (changes.agent !== undefined || changes.parameters !== undefined) await driver.validate({ sid, ...wanted });
+  if (changes.definition !== undefined)
+    await driver.validateReplacement?.(definition, changes.definition).catch(inDefinition);
   const unset = Object.keys(parameters).filter((name) => !Object.hasOwn(wanted.parameters, name));
   return { type: 'resource-set', sid, changes, unset };
 }

@@ -37,6 +37,7 @@ import { joinDefinition, splitDefinition } from './definitions/definition.js';
 import { definitionFormat } from './definitions/file-format.js';
 import { withoutMedia } from './definitions/media.js';
 import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
+import { validateReplacement } from './definitions/replacement.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { type Domain, readDomain } from './domain.js';
@@ -176,6 +177,10 @@ export class VmDriver implements ResourceDriver {
     if (known === sid) return;
     const remedy = `keep that name, or run 'holdfast remove ${known}' first`;
     throw new HoldfastError('HF_EXISTS', `${sid} is already managed under its former name, as ${known}: ${remedy}`);
+  }
+
+  validateReplacement(before: string, after: string): Promise<void> {
+    return validateReplacement(this.#runVirsh, before, after);
   }
 
   async find(sid: string): Promise<FoundResource> {
