@@ -187,7 +187,10 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
  * Returns what fence devices have to do with the end of that boot; null if nothing, or if the log does not show it. A
  * request to power the node off proves nothing: its BMC may have lost power with it.
  */
-export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetReport, 'cause' | 'summary'> | null {
+export function powerFencingIn(
+  { log }: LocalNode,
+  bootId: string,
+): Pick<ResetReport, 'cause' | 'summary' | 'reason'> | null {
   const commands = log.record.entries
     .filter(({ index }) => index <= log.record.commitIndex)
     .map((each) => each.command);
@@ -206,6 +209,7 @@ export function powerFencingIn({ log }: LocalNode, bootId: string): Pick<ResetRe
     }
   }
   if (!isAsked) return null;
-  const summary = 'the node stopped without a trace and its fence devices did not confirm a power-off';
-  return { cause: 'unknown', summary: `${summary}, as when it loses power together with its BMC` };
+  const reason = 'the node stopped without a trace';
+  const summary = `${reason} and its fence devices did not confirm a power-off, as when its BMC loses power too`;
+  return { cause: 'unknown', summary, reason };
 }

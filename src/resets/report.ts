@@ -51,7 +51,7 @@ export const resetSchema = z
     cause: causeSchema,
     /** The cause as a clause, with its details. */
     summary: z.string(),
-    /** Why the node fenced itself, as a clause. Released versions stored only the summary. */
+    /** A shorter clause for its incident, such as why the node fenced itself. Released versions stored only the summary. */
     reason: z.exactOptional(z.string()),
     evidence: z.array(evidenceSchema).readonly(),
     /** End of the log of the boot that ended. */

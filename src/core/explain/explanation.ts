@@ -52,12 +52,14 @@ export function explain(input: ManagerInput, service: ServiceRecord): Explanatio
   const { sid, failedNodeIds } = service;
   const selection = selectNode(round.placement, { sid, preference, failedNodeIds, explain: true });
   const isPlaced = !seeksNode(service.state) && service.state !== 'stopped';
+  // Without a view, every node would seem unreachable, even this one.
+  const considered = input.members.size === 0 ? [] : selection.considered;
   return {
     sid,
     state: service.state,
     node: service.nodeId === null ? null : nameOf(round, service.nodeId),
     sentences: [...present(service, round), ...past(service, round), ...future(service, round, selection)],
-    nodes: selection.considered.map(({ nodeId, name, suitability, sentences }) => ({
+    nodes: considered.map(({ nodeId, name, suitability, sentences }) => ({
       name,
       current: isPlaced && nodeId === service.nodeId,
       suitability,
