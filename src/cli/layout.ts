@@ -13,6 +13,7 @@ import { addConfirmOff, addMaintenance, addShutdown } from './nodes/commands.js'
 import { addNotifyCommands } from './notify/commands.js';
 import { addBalance } from './placement/commands.js';
 import { addCrmCommands, addImport, addProxmoxCommands } from './proxmox/commands.js';
+import { addReport } from './report/commands.js';
 import { addSimulate } from './simulate/commands.js';
 import { addUi, addWhy } from './status/commands.js';
 import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
@@ -20,6 +21,7 @@ import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
 export function addLocalCommands(program: Command, finish: Finish): void {
   addDoctor(program, finish);
   addWhy(program, finish);
+  if (!isHaManager(program)) addReport(program, finish);
   const watchdog = program.command('watchdog').description("list and validate this node's watchdogs");
   addWatchdogList(watchdog, finish);
   addWatchdogValidate(watchdog, finish);

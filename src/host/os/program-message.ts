@@ -37,15 +37,18 @@ function withoutValues(text: string, parameters: Readonly<Record<string, string>
 }
 
 /**
- * Returns the parts of a value that a message might echo: a line, what follows a `=`, or a word of a script. Plain
- * words and paths of a script are left out, because a message without them would explain nothing.
+ * Returns the parts of a value that a message might echo: a line, what follows a `=` or `-p`, the password of a URL, or
+ * a word of a script. Plain words and paths of a script are left out, because a message without them would explain nothing.
  */
-function secretsIn(value: string): string[] {
+export function secretsIn(value: string): string[] {
   // Mount options, for instance, are a comma-separated list.
   const words = value.split(/[\s"'`;|&<>()]+/).flatMap((word) => [word, ...word.split(',')]);
   const assigned = words.map((word) => word.slice(word.indexOf('=') + 1 || word.length));
+  const passwords = [...value.matchAll(/:\/\/[^\s/@:]*:([^\s@]+)@|(?:^|\s)-[pP](\S+)/g)].map(
+    ([, url, option]) => url ?? option ?? '',
+  );
   const odd = words.filter((word) => word.length >= minWordLength && !plainWord.test(word));
-  return [...value.split('\n').map((line) => line.trim()), ...assigned, ...odd].filter(
+  return [...value.split('\n').map((line) => line.trim()), ...assigned, ...passwords, ...odd].filter(
     (secret) => secret.length >= minSecretLength,
   );
 }
