@@ -591,6 +591,7 @@ export class Agent {
 
   #notice({ kind: type, level, text, detail }: Notice): void {
     const { clock } = this.#ports;
+    if (detail.duplicate === 'proved') this.counts.onDuplicate(String(detail.sid), clock.wallMs());
     this.#publishEvent({ type, bootMs: clock.bootMs(), wallMs: clock.wallMs(), level, text, detail });
   }
 
@@ -600,7 +601,12 @@ export class Agent {
     const ageS = Math.round((clock.wallMs() - event.wallMs) / 1_000);
     // A node that is catching up logs old commands.
     const age = ageS < staleAfterS ? '' : ` (${ageS} s ago)`;
-    log[event.level]({ kind: event.type, ...event.detail }, event.text + age);
+    const { nodeId, targetId } = event.detail;
+    const names = {
+      ...(typeof nodeId === 'number' && { node: this.#nodeName(nodeId) }),
+      ...(typeof targetId === 'number' && { target: this.#nodeName(targetId) }),
+    };
+    log[event.level]({ kind: event.type, ...names, ...event.detail }, event.text + age);
     const numbered = this.#history.add(event);
     for (const subscriber of this.#subscribers) {
       try {

@@ -1,18 +1,23 @@
 /**
- * The Prometheus metrics, in its text format (https://prometheus.io/docs/instrumenting/exposition_formats/). None has a
- * per-resource label, so the number of time series does not grow with the number of resources.
+ * The Prometheus metrics, in its text format (https://prometheus.io/docs/instrumenting/exposition_formats/). Only
+ * resources with a fault are named, and only so many, so the number of time series does not grow with the cluster.
  */
 
 import type { NodeHeartbeatDisk, StatusSummary } from '../status/report.js';
+import type { ResourceFaults } from '../status/resource-faults.js';
 
 export const metricsMediaType = 'text/plain; version=0.0.4; charset=utf-8';
+
+export type MetricsInput = StatusSummary & { readonly faults?: ResourceFaults };
+
+const mostNamed = 200;
 
 type Metric = readonly [
   /** The names of counters, and of no others, end with `_total`. */
   name: string,
   help: string,
   /** Returns the value, or one for each value of the label. `nowMs` is the wall clock. */
-  read: (status: StatusSummary, nowMs: number) => number | boolean | Readonly<Record<string, number>>,
+  read: (status: MetricsInput, nowMs: number) => number | boolean | Readonly<Record<string, number>>,
   label?: string,
 ];
 
@@ -38,6 +43,31 @@ const metrics: readonly Metric[] = [
   ['holdfast_disarmed', 'Whether fencing and recovery are suspended.', ({ disarm }) => disarm !== null],
   ['holdfast_nodes', 'Nodes by state.', ({ states }) => states.nodes, 'state'],
   ['holdfast_resources', 'Resources by state.', ({ states }) => states.resources, 'state'],
+
+  // Individual resources.
+  [
+    'holdfast_resources_down',
+    'Resources that should run and are not known to. Absent without quorum.',
+    ({ faults }) => faults?.down?.length ?? {},
+  ],
+  [
+    'holdfast_resource_down',
+    `1 for each resource that should run and is not known to, at most ${mostNamed}.`,
+    ({ faults }) => named(faults?.down),
+    'sid',
+  ],
+  [
+    'holdfast_resource_stray',
+    '1 for each resource that runs on this node although it is assigned to another one.',
+    ({ faults }) => named(faults?.stray),
+    'sid',
+  ],
+  [
+    'holdfast_resource_duplicate_timestamp_seconds',
+    'Time at which this node was last found to run a second copy of the resource.',
+    ({ counts }) => Object.fromEntries(Object.entries(counts.duplicates ?? {}).map(([sid, ms]) => [sid, ms / 1_000])),
+    'sid',
+  ],
 
   // The protection of this node.
   [
@@ -134,7 +164,7 @@ const metrics: readonly Metric[] = [
   ],
 ];
 
-export function metricsText(status: StatusSummary, nowMs: number = Date.now()): string {
+export function metricsText(status: MetricsInput, nowMs: number = Date.now()): string {
   const lines = metrics.flatMap(([name, help, read, label]) => {
     const value = read(status, nowMs);
     const samples =
@@ -144,6 +174,10 @@ export function metricsText(status: StatusSummary, nowMs: number = Date.now()): 
     return [`# HELP ${name} ${help}`, `# TYPE ${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}`, ...samples];
   });
   return `${lines.join('\n')}\n`;
+}
+
+function named(sids: readonly string[] | null | undefined): Record<string, number> {
+  return Object.fromEntries((sids ?? []).slice(0, mostNamed).map((sid) => [sid, 1]));
 }
 
 function ownDisk({ pulseDisk, local }: StatusSummary): NodeHeartbeatDisk | undefined {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Logger } from 'pino';
 import { Agent } from '../agent/agent.js';
-import { metricsText } from '../api/metrics.js';
+import { type MetricsInput, metricsText } from '../api/metrics.js';
 import { createStatusServer, type StatusServer } from '../api/status-server.js';
 import { packageVersion as version } from '../api/version.js';
 import type { AgentControl } from '../control/control.js';
@@ -35,6 +35,7 @@ import { HostLoadMeter } from '../host/load-meter.js';
 import { HostNotifier } from '../host/notifier.js';
 import { AdminGroup } from '../host/os/admin-group.js';
 import { publish, writeDurably } from '../host/os/files.js';
+import { isOutputJournal, journalSocket } from '../host/os/journal.js';
 import { createLogger } from '../host/os/logger.js';
 import { createHostClock, endingUnderWay, hypervisorOf, readBootId, volatileWarning } from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
@@ -53,6 +54,7 @@ import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
+import { resourceFaults } from '../status/resource-faults.js';
 import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
@@ -105,12 +107,12 @@ async function main(argv: readonly string[]): Promise<void> {
     process.stdout.write(`the store in ${config.stateDir} has been accepted as it is: start holdfastd\n`);
     return;
   }
-  const log = createLogger(config.logLevel, process.env.JOURNAL_STREAM !== undefined);
+  const native = loadNative();
+  const log = createLogger(config.logLevel, isOutputJournal() ? (entry) => native.notify(journalSocket, entry) : null);
   ignoreHangup(log);
   if (configProblem !== null) log.error({}, configProblem.text);
 
   // The ports.
-  const native = loadNative();
   const clock = createHostClock(native);
   const resetFiles = new ResetFiles(config.stateDir);
   const lastNotes = await resetFiles.loadNotes();
@@ -223,10 +225,11 @@ async function main(argv: readonly string[]): Promise<void> {
     log,
   });
   notifications.start();
+  const summary = (): MetricsInput => ({ ...reports.summary(), faults: resourceFaults(agent.node, clock.bootMs()) });
   const control = new LocalControl(
     agent,
     drivers,
-    { ...reports, testNotifications: () => notifications.test(), checkHosts: () => hostChecks.ask() },
+    { ...reports, summary, testNotifications: () => notifications.test(), checkHosts: () => hostChecks.ask() },
     proxmox,
   );
   const adminGroup = new AdminGroup(config.adminGroup, { log });

@@ -31,12 +31,30 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Lost nodes: {{ $value }}. 'holdfast status' on {{ $labels.instance }} names them"
+      # The labels do not change with the leader, so a failover does not restart the wait.
       - alert: HoldfastResourceDown
-        expr: sum without (state) (holdfast_resources{state=~"error|fence|recovery|request_start"}) > 0 and holdfast_leader == 1
+        expr: max without (instance) (holdfast_resource_down and ignoring (sid) holdfast_leader == 1)
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "Resources in error or waiting for a node: {{ $value }}. 'holdfast status' on {{ $labels.instance }} names them"
+          summary: "{{ $labels.sid }} is not running: 'holdfast explain {{ $labels.sid }}' says why"
+      - alert: HoldfastManyResourcesDown
+        expr: max without (instance) (holdfast_resources_down and holdfast_leader == 1) > 200
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} resources are not running, and only 200 have an alert of their own: see 'holdfast status'"
+      - alert: HoldfastResourceRanTwice
+        expr: time() - holdfast_resource_duplicate_timestamp_seconds < 3600
+        labels: { severity: critical }
+        annotations:
+          summary: "A second copy of {{ $labels.sid }} ran on {{ $labels.instance }}: check its data"
+      - alert: HoldfastResourceStray
+        expr: holdfast_resource_stray == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.sid }} runs on {{ $labels.instance }}, but is assigned to another node: see 'holdfast status'"
       - alert: HoldfastPetLate
         expr: holdfast_watchdog_worst_lateness_seconds > 1 and changes(holdfast_watchdog_worst_lateness_seconds[1h]) > 0
         labels: { severity: warning }

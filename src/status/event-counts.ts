@@ -4,6 +4,8 @@ import { type FencingProof, fencingProofs } from '../core/state/cluster-state.js
 import { type ServiceState, serviceStates } from '../core/state/service-states.js';
 import type { OperationResult } from '../ports/resource-driver.js';
 
+const mostDuplicates = 100;
+
 /**
  * Counts what has happened since this agent started. Each event is counted by one agent, so the sum over all nodes is
  * correct: operations are counted where they run, and decisions by the agent that appended them to the log.
@@ -15,11 +17,20 @@ export class EventCounts {
   readonly fences = zeros<FencingProof>(fencingProofs);
   /** The number of times that resources have entered each state. */
   readonly transitions = zeros<ServiceState>(serviceStates);
+  /** When this node last ran a second copy of each resource, in wall-clock milliseconds. */
+  readonly duplicates: Record<string, number> = {};
   /**
    * The last epoch in which this agent has ordered commands. Those of its earlier epochs were committed by then. A node
    * that catches up applies only commands of other epochs, so it does not count them again.
    */
   #orderedEpoch = 0;
+
+  /** Remembers that a resource ran twice. The second copy is stopped too quickly for a scrape to see it. */
+  onDuplicate(sid: string, wallMs: number): void {
+    delete this.duplicates[sid];
+    this.duplicates[sid] = wallMs;
+    for (const old of Object.keys(this.duplicates).slice(0, -mostDuplicates)) delete this.duplicates[old];
+  }
 
   onOrdered(epoch: number): void {
     this.#orderedEpoch = epoch;

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { metricsText } from '../../src/api/metrics.js';
+import { EventCounts } from '../../src/status/event-counts.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
 
@@ -13,6 +14,8 @@ const device = {
   state: 'validated',
   problem: null,
 } as const;
+const counts = new EventCounts();
+for (let i = 0; i < 1_000; i++) counts.onDuplicate(`vm:${i}`, 5_000);
 const report = {
   ...healthyReport,
   pulseDisk: { isReachedByMajority: true, nodes: [disk] },
@@ -24,6 +27,8 @@ const report = {
   lostSupplies: ['node1', 'node2'].map((node) => {
     return { kind: 'storage', name: '/srv/nas', node, isElsewhere: false, sids: [], text: '' } as const;
   }),
+  faults: { down: Array.from({ length: 10_000 }, (_, i) => `vm:${i}`), stray: ['vm:7'] },
+  counts,
   losses: [{ node: 'node2', nowhere: ['vm:1'], lackingMemory: ['vm:2', 'vm:3'] }],
 };
 const text = metricsText(report, 1_700_000_000_000);
@@ -57,6 +62,14 @@ t.test('the metrics have the values of the status, in base units', async (t) => 
   ];
   const lines = text.split('\n');
   for (const line of expected) t.ok(lines.includes(line), line);
+});
+
+t.test('resources with a fault are named, but only so many', async (t) => {
+  t.match(families.get('holdfast_resources_down')?.samples, [{ value: 10_000 }]);
+  t.equal(families.get('holdfast_resource_down')?.samples.length, 200);
+  t.match(text, 'holdfast_resource_stray{sid="vm:7"} 1');
+  t.match(text, 'holdfast_resource_duplicate_timestamp_seconds{sid="vm:999"} 5');
+  t.equal(families.get('holdfast_resource_duplicate_timestamp_seconds')?.samples.length, 100);
 });
 
 t.test('the names follow the conventions of Prometheus', async (t) => {

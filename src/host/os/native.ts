@@ -52,7 +52,7 @@ export interface WatchdogNative {
   boottimeMs(): number;
   /** Returns the credentials of the process at the other end of a Unix socket (SO_PEERCRED). */
   peerCredentials(fd: number): PeerCredentials | number;
-  /** Sends a message to systemd (sd_notify(3)). `socket` is the value of NOTIFY_SOCKET. Returns 0 or an errno. */
+  /** Sends a datagram to NOTIFY_SOCKET (sd_notify(3)) or to the journal's socket, without waiting. Returns 0 or an errno. */
   notify(socket: string, message: string): number;
   /** Reads the state of an emulated watchdog without opening it. */
   queryEmulator(socket: string): Promise<NativeEmulatorState | number>;

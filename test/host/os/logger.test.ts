@@ -7,7 +7,7 @@ import t from 'tap';
 /** Logs `count` lines, then one more for each chunk of standard input until that ends. */
 const program = `
   const { createLogger } = await import(process.argv[1]);
-  const log = createLogger('info', process.argv[2] === 'journal');
+  const log = createLogger('info', process.argv[2] === 'journal' ? () => 2 : null);
   for (let number = 0; number < Number(process.argv[3]); number++) log.info({ number, filling: 'x'.repeat(5_000) }, 'flood');
   process.stderr.write('done\\n');
   process.stdin.on('data', () => log.error({ number: -1 }, 'last'));
@@ -41,7 +41,7 @@ async function linesUntilLast(child: ReturnType<typeof logging>): Promise<string
   child.stdout.setEncoding('utf8').on('data', (chunk) => {
     all += chunk;
   });
-  while (!all.includes('"last"')) {
+  while (!all.includes('last')) {
     child.stdin.write('again');
     await sleep(10);
   }
@@ -72,10 +72,9 @@ t.test('the line after a torn line and several lost ones is intact', async (t) =
   t.match(JSON.parse(lines.at(-1) ?? ''), { number: -1, msg: 'last' });
 });
 
-t.test('under journald each line has a priority', async (t) => {
+t.test("if journald's socket cannot be used, each line is text with a priority", async (t) => {
   const child = logging('journal', 1);
   t.teardown(() => child.kill('SIGKILL'));
   const lines = await linesUntilLast(child);
-  t.match(lines[0], /^<6>\{"level":30/);
-  t.match(lines.at(-1), /^<3>\{"level":50/);
+  t.strictSame([lines[0], lines.at(-1)], ['<6>flood', '<3>last']);
 });

@@ -1,0 +1,40 @@
+/** Names the resources that are down or run twice, for the metrics. It is much cheaper than the whole status. */
+
+import { isQuorate } from '../core/log/membership.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { isShutDown } from '../core/state/cluster-shutdown.js';
+import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { isHeardOnDiskOnly } from './isolation.js';
+
+export interface ResourceFaults {
+  /** Those that should run and are not known to, in a stable order; null if this node has no quorum, and cannot know. */
+  readonly down: readonly string[] | null;
+  /** Those that run on this node although they are assigned to another one. */
+  readonly stray: readonly string[];
+}
+
+export function resourceFaults({ cluster, log, membership }: LocalNode, nowMs: number): ResourceFaults {
+  if (cluster === null) return { down: null, stray: [] };
+  const stray = cluster.peers.get(cluster.selfId)?.heartbeat?.lrm.copies?.map(({ sid }) => sid) ?? [];
+  return { down: isQuorate(membership) ? downIn(log.committed, cluster, nowMs) : null, stray };
+}
+
+function downIn(state: ClusterState, cluster: ClusterPart, nowMs: number): string[] {
+  if (isShutDown(state)) return [];
+  // For each node that is known to run its resources, the exceptions that it reports.
+  const exceptions = new Map<number | null, ReadonlySet<string>>();
+  for (const { nodeId, state: nodeState, unprotected } of Object.values(state.nodes)) {
+    const isKept = (state.options.isolated === 'keep' || unprotected) && isHeardOnDiskOnly(cluster, nodeId, nowMs);
+    const { down = [], unseen = [] } = cluster.peers.get(nodeId)?.heartbeat?.lrm ?? {};
+    if (nodeState === 'online' || isKept) exceptions.set(nodeId, new Set([...down, ...unseen].map(({ sid }) => sid)));
+  }
+  const isDown = ({ sid, state: now, requested, removing, running, nodeId }: ServiceRecord): boolean => {
+    if (requested !== 'started' || removing) return false;
+    if (state.disarm !== null && (now === 'freeze' || now === 'ignored')) return false;
+    const runs = now === 'migrate' || (now === 'started' && running);
+    return !runs || (exceptions.get(nodeId)?.has(sid) ?? true);
+  };
+  return Object.values(state.services)
+    .filter(isDown)
+    .map(({ sid }) => sid);
+}
