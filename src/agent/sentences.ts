@@ -79,6 +79,8 @@ export function describe(command: Command, name: Name): string {
       return `the fence device ${command.device.id} was ${command.mode === 'add' ? 'added' : 'changed'} (${command.device.agent})`;
     case 'fence-device-remove':
       return `the fence device ${command.id} was removed`;
+    case 'fence-devices-check':
+      return 'a check of the fence devices was requested';
     case 'fence-device-judged':
       return describeVerdict(command);
     default:

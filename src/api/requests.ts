@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import type { Rehearsal } from '../control/changes/cluster-changes.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
-import { agent, boolean, list, parameters, sid, word } from '../control/fields.js';
+import { agent, boolean, list, node, parameters, sid, word } from '../control/fields.js';
 import { parseBody, quoted } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';
 import { HoldfastError } from '../core/errors.js';
@@ -26,6 +26,13 @@ const balanceSchema = z.strictObject({ interrupt: z.exactOptional(boolean) });
 /** Returns true if resources may be stopped for a move. */
 export function parseBalance(body: unknown): boolean {
   return parseBody(balanceSchema, body).interrupt === true;
+}
+
+const fenceCheckSchema = z.strictObject({ node: z.exactOptional(node) });
+
+/** Returns null if the body names no node, which means all. */
+export function parseFenceCheck(body: unknown): string | null {
+  return parseBody(fenceCheckSchema, body).node ?? null;
 }
 
 const shutdownSchema = z.strictObject({ kind: word(['reboot', 'poweroff']) });

@@ -28,6 +28,7 @@ import {
   parseBalance,
   parseChangeList,
   parseCheck,
+  parseFenceCheck,
   parseIds,
   parseNothing,
   parseShutdown,
@@ -224,6 +225,10 @@ export const routes: readonly Route[] = [
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({
     devices: control.reports.summary().fenceDevices,
   })),
+  act('/v1/fence-check', 'asks the fence devices for the power state now: {node}', async (body, control, changes) => {
+    const node = parseFenceCheck(body);
+    return { devices: await changes.limited(() => control.checkFenceDevices(node)) };
+  }),
   ...changeRoutes('/v1/fence-devices', '/v1/cluster/shutdown'),
   read('/v1/cluster/shutdown', 'the progress of a shutdown or start of the whole cluster', (control) =>
     control.clusterShutdown(),

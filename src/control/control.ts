@@ -26,6 +26,7 @@ import type { ForcedQuorumPlan } from './changes/forced-quorum.js';
 import type { PlannedChange } from './changes/planned-change.js';
 import type { Configuration } from './configuration/configuration.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
+import type { CheckedDevice } from './fence-check.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
 export type { AgentDescription };
@@ -129,6 +130,8 @@ export interface AgentControl {
    * @param user who requests it, for the log, because a fix may change the resource
    */
   check(request: CheckRequest, user?: string): Promise<CheckReport>;
+  /** Asks the fence devices of a node, or all, for the power state. Rejects with HF_NOT_FOUND. */
+  checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]>;
   /** Returns the names of the resource agents on this node, sorted. */
   agents(): Promise<readonly string[]>;
   /** Returns the parameters of a resource agent, which requires executing it. Rejects with HF_ARGUMENT or HF_AGENT. */

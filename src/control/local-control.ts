@@ -45,6 +45,7 @@ import {
   refuseIfClosed,
 } from './controlled-agent.js';
 import { type DecisionAnswer, type DecisionFilter, findDecisions } from './decision-search.js';
+import { type CheckedDevice, checkFenceDevices } from './fence-check.js';
 import { groupNamed, ruleNamed, serviceNamed } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { type CheckReport, type CheckRequest, checkResource } from './resource-check.js';
@@ -185,6 +186,10 @@ export class LocalControl implements AgentControl {
 
   check(request: CheckRequest, user?: string): Promise<CheckReport> {
     return checkResource(this.#agent, this.#drivers, request, user);
+  }
+
+  checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]> {
+    return checkFenceDevices(this.#agent, node);
   }
 
   async agents(): Promise<readonly string[]> {

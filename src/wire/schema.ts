@@ -266,7 +266,14 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('node-forget'), nodeId: count }),
   z.strictObject({ type: z.literal('node-stable'), nodeId: count }),
-  z.strictObject({ type: z.literal('node-power'), nodeId: count, phase: z.enum([...powerPhases, 'done']), ...power }),
+  z.strictObject({
+    type: z.literal('node-power'),
+    nodeId: count,
+    phase: z.enum([...powerPhases, 'done']),
+    ...power,
+    endsMaintenance: z.exactOptional(z.literal(true)),
+  }),
+  z.strictObject({ type: z.literal('fence-devices-check') }),
   z.strictObject({
     type: z.literal('fence-device-judged'),
     ids: z.array(shortText).max(limits.fenceDevices),
@@ -385,6 +392,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
         ({ id }) => id,
       ),
     ),
+    deviceCheckIndex: z.exactOptional(count),
     options: z.strictObject(shapeOf(clusterOptions, true)),
     channels: z.exactOptional(channels),
     disarm: disarm.nullable(),

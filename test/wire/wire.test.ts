@@ -228,6 +228,7 @@ const memo = { failedStarts: 2, failedNodeIds: [2, 2], maintenanceNodeId: 1, fai
 /** An example or more of each command, so that none is without a schema. */
 const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command, { type: T }>, 'type'>[] } = {
   'cluster-shutdown': [{ powersOff: true, autoStart: false, deadlineS: 120, nodeWaitS: 600 }],
+  'fence-devices-check': [{}],
   'cluster-stopped': [{ expectIndex: 7 }],
   'cluster-start': [{ nodeWaitS: 0 }],
   'cluster-started': [{ expectIndex: 9 }],

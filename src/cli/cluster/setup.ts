@@ -1,8 +1,6 @@
 /** `holdfast cluster`: creates a corosync cluster, and adds and removes nodes. */
 
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
@@ -21,6 +19,7 @@ import {
   withoutNode,
   withVersion,
 } from '../../host/corosync/conf.js';
+import { runTool } from '../../host/corosync/service.js';
 import {
   decodeToken,
   encodeToken,
@@ -49,6 +48,7 @@ import {
   withProgress,
 } from '../kit/output.js';
 import { canAsk, readHidden } from '../kit/question.js';
+import { ssh } from './ssh.js';
 
 export interface SetupOptions extends CommonOptions {
   /** Runs `holdfast cluster join` on the other nodes over ssh, instead of printing a token. */
@@ -90,6 +90,7 @@ export async function createCluster(
   const next = { conf: wanted, key: key ?? randomBytes(256), with: [self.nodeId] };
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, conf !== null, ended));
+    await attendAgent(self.name, conf === null);
     if (options.ssh) await joinAll(next, self);
   });
   await report(next, self, options, `created the cluster ${name}`);
@@ -172,6 +173,7 @@ export async function joinCluster({ json }: CommonOptions): Promise<ExitCode> {
     if (!isMember) await withProgress('the other nodes', hear(self, next.conf, next.with, ended));
     return withProgress('corosync', install(next, isMember, ended));
   });
+  await attendAgent(self.name, !isMember);
   const { clusterName, version } = next.conf;
   if (json) await printJson({ cluster: clusterName, node: self.name, version, quorate: ring.quorate });
   else
@@ -368,10 +370,10 @@ async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null>
 // ---- distributing a change ----
 
 /** Changes the configuration here and, with --ssh, on the other nodes. If one of them fails, all are rolled back. */
-async function change(before: CorosyncConf, next: Installation, self: ConfNode, { ssh }: SetupOptions): Promise<void> {
+async function change(before: CorosyncConf, next: Installation, self: ConfNode, options: SetupOptions): Promise<void> {
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, true, ended));
-    if (!ssh) return;
+    if (!options.ssh) return;
     await joinAll(next, self).catch(async (error: unknown) => {
       const former = { ...next, conf: withVersion(before, next.conf.version + 1) };
       await install(former, true, new AbortController().signal);
@@ -393,9 +395,10 @@ async function joinAll(next: Installation, self: ConfNode): Promise<void> {
 }
 
 /** Reports what was done, and prints the token with which the other nodes get the new configuration. */
-async function report(next: Installation, self: ConfNode, { json, ssh }: SetupOptions, done: string): Promise<void> {
+async function report(next: Installation, self: ConfNode, options: SetupOptions, done: string): Promise<void> {
+  const { json } = options;
   const { clusterName: cluster, version } = next.conf;
-  const join = ssh ? [] : othersOf(next, self).map(({ name }) => name);
+  const join = options.ssh ? [] : othersOf(next, self).map(({ name }) => name);
   const token = join.length > 0 ? encodeToken(next) : null;
   if (json) await printJson({ cluster, version, join, token });
   else note(done);
@@ -412,18 +415,24 @@ function note(text: string): void {
   output.stderr.write(`${printable(text)}\n`);
 }
 
-const sshMs = 180_000;
-
 async function joinBySsh({ name, addresses: [address = ''] }: ConfNode, next: Installation): Promise<void> {
-  const args = ['-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=10', `root@${address}`, 'holdfast cluster join'];
-  // Ssh may ask for a password on the terminal.
-  const child = spawn('ssh', args, { stdio: ['pipe', 'ignore', 'inherit'], timeout: sshMs });
-  child.stdin.on('error', () => undefined);
-  child.stdin.end(`${encodeToken(next)}\n`);
-  const [code, signal] = await withProgress(name, once(child, 'exit')).catch((error: Error) => [error.message]);
-  if (code === 0) return;
-  const message = `${name} has not installed the configuration ('ssh root@${address} holdfast cluster join' exited with ${code ?? signal}): fix that, or omit --ssh`;
+  const { status } = await withProgress(name, ssh(address, 'holdfast cluster join', `${encodeToken(next)}\n`));
+  if (status === 0) return;
+  const message = `${name} has not installed the configuration ('ssh root@${address} holdfast cluster join' exited with ${status}): fix that, or omit --ssh`;
   throw new HoldfastError('HF_COROSYNC', message);
+}
+
+/**
+ * Enables and starts the agent of a node that has just joined; a host that was removed earlier has it disabled. On a member,
+ * an operator may have stopped it on purpose. The cluster files stay either way, so a failure is only a warning.
+ */
+async function attendAgent(name: string, isNew: boolean): Promise<void> {
+  const command = isNew ? ['enable', '--now'] : ['is-active', '--quiet'];
+  await withProgress('holdfastd', runTool(['systemctl', ...command, 'holdfast'], '')).catch(() =>
+    warn(
+      `the agent of ${name} is not running, so that node runs no resources: run 'systemctl enable --now holdfast' there`,
+    ),
+  );
 }
 
 /** Reads the token from standard input. It is a secret, and all local users can see the arguments of a command. */

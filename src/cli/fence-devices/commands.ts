@@ -1,9 +1,11 @@
 /** Declares `holdfast fence`. */
 
 import { type Command, Option } from 'commander';
+import { HoldfastError } from '../../core/errors.js';
 import { limits } from '../../core/state/cluster-state.js';
 import { segment } from '../kit/agent-client.js';
 import {
+  changeOptions,
   changing,
   collect,
   common,
@@ -55,20 +57,51 @@ export function addFenceCommands(program: Command, finish: Finish): void {
       finish(await (await import('./list.js')).listFenceDevices(common(command))),
     );
   fence
-    .command('scan')
-    .description("find this node's BMC, and show the command that adds it")
-    .action(async (_options, command: Command) => finish(await (await import('./list.js')).scanFence(common(command))));
+    .command('check [node]')
+    .description('ask the fence devices for the power state now')
+    .action(async (node: string | undefined, _options, command: Command) =>
+      finish(await (await import('./list.js')).checkFenceDevices(node, common(command))),
+    );
+  addScan(fence, finish);
   addDeviceCommands(fence, finish);
+  addValidate(fence, finish);
+}
+
+function addScan(fence: Command, finish: Finish): void {
+  withTimeout(fence.command('scan [name=value...]'))
+    .description("find this node's BMC, and add it or show the command that does")
+    .option('--add', 'add it, with parameters such as username=USER; asks for the password unless that is given')
+    .option('--ssh', 'also find the BMCs of the other nodes, over ssh as root')
+    .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
+    .action(async (typed: readonly string[], { add, ssh, from = [] }, command: Command) => {
+      const given = await parametersOf(typed, { from });
+      if (add !== true && Object.keys(given).length > 0)
+        throw new HoldfastError('HF_ARGUMENT', 'parameters are used only to add the BMC: add --add');
+      if (add === true && !('username' in given || 'login' in given))
+        throw new HoldfastError('HF_ARGUMENT', '--add needs a BMC user that may control the power: add username=USER');
+      const hasPassword = 'password' in given || 'passwd' in given;
+      const withPassword = async () => ({ ...given, ...(await readSecrets(hasPassword ? [] : ['password'])) });
+      const options = { ...changeOptions(command), ssh: ssh === true, add: add === true ? withPassword : null };
+      finish(await (await import('./scan.js')).scanFence(options));
+    });
+}
+
+function addValidate(fence: Command, finish: Finish): void {
   withTimeout(
     fence
-      .command('validate <node>')
+      .command('validate [node]')
       .description('evacuate a node and power-cycle it, to prove that its fence devices work')
       .addOption(levelOption('only the devices of this level'))
+      .addOption(
+        new Option('--all', 'each node with unvalidated devices in turn, and this one last').conflicts('level'),
+      )
       .option('--yes', 'do not ask before the node is powered off'),
-  ).action(async (node: string, { level, yes, timeout }, command: Command) => {
-    const { validateFence } = await import('./validate.js');
+  ).action(async (node: string | undefined, { level, all, yes, timeout }, command: Command) => {
+    if ((node === undefined) !== (all === true)) throw new HoldfastError('HF_ARGUMENT', 'name one node, or use --all');
+    const { validateAllFences, validateFence } = await import('./validate.js');
     const options = { ...common(command), yes: yes === true, timeoutMs: timeout };
-    finish(await validateFence(node, level === undefined ? options : { ...options, level }));
+    if (node === undefined) finish(await validateAllFences(options));
+    else finish(await validateFence(node, level === undefined ? options : { ...options, level }));
   });
 }
 

@@ -38,13 +38,19 @@ export function fenceLine(
   paint: Paint,
 ): string[] {
   if (fenceDevices.length === 0) return [];
-  const has = (name: string): boolean => hasFenceDevice(name, { fenceDevices });
-  const [good, bad] = [true, false].map((wanted) =>
-    nodes.map(({ name }) => name).filter((name) => has(name) === wanted),
-  );
-  const parts = [
-    ...(good?.length ? [`${paint('good', 'OK')} for ${printable(list(good))}`] : []),
-    ...(bad?.length ? [`${paint('notable', 'NONE')} for ${printable(list(bad))}`] : []),
-  ];
+  const verdictOn = (name: string): keyof typeof tones => {
+    const devices = fenceDevices.filter(({ node }) => node === name);
+    if (devices.some(isUsable)) return 'OK';
+    if (devices.some(({ state }) => state === 'validated')) return 'FAILING';
+    return devices.length === 0 ? 'NONE' : 'NOT VALIDATED';
+  };
+  const names = nodes.flatMap(({ name, isWitness }) => (isWitness ? [] : name));
+  const parts = Object.entries(tones).flatMap(([verdict, tone]) => {
+    const those = names.filter((name) => verdictOn(name) === verdict);
+    const hint = verdict === 'FAILING' ? " ('holdfast fence check' asks again)" : '';
+    return those.length === 0 ? [] : `${paint(tone, verdict)} for ${printable(list(those))}${hint}`;
+  });
   return [`fence devices ${parts.join(', ')}`];
 }
+
+const tones = { OK: 'good', FAILING: 'bad', 'NOT VALIDATED': 'notable', NONE: 'notable' } as const;

@@ -1,7 +1,8 @@
-/** `holdfast fence validate NODE`: evacuates a node, power-cycles it with its fence devices, and reports the result. */
+/** `holdfast fence validate`: evacuates a node, power-cycles it with its fence devices, and reports the result. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
+import { ownValidationSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js';
@@ -24,14 +25,63 @@ const emptyMs = 1_800_000;
 const silenceMs = 30_000;
 
 export async function validateFence(name: string, options: ValidateFenceOptions): Promise<ExitCode> {
+  const devices = await validated(name, new Validation(name, options).run());
+  if (options.json) await printJson({ node: name, devices });
+  return devices.every(isValidated) ? exitCodes.done : exitCodes.failed;
+}
+
+/** Validates all devices that need it. It stops at the first failure, whose cause the others may share. */
+export async function validateAllFences(options: ValidateFenceOptions): Promise<ExitCode> {
+  const { fenceDevices, local, versions } = await new AgentClient(options.socket, warn).get('/v1/status');
+  if (fenceDevices.length === 0)
+    throw new HoldfastError('HF_NOT_FOUND', "there are no fence devices: run 'holdfast fence scan --add --ssh'");
+  const names = [...new Set(fenceDevices.flatMap((device) => (isValidated(device) ? [] : device.node)))];
+  const others = names.filter((name) => name !== local.name);
+  const own = names.filter((name) => name === local.name);
+  if (names.length > 0 && !options.yes)
+    await confirm(list([...others, ...own]), ', one at a time and after its evacuation');
+  const devices: FenceDeviceStatus[] = [];
+  const each = { ...options, yes: true };
+  for (const name of others) {
+    if (devices.every(isValidated)) devices.push(...(await validated(name, new Validation(name, each).run())));
+  }
+  const isGood = devices.every(isValidated);
+  if (options.json) await printJson({ devices });
+  else if (names.length === 0) await print('all fence devices are already validated');
+  const [self] = own;
+  if (!isGood || self === undefined) return isGood ? exitCodes.done : exitCodes.failed;
+  if ((versions?.cluster ?? 0) < ownValidationSince) {
+    const remedy = `run 'holdfast fence validate ${self}' on another node`;
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${self} cannot validate its own devices before the upgrade is finished: ${remedy}`,
+    );
+  }
+  return (await validated(self, new Validation(self, each).runOnItself())).every(isValidated)
+    ? exitCodes.done
+    : exitCodes.failed;
+}
+
+function validated(name: string, validation: Promise<FenceDeviceStatus[]>): Promise<FenceDeviceStatus[]> {
   const message = `interrupted, but the cluster continues: if ${name} stays in maintenance, run 'holdfast maintenance disable ${name}'`;
-  return interruptibly('the validation', message, new Validation(name, options).run());
+  return interruptibly('the validation', message, validation);
+}
+
+function isValidated({ state }: FenceDeviceStatus): boolean {
+  return state === 'validated';
+}
+
+async function confirm(names: string, how: string, more = ''): Promise<void> {
+  if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation powers ${names} off: add --yes to confirm`);
+  if (!(await isConfirmed(`${names} will be POWER-CYCLED${how}, without a shutdown.${more} Continue?`)))
+    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
 }
 
 class Validation {
   readonly #name: string;
   readonly #options: ValidateFenceOptions;
   readonly #client: AgentClient;
+  #hasEndedMaintenance = false;
 
   constructor(name: string, options: ValidateFenceOptions) {
     this.#name = name;
@@ -39,11 +89,37 @@ class Validation {
     this.#client = new AgentClient(options.socket, warn);
   }
 
-  async run(): Promise<ExitCode> {
+  /** Returns the devices that it has tested. */
+  async run(): Promise<FenceDeviceStatus[]> {
     const before = await this.#client.get('/v1/status');
+    this.#nodeIn(before);
+    if (before.local.name === this.#name) {
+      const why = `${this.#name} is this node, so this command would be powered off with it`;
+      throw new HoldfastError('HF_CONFLICT', `${why}: run it on another node, or use --all`);
+    }
     const levels = this.#levels(before);
     refuseUnready(before, this.#name);
     await this.#confirm(before);
+    return this.#drained(before, levels, async () => {
+      for (const level of levels) await this.#test(level);
+    });
+  }
+
+  /** The other nodes complete the validation, so this returns only if it fails. One run can test only one level. */
+  async runOnItself(): Promise<FenceDeviceStatus[]> {
+    const before = await this.#client.get('/v1/status');
+    const [level = 1, ...later] = this.#levels(before);
+    refuseUnready(before, this.#name);
+    return this.#drained(before, [level], async () => {
+      const next =
+        later.length === 0 ? "'holdfast fence list' shows the result" : 'repeat this command for the next level';
+      await this.#say(`this command ends with ${this.#name}: when it is back, ${next}`);
+      await this.#test(level, !this.#nodeIn(before).maintenance);
+    });
+  }
+
+  /** Runs the tests while the node is empty, and reports on the devices of these levels. */
+  async #drained(before: StatusReport, levels: readonly number[], test: () => Promise<void>) {
     const isOwn = this.#nodeIn(before).maintenance;
     if (!isOwn) await this.#maintain(true);
     try {
@@ -52,25 +128,19 @@ class Validation {
         emptyMs,
         'is not empty yet',
       );
-      for (const level of levels) await this.#test(level);
+      await test();
     } finally {
-      if (!isOwn) await this.#maintain(false);
+      if (!isOwn && !this.#hasEndedMaintenance) await this.#maintain(false);
     }
     const after = this.#devicesIn(await this.#client.get('/v1/status')).filter(({ level }) => levels.includes(level));
-    if (this.#options.json) await printJson({ node: this.#name, devices: after });
-    else for (const device of after) await print(printable(verdict(device)));
-    return after.every(({ state }) => state === 'validated') ? exitCodes.done : exitCodes.failed;
+    for (const device of after) await this.#say(verdict(device));
+    return after;
   }
 
-  /** @throws HF_NOT_FOUND, HF_CONFLICT */
+  /** @throws HF_NOT_FOUND */
   #levels(report: StatusReport): number[] {
     const name = this.#name;
     const { level } = this.#options;
-    this.#nodeIn(report);
-    if (report.local.name === name) {
-      const why = `${name} is this node, so this command would be powered off with it`;
-      throw new HoldfastError('HF_CONFLICT', `${why}: run it on another node`);
-    }
     const devices = this.#devicesIn(report);
     const found = [...new Set(devices.map((device) => device.level))];
     if (found.length === 0 || (level !== undefined && !found.includes(level))) {
@@ -87,15 +157,13 @@ class Validation {
     if (this.#options.yes) return;
     const there = services.filter(({ node }) => node === name).map(({ sid }) => sid);
     const moved = there.length === 0 ? '' : ` Its resources move to other nodes first: ${list(there)}.`;
-    const question = `${name} will be POWER-CYCLED, without a shutdown.${moved} Continue?`;
-    if (!canAsk()) {
-      throw new HoldfastError('HF_ARGUMENT', `the validation powers ${name} off: add --yes to confirm`);
-    }
-    if (!(await isConfirmed(question))) throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+    await confirm(name, '', moved);
   }
 
-  async #test(level: number): Promise<void> {
-    await this.#client.change(`/v1/nodes/${segment(this.#name)}/fence-validation`, { level }, this.#options.timeoutMs);
+  async #test(level: number, endsMaintenance = false): Promise<void> {
+    const body = { level, ...(endsMaintenance && { endsMaintenance }) };
+    await this.#client.change(`/v1/nodes/${segment(this.#name)}/fence-validation`, body, this.#options.timeoutMs);
+    this.#hasEndedMaintenance = endsMaintenance;
     await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
     // The cluster gives up by itself, with a reason.
     const { power } = await this.#follow((node) => node.power !== 'off', Number.POSITIVE_INFINITY, '');

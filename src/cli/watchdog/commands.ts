@@ -1,6 +1,7 @@
 /** Declares `holdfast watchdog`. */
 
 import { Argument, type Command, Option } from 'commander';
+import { HoldfastError } from '../../core/errors.js';
 import { common, type Finish, namedSocket, parseInteger, parseName, withConfig } from '../kit/command-line.js';
 
 export function addWatchdogList(watchdog: Command, finish: Finish): void {
@@ -16,7 +17,7 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
   withConfig(watchdog.command('validate'))
     .summary('let a watchdog RESET THIS NODE, to test it')
     .description(
-      'let a watchdog RESET THIS NODE, to prove that it works and to measure how long it takes; run the command again after the reset to see the result',
+      'let a watchdog RESET THIS NODE, to prove that it works and to measure how long it takes; after the reset, "holdfast status" shows whether it is protected',
     )
     .addArgument(
       new Argument('[device]', 'such as /dev/watchdog0 (default: the one that the agent uses)').argParser((text) =>
@@ -27,6 +28,12 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
     .addOption(
       new Option('--result', 'only show the result of the last validation').conflicts(['yes', 'again', 'timeout']),
     )
+    .addOption(
+      new Option('--ssh', 'validate each node that needs it in turn, over ssh as root, and this one last').conflicts([
+        'result',
+        'again',
+      ]),
+    )
     .option('--again', 'reset the node again, although it has just booted after a validation')
     .addOption(
       new Option(
@@ -36,10 +43,15 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
         .default(10)
         .argParser((text) => parseInteger('--timeout', text, 5, 60)),
     )
-    .action(async (device: string | undefined, { config, yes, result, again, timeout }, command: Command) => {
+    .action(async (device: string | undefined, { config, yes, result, again, timeout, ssh }, command: Command) => {
       const { validateWatchdog } = await import('./validate.js');
       const how = { yes: yes === true, result: result === true, again: again === true, timeoutS: timeout };
-      const { json } = common(command);
-      finish(await validateWatchdog(device, { json, config, socket: namedSocket(command), ...how }));
+      const { json, socket } = common(command);
+      const options = { json, config, socket: namedSocket(command), ...how };
+      if (ssh !== true) return finish(await validateWatchdog(device, options));
+      if (device !== undefined || json)
+        throw new HoldfastError('HF_ARGUMENT', '--ssh takes neither a device nor --json');
+      const validateOwn = () => validateWatchdog(undefined, { ...options, yes: true, again: true });
+      finish(await (await import('./validate-all.js')).validateAllWatchdogs({ ...how, socket, validateOwn }));
     });
 }

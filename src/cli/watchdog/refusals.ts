@@ -46,11 +46,20 @@ export function refusalOfAgent({ local, services, nodes, watchdog }: StatusRepor
 
 /**
  * Returns why the cluster may start a resource here before the reset, or null if it may not. A cluster without quorum
- * starts nothing, and could not enable maintenance mode. With quorum, only maintenance mode keeps resources away.
+ * starts nothing, and could not enable maintenance mode. With quorum, only maintenance mode keeps resources away,
+ * or an agent that has no trusted watchdog, which stays so until it restarts.
  */
-export function refusalOfCluster({ cluster, local, nodes, proxmox }: StatusReport): string | null {
+export function refusalOfCluster({
+  cluster,
+  local,
+  nodes,
+  proxmox,
+  watchdog,
+  protection,
+}: StatusReport): string | null {
   // Proxmox VE's HA manager starts nothing on a node whose watchdog is free.
   if (!cluster.connected || !cluster.quorate || proxmox === 'proxmox') return null;
+  if (watchdog.state === 'refused' && protection.startsWith('UNPROTECTED')) return null;
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own === undefined)
     return 'this node is about to join the cluster, which may then start resources on it: try again in a minute';

@@ -139,6 +139,7 @@ export function planFenceValidate(
   { state, quorumWithout }: ChangeContext,
   node: string,
   level?: number,
+  endsMaintenance = false,
 ): PlannedChange {
   const { nodeId, name, bootId, state: now } = knownNode(state, node);
   const levels = levelsOf(state, nodeId);
@@ -151,7 +152,14 @@ export function planFenceValidate(
     const why = `without ${name}, the other nodes would have no quorum`;
     throw new HoldfastError('HF_CONFLICT', `${why}: bring back the missing nodes or the quorum device first`);
   }
-  return planned(name, { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel });
+  return planned(name, {
+    type: 'node-power',
+    nodeId,
+    bootId,
+    phase: 'off',
+    testedLevel,
+    ...(endsMaintenance && { endsMaintenance }),
+  });
 }
 
 /** @throws HF_NOT_FOUND with the most similar name */

@@ -194,10 +194,10 @@ const rows = {
     plan: planFenceRemove,
   }),
   '/v1/nodes/{node}/fence-validation': row({
-    description: 'power-cycles an empty node to validate its fence devices: {level}',
+    description: 'power-cycles an empty node to validate its fence devices: {level, endsMaintenance}',
     subject: 'node',
-    body: z.strictObject({ level: z.exactOptional(level) }),
-    plan: (context, node, { level }) => planFenceValidate(context, node, level),
+    body: z.strictObject({ level: z.exactOptional(level), endsMaintenance: z.exactOptional(boolean) }),
+    plan: (context, node, { level, endsMaintenance }) => planFenceValidate(context, node, level, endsMaintenance),
   }),
   '/v1/disarm': row({
     description: 'suspends fencing and recovery: {mode: freeze or ignore}',

@@ -28,6 +28,8 @@ export interface ClusterState {
   readonly rules: Record<string, Rule>;
   /** By id. Absent if there are none. */
   fenceDevices?: Readonly<Record<string, FenceDevice>>;
+  /** Log index of the last request to check them. Absent if there was none. */
+  deviceCheckIndex?: number;
   options: ClusterOptions;
   /** Absent if there are none. They may contain secrets, so they are not options, which every user may read. */
   channels?: Channels;
@@ -358,7 +360,13 @@ export type SingleCommand =
       readonly machine: string | null;
       readonly problem: string;
     }
-  | ({ readonly type: 'node-power' } & PowerStep)
+  /** Every node checks the devices now, instead of at its next turn. */
+  | { readonly type: 'fence-devices-check' }
+  /**
+   * `endsMaintenance` begins the validation of the node on which the request was made, where no command is left to end
+   * it. The node takes no resources before the cycle is over anyway.
+   */
+  | ({ readonly type: 'node-power'; readonly endsMaintenance?: true } & PowerStep)
   /** The node reported in this view that it runs nothing and will start nothing more in this boot. */
   | { readonly type: 'node-released'; readonly nodeId: number; readonly bootId: string }
   /** The node has armed its watchdog again, after the cluster was disarmed or the watchdog had gone. */

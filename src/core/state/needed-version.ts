@@ -46,6 +46,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'node-stable': 3,
   'channels-set': 3,
   batch: 3,
+  'fence-devices-check': 3,
   'cluster-shutdown': 3,
   'cluster-stopped': 3,
   'cluster-start': 3,
@@ -71,6 +72,9 @@ export function managesWorkloads({ clusterVersion = 0 }: ClusterState): boolean 
 
 /** The version that introduced `isToResume` in a `ServiceRecord`. */
 export const resumeSince = 3;
+
+/** The version that introduced `endsMaintenance` in `node-power`. */
+export const ownValidationSince = 3;
 
 /** The newest feature that a command uses. */
 export interface Need {
@@ -114,6 +118,9 @@ function needsOfFields(command: Command): Need[] {
     case 'batch':
       return [...command.parts.map(needOf), { version: commandsSince.batch, feature: "'holdfast apply'" }];
     case 'node-power':
+      if (command.endsMaintenance)
+        return [{ version: ownValidationSince, feature: 'the validation of this node by itself' }];
+      return [{ version: commandsSince[command.type], feature: 'fence devices' }];
     case 'fence-device-set':
     case 'fence-device-remove':
       return [{ version: commandsSince[command.type], feature: 'fence devices' }];

@@ -25,6 +25,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'node-maintenance': 'user',
   'fence-device-set': 'user',
   'fence-device-remove': 'user',
+  'fence-devices-check': 'user',
   disarm: 'user',
   arm: 'user',
   // The resource's node requests this, as it does for a changed definition.

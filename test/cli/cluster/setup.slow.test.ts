@@ -70,6 +70,8 @@ t.test('over ssh, a failure rolls back all nodes', needsRoot, async (t) => {
   const machines = await SetupNodes.up(t, 3);
   const created = await machines.cluster(1, 'create lab node1=10.77.0.1 node2=10.77.0.2 --ssh');
   t.match(created, { code: 0, out: '', err: /created the cluster lab\nwarning: with two nodes/ });
+  for (const node of [1, 2])
+    t.match((await machines.sh(node, 'cat /run/systemctl.log')).out, /^enable --now holdfast$/m, 'its agent runs');
   const records = [await recordQuorum(machines, 1), await recordQuorum(machines, 2)];
 
   t.match(await machines.cluster(3, 'create other node3=10.77.0.3'), { code: 0 });

@@ -5,7 +5,8 @@ import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { listFenceDevices } from '../../../src/cli/fence-devices/list.js';
 import { fenceLine } from '../../../src/cli/fence-devices/render.js';
-import { validateFence } from '../../../src/cli/fence-devices/validate.js';
+import { scanFence } from '../../../src/cli/fence-devices/scan.js';
+import { validateAllFences, validateFence } from '../../../src/cli/fence-devices/validate.js';
 import { output } from '../../../src/cli/kit/output.js';
 import type { Committed } from '../../../src/control/changes/cluster-changes.js';
 import type { Mutation } from '../../../src/control/changes/table.js';
@@ -35,6 +36,8 @@ class Cluster extends FakeAgentControl {
   devices: readonly FenceDeviceStatus[] = [device];
   asked: string[] = [];
   #steps: (NodeStatus['power'] | 'end')[] = [];
+  /** The node that is being validated. */
+  #name = 'node2';
   #services = 1;
   #isInMaintenance = false;
 
@@ -51,14 +54,24 @@ class Cluster extends FakeAgentControl {
       power: step === 'end' ? null : step,
     } as NodeStatus;
     if (this.#isInMaintenance) this.#services = 0;
-    return { ...healthyReport, nodes: [node1 as NodeStatus, node2], fenceDevices: this.devices };
+    const nodes =
+      this.#name === 'node1'
+        ? [
+            { ...node2, nodeId: 1, name: 'node1' },
+            { ...node1, nodeId: 2, name: 'node2' },
+          ]
+        : [node1, node2];
+    const versions = { protocol: 3, cluster: 3, downgradeTo: null, finishesInMs: null, leftOut: [] };
+    return { ...healthyReport, versions, nodes: nodes as NodeStatus[], fenceDevices: this.devices };
   }
 
   override async mutate(mutation: Mutation): Promise<Committed> {
     const { path, body } = mutation;
     if (path === '/v1/nodes/{node}/maintenance') this.#isInMaintenance = body.enabled;
     if (path === '/v1/nodes/{node}/fence-validation') this.#steps = ['off', 'off', 'on', 'on', 'end'];
-    this.asked.push(path === '/v1/nodes/{node}/maintenance' ? `maintenance ${body.enabled}` : path);
+    this.#name = mutation.name;
+    if ('endsMaintenance' in body) this.asked.push('validation that ends the maintenance');
+    else this.asked.push(path === '/v1/nodes/{node}/maintenance' ? `maintenance ${body.enabled}` : path);
     return super.mutate(mutation);
   }
 }
@@ -124,6 +137,21 @@ t.test('validate refuses what cannot work, before anything happens', async (t) =
   t.strictSame(control.asked, []);
 });
 
+t.test('validate --all takes this node last, and only if the others have passed', async (t) => {
+  const own = { ...device, id: 'node1/1', node: 'node1' };
+  control.devices = [own, device];
+  await t.rejects(validateAllFences({ ...options, yes: false }), { message: /powers node2 and node1 off/ });
+  t.equal((await captured(() => validateAllFences(options))).exitCode, 1);
+  t.equal(control.asked.splice(0).length, 3, 'only node2');
+
+  control.devices = [own, device];
+  control.verdict = { state: 'validated', problem: null };
+  const { exitCode, text } = await captured(() => validateAllFences(options));
+  t.equal(exitCode, 0);
+  t.match(text, /node2\/1 is validated.*this command ends with node1/s);
+  t.strictSame(control.asked.slice(3), ['maintenance true', 'validation that ends the maintenance']);
+});
+
 t.test('list shows what is wrong, and no secret', async (t) => {
   const failure = { node: 'node1', problem: 'does not answer: check its address' };
   control.devices = [{ ...device, state: 'validated', failures: [failure] }];
@@ -147,4 +175,32 @@ t.test('every status shows which nodes have a usable device', async (t) => {
   const fenceDevices = [{ ...device, state: 'validated' } as const];
   t.strictSame(fenceLine({ nodes, fenceDevices }, plain), ['fence devices OK for node2, NONE for node1']);
   t.strictSame(fenceLine({ nodes, fenceDevices: [] }, plain), []);
+  const failing = { ...device, state: 'validated', failures: [{ node: 'node1', problem: 'is silent' }] } as const;
+  t.strictSame(fenceLine({ nodes, fenceDevices: [failing, { ...device, node: 'node1' }] }, plain), [
+    "fence devices FAILING for node2 ('holdfast fence check' asks again), NOT VALIDATED for node1",
+  ]);
+});
+
+t.test('scan adds the BMC of every node with one password, and reports those that it cannot find', async (t) => {
+  const added: unknown[] = [];
+  t.capture(control, 'mutate', async ({ body }: Mutation) => {
+    added.push(body);
+    return { index: 1, subject: 'node/1', warnings: [], comigrated: [] };
+  });
+  const scan = (status: number, stdout: string) =>
+    scanFence({
+      ...{ ...options, dryRun: false, ssh: true },
+      add: async () => ({ username: 'u', password: 'p' }),
+      findOwn: async () => ({ address: '192.0.2.31', cipher: '17' }),
+      onNode: async () => ({ status, stdout }),
+    });
+  t.equal((await captured(() => scan(0, '{"address":"192.0.2.32","cipher":null}'))).exitCode, 0);
+  t.match(added, [
+    { node: 'node1', parameters: { ip: '192.0.2.31', cipher: '17', username: 'u', password: 'p' } },
+    { node: 'node2', parameters: { ip: '192.0.2.32', username: 'u', password: 'p' } },
+  ]);
+  t.match(await captured(() => scan(255, '')), {
+    exitCode: 1,
+    text: /no BMC was found on node2: ssh to node2 exited with 255/,
+  });
 });

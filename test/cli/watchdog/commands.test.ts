@@ -103,6 +103,9 @@ t.test('with quorum, only maintenance mode keeps resources off the node', (t) =>
   t.equal(refusalOfCluster(idle), null);
   const open = { ...idle, nodes: idle.nodes.map((node) => ({ ...node, maintenance: node.nodeId !== 1 })) };
   t.match(refusalOfCluster(open), /may start resources on this node .*'holdfast maintenance enable node1'/);
+  const refused = { ...open, watchdog: { ...open.watchdog, state: 'refused' } } as const;
+  t.equal(refusalOfCluster({ ...refused, protection: 'UNPROTECTED (unvalidated)' }), null, 'a new node starts nothing');
+  t.not(refusalOfCluster({ ...refused, protection: 'protected' }), null, 'a refusal for corosync.conf may end');
   for (const lone of [{ connected: false }, { quorate: false }]) {
     t.equal(
       refusalOfCluster({ ...open, cluster: { ...open.cluster, ...lone } }),

@@ -34,14 +34,21 @@ export function checkDevices(turn: Turn): void {
   // A witness need not reach the devices, because it hardly ever leads.
   if (replica.view === null || (replica.leadership === null && isWitness(cluster, selfId))) return;
   distrust(turn);
-  if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * statusLimitMs) return;
   const place = replica.view.members.findIndex(({ nodeId }) => nodeId === selfId);
+  noteRequests(turn, nowMs + place * staggerMs);
+  if (deviceChecks.call !== null && nowMs - deviceChecks.call.sinceMs < 2 * statusLimitMs) return;
   if (nowMs - node.options.startedMs < place * staggerMs) return;
   const intervalMs = replica.leadership === null ? memberIntervalMs : leaderIntervalMs;
   const isDue = (device: FenceDevice): boolean => {
     const last = deviceChecks.done.get(device.id);
     if (last === undefined || !isSameWay(last.device, device)) return true;
-    return nowMs - last.atMs >= (last.failures === 1 ? repeatMs : intervalMs);
+    const { dueMs } = deviceChecks.request;
+    if (last.atMs < dueMs && dueMs <= nowMs) return true;
+    // A BMC may lock an account after a few wrong passwords, so one that has never worked is not asked more often.
+    const isRetried = last.failures === 1 || (last.failures > 1 && last.hasWorked);
+    return (
+      nowMs - last.atMs >= (isRetried ? Math.min(leaderIntervalMs, repeatMs * 2 ** (last.failures - 1)) : intervalMs)
+    );
   };
   // Its node is being power-cycled.
   const isBusy = ({ nodeId }: FenceDevice): boolean => node.log.committed.nodes[nodeId]?.power !== undefined;
@@ -51,6 +58,22 @@ export function checkDevices(turn: Turn): void {
   deviceChecks.call = { callId, device, sinceMs: nowMs };
   const { agent, parameters } = device;
   effects.push({ type: 'power', callId, device: { agent, parameters }, action: 'status', limitMs: statusLimitMs });
+}
+
+/** A check is due on request, and when a power cycle has ended: a device that failed during it may have worked since. */
+function noteRequests({ node, cluster: { deviceChecks } }: Turn, dueMs: number): void {
+  const { deviceCheckIndex: index = 0, nodes } = node.log.committed;
+  const cycledIds = Object.values(nodes).flatMap(({ nodeId, power }) => (power === undefined ? [] : nodeId));
+  const hasRecovered = [...deviceChecks.done.values()].some(
+    ({ device: { nodeId }, problem }) =>
+      problem !== null && deviceChecks.cycledIds.includes(nodeId) && !cycledIds.includes(nodeId),
+  );
+  if (hasRecovered || index !== deviceChecks.request.index) deviceChecks.request = { index, dueMs };
+  deviceChecks.cycledIds = cycledIds;
+}
+
+export function misreading(name: string): string {
+  return `reports ${name} as off although it is running: check the device's address and outlet`;
 }
 
 function isSameWay(a: FenceDevice, b: FenceDevice): boolean {
@@ -64,8 +87,7 @@ export function onChecked({ node, cluster, nowMs }: Turn, callId: number, answer
   deviceChecks.call = null;
   const { device } = call;
   const name = 'power' in answer && answer.power === 'off' ? runningNode(node, cluster, device) : null;
-  const misread = `reports ${name} as off although it is running: check the device's address and outlet`;
-  const problem = 'problem' in answer ? answer.problem : name === null ? null : misread;
+  const problem = 'problem' in answer ? answer.problem : name === null ? null : misreading(name);
   const before = done.get(device.id);
   const known = before !== undefined && isSameWay(before.device, device) ? before : null;
   const failures = known?.failures ?? 0;
@@ -106,10 +128,26 @@ function distrust(turn: Turn): void {
 export function noteFailures({ deviceChecks }: ClusterPart, failures: readonly Failure[], nowMs: number): void {
   for (const { device, problem } of failures) {
     if (problem === null) continue;
-    const { misreadings = 0 } = deviceChecks.done.get(device.id) ?? {};
+    const { misreadings = 0, hasWorked = false } = deviceChecks.done.get(device.id) ?? {};
     deviceChecks.done.set(device.id, {
       ...{ device, atMs: nowMs, problem, misreadings },
-      ...{ failures: certainFailures, hasWorked: false },
+      ...{ failures: certainFailures, hasWorked },
+    });
+  }
+}
+
+/** Records devices that have just powered their node on, whatever they did before. */
+export function noteSuccess({ deviceChecks }: ClusterPart, devices: readonly FenceDevice[], nowMs: number): void {
+  for (const device of devices) {
+    // Only a check can clear a misreading.
+    if (deviceChecks.done.get(device.id)?.misreadings !== 0) continue;
+    deviceChecks.done.set(device.id, {
+      device,
+      atMs: nowMs,
+      failures: 0,
+      hasWorked: true,
+      problem: null,
+      misreadings: 0,
     });
   }
 }

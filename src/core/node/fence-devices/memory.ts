@@ -127,9 +127,13 @@ export interface DeviceCheck {
 export interface DeviceChecks {
   /** By device id. */
   readonly done: Map<string, DeviceCheck>;
+  /** The last request for a check that this node knows of. What it found before `dueMs` is checked again from then on. */
+  request: { readonly index: number; readonly dueMs: number };
+  /** The nodes that were being power-cycled when this node last looked. */
+  cycledIds: readonly number[];
   call: { readonly callId: number; readonly device: FenceDevice; readonly sinceMs: number } | null;
 }
 
 export function newDeviceChecks(): DeviceChecks {
-  return { done: new Map(), call: null };
+  return { done: new Map(), request: { index: 0, dueMs: 0 }, cycledIds: [], call: null };
 }

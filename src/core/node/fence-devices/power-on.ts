@@ -24,7 +24,7 @@ import {
 import type { Turn } from '../local-node.js';
 import { awaitsDeviceView } from '../progress.js';
 import { describe, failuresOf, linkOutageMs, retryPauseMs, send } from './calls.js';
-import { noteFailures } from './checks.js';
+import { noteFailures, noteSuccess } from './checks.js';
 import type { Failure, PowerOn, PowerOnRun } from './memory.js';
 import { absentOther, presentBootId } from './presence.js';
 
@@ -195,6 +195,12 @@ function report(
   run: PowerOnRun,
   failures: Failure[],
 ): void {
+  const asked = run.round?.calls.map(({ device }) => device) ?? [];
+  noteSuccess(
+    cluster,
+    asked.filter((device) => !failures.some((failure) => failure.device === device)),
+    nowMs,
+  );
   // Until then, a BMC that shares the host's NIC is expected to fail.
   if (run.round !== null && run.round.sentMs - run.sinceMs >= lateMs + linkOutageMs)
     noteFailures(cluster, failures, nowMs);

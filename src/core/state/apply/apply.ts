@@ -158,6 +158,9 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return setDevice(state, command.device, command.mode);
     case 'fence-device-remove':
       return removeDevice(state, command.id);
+    case 'fence-devices-check':
+      state.deviceCheckIndex = index;
+      return done;
     case 'fence-device-judged':
       return markDevices(state, command);
     case 'service-state':

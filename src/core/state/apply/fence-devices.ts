@@ -13,13 +13,7 @@ import {
   sizeOfParameters,
 } from '../cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../electorate.js';
-import {
-  controlsSameHost,
-  type DeviceSettings,
-  devicesOf,
-  type FenceDevice,
-  type PowerStep,
-} from '../fence-devices.js';
+import { controlsSameHost, type DeviceSettings, devicesOf, type FenceDevice } from '../fence-devices.js';
 import { mayRun } from '../service-states.js';
 
 export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'add' | 'set'): ApplyResult {
@@ -100,7 +94,8 @@ export function markDevices(state: ClusterState, command: Command & { type: 'fen
   return done;
 }
 
-export function stepPower(state: ClusterState, { nodeId, bootId, phase, testedLevel }: PowerStep): ApplyResult {
+export function stepPower(state: ClusterState, command: Command & { type: 'node-power' }): ApplyResult {
+  const { nodeId, bootId, phase, testedLevel, endsMaintenance } = command;
   const node = state.nodes[nodeId];
   if (node === undefined) return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}`);
   const { power, ...rest } = node;
@@ -114,7 +109,11 @@ export function stepPower(state: ClusterState, { nodeId, bootId, phase, testedLe
   const refusal =
     testedLevel === null ? whyNotPowerFenced(state, nodeId, bootId) : whyNotTested(state, nodeId, testedLevel);
   if (refusal !== null) return refuse('HF_CONFLICT', refusal);
-  state.nodes[nodeId] = { ...rest, power: { bootId, phase, testedLevel } };
+  state.nodes[nodeId] = {
+    ...rest,
+    maintenance: rest.maintenance && !endsMaintenance,
+    power: { bootId, phase, testedLevel },
+  };
   return done;
 }
 

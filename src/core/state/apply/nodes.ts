@@ -104,7 +104,7 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices report it as off`);
   }
   const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
-  const isPlanned = node.maintenance || tookPart(state, nodeId, bootId);
+  const isPlanned = node.maintenance || node.power?.testedLevel != null || tookPart(state, nodeId, bootId);
   const isCrash = managesWorkloads(state) && !isPlanned && !provedDead(state, nodeId, bootId);
   state.nodes[nodeId] = {
     ...node,

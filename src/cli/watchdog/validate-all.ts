@@ -1,0 +1,100 @@
+/** `holdfast watchdog validate --ssh`: validates the watchdogs of all nodes that need it, one at a time and this node last. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { list } from '../../core/text.js';
+import type { NodeStatus, StatusReport } from '../../status/report.js';
+import { bySsh, type OnNode } from '../cluster/ssh.js';
+import { AgentClient } from '../kit/agent-client.js';
+import { printLines } from '../kit/answers.js';
+import { type ExitCode, exitCodes } from '../kit/output.js';
+import { canAsk, isConfirmed } from '../kit/question.js';
+import { polled } from '../nodes/waiting.js';
+
+export interface ValidateAllOptions {
+  readonly socket: string;
+  readonly yes: boolean;
+  readonly timeoutS: number;
+  /** Validates the watchdog of this node, and returns only if that has failed. */
+  readonly validateOwn: () => Promise<ExitCode>;
+  readonly onNode?: OnNode;
+  readonly lookMs?: number;
+}
+
+/** A server may test its memory for a quarter of an hour before it boots. */
+const returnMs = 1_200_000;
+const lostConnection = 255;
+
+export async function validateAllWatchdogs(options: ValidateAllOptions): Promise<ExitCode> {
+  const client = new AgentClient(options.socket);
+  const report = await client.get('/v1/status');
+  refuseAbsent(report);
+  const own = report.local.name;
+  const names = report.nodes.filter(isUnprotected).map(({ name }) => name);
+  const others = names.filter((name) => name !== own);
+  if (names.length === 0) {
+    await printLines(['all nodes already have a validated watchdog']);
+    return exitCodes.done;
+  }
+  if (!options.yes) await confirm([...others, ...names.filter((name) => name === own)]);
+  for (const name of others) await validateOther(name, client, options);
+  if (others.length === names.length) return exitCodes.done;
+  refuseUnsafe(await client.get('/v1/status'), own ?? '');
+  await printLines([`${own} is the last one: after its reset, 'holdfast status' shows whether it is protected`]);
+  return options.validateOwn();
+}
+
+function isUnprotected({ protection }: NodeStatus): boolean {
+  return protection === 'UNPROTECTED (unvalidated)' || protection === 'UNPROTECTED (no watchdog)';
+}
+
+function refuseAbsent({ nodes }: StatusReport): void {
+  const absent = nodes.filter(({ protection }) => protection === null).map(({ name }) => name);
+  if (absent.length > 0 || nodes.length === 0) {
+    const what = `the agent of ${list(absent) || 'this node'} is not in the cluster`;
+    throw new HoldfastError('HF_CONFLICT', `${what}: check 'holdfast status', and try again when all nodes are online`);
+  }
+}
+
+/** The node itself refuses while resources may run on it. Those on the others need its vote. */
+function refuseUnsafe(report: StatusReport, name: string): void {
+  refuseAbsent(report);
+  const isNeeded = report.nodes.some((node) => node.name === name && node.quorumLeft === 'none');
+  if (!isNeeded || report.nodes.every(({ services }) => services === 0)) return;
+  const what = `without ${name}, the other nodes would lose quorum and self-fence`;
+  throw new HoldfastError('HF_CONFLICT', `${what}: stop their resources, or add a third vote`);
+}
+
+async function confirm(names: readonly string[]): Promise<void> {
+  if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation resets ${list(names)}: add --yes to confirm`);
+  if (!(await isConfirmed(`${list(names)} will be RESET, one at a time and without a shutdown. Continue?`)))
+    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+}
+
+async function validateOther(name: string, client: AgentClient, options: ValidateAllOptions): Promise<void> {
+  const { onNode = bySsh, timeoutS } = options;
+  refuseUnsafe(await client.get('/v1/status'), name);
+  await printLines([`${name} is being reset by its watchdog`]);
+  const { status } = await onNode(name, `holdfast watchdog validate --yes --again --timeout ${timeoutS}`);
+  const remedy = "fix that, then repeat this command; 'holdfast doctor' says more";
+  // If it works, the connection ends with the node.
+  if (typeof status === 'number' && status !== lostConnection)
+    throw new HoldfastError(
+      'HF_WATCHDOG',
+      `${name} was not reset, because its validation exited with ${status}: ${remedy}`,
+    );
+  const endedWallMs = Date.now();
+  const isBack = ({ nodes, wallMs }: StatusReport): boolean =>
+    nodes.some(
+      (node) =>
+        node.name === name && node.protection !== null && wallMs - (node.lastHeardAgoMs ?? wallMs) > endedWallMs,
+    );
+  const read = () => client.get('/v1/status');
+  const { last } = await polled({ ...options, waitMs: returnMs }, read, async (report) => isBack(report));
+  if (!isBack(last)) throw new HoldfastError('HF_WATCHDOG', `${name} is not back yet: repeat this command when it is`);
+  if (last.nodes.some((node) => node.name === name && isUnprotected(node)))
+    throw new HoldfastError(
+      'HF_WATCHDOG',
+      `the watchdog of ${name} is still not validated, or ssh has failed: ${remedy}`,
+    );
+  await printLines([`${name} is back, and its watchdog is validated`]);
+}
