@@ -8,8 +8,9 @@ import { HoldfastError } from '../core/errors.js';
 import type { IncidentGossip } from '../core/protocol/messages.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
+import type { Committed, Records } from './committed.js';
 import { endOf, type Folded, fold, idOf, isFailed, isUnseen, seriesFor } from './fold.js';
-import { type Committed, follow, type Records } from './follow.js';
+import { follow } from './follow.js';
 import type { ViewStart } from './outage.js';
 import {
   earlierOf,

@@ -3,35 +3,12 @@
  * arrive at the same incidents, regardless of leader changes and restarts.
  */
 
-import type { Entry } from '../core/protocol/messages.js';
 import { userOf } from '../core/protocol/origin.js';
 import { isShutDown, tookPart } from '../core/state/cluster-shutdown.js';
-import { type ClusterState, type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
+import type { Committed, Records } from './committed.js';
 import { followOutage, openOutage, type ViewStart } from './outage.js';
 import { type Fate, hasSeen, type IncidentRecord, recordLimits } from './record.js';
-
-/** The records so far. */
-export interface Records {
-  /** Oldest first. */
-  all(): readonly IncidentRecord[];
-  /** Those that have not ended, oldest first. */
-  open(): readonly IncidentRecord[];
-  /** The newest one that tracks this resource, or null. */
-  lastWith(sid: string): IncidentRecord | null;
-  put(record: IncidentRecord): void;
-}
-
-export interface Committed {
-  readonly entry: Entry;
-  /** The command as a sentence. */
-  readonly text: string;
-  /** The result of all commands up to this one. */
-  readonly state: ClusterState;
-  readonly nameOf: (nodeId: number | null) => string;
-  /** For how long this node has not heard that one; null if it never has, or if the command is an old one. */
-  readonly silentMs?: (nodeId: number) => number | null;
-  readonly isWitness?: (nodeId: number) => boolean;
-}
 
 /** Resources that fail within this time probably have the same cause, so they form one incident. */
 const togetherMs = 15_000;

@@ -5,7 +5,7 @@
 
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { type Command, provedDead } from '../core/state/cluster-state.js';
-import type { Committed, Records } from './follow.js';
+import type { Committed, Records } from './committed.js';
 import { hasSeen, type IncidentRecord } from './record.js';
 
 /** The first command of a view that this node has seen. */
