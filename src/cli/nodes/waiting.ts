@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
-import { HoldfastError } from '../../core/errors.js';
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import type { AgentClient, Change } from '../kit/agent-client.js';
 import type { ChangeOptions } from '../kit/changes.js';
 
@@ -14,15 +14,19 @@ export interface WaitOptions extends ChangeOptions {
 
 /** An agent restart takes less than this. */
 const silenceMs = 30_000;
+const transient: readonly ErrorCode[] = ['HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN'];
 
-/** Retries a change that was refused for lack of a leader. After the loss of a node, there soon is one again. */
+/**
+ * Retries a change that was refused for lack of a leader, or whose leader was lost. After the loss of a node, there soon is
+ * one again. The change must be harmless to repeat.
+ */
 export async function commit(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
   for (const startMs = performance.now(); ; await sleep(500)) {
     const leftMs = timeoutMs - (performance.now() - startMs);
     try {
       return await client.change(path, body, Math.max(1_000, leftMs));
     } catch (error) {
-      if (leftMs <= 0 || !(error instanceof HoldfastError) || error.code !== 'HF_NO_QUORUM') throw error;
+      if (leftMs <= 0 || !(error instanceof HoldfastError) || !transient.includes(error.code)) throw error;
     }
   }
 }

@@ -59,6 +59,8 @@ t.test('a change is refused if the files would undo it, or if it needs a take-ov
 
 t.test("a refusal names Proxmox VE's command, and a retry is not refused", async (t) => {
   const remedy = (command: Command) => refusalWhileManaging(planned('', command), state)?.remedy;
+  const settings = { powersOff: false, autoStart: false, deadlineS: null, nodeWaitS: 0 };
+  t.match(remedy({ type: 'cluster-shutdown', ...settings }), /shutdown policy to freeze/);
   t.match(remedy({ type: 'resource-remove', sid: 'vm:100', purge: true }), 'ha-manager remove vm:100');
   t.match(remedy(set({ maxRestart: 2 })), 'ha-manager set vm:100 --max_restart');
   // biome-ignore lint/suspicious/noThenProperty: this is the field's name

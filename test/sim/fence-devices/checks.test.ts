@@ -18,15 +18,15 @@ async function checked(world: World) {
 }
 
 t.test('a device that was silent when it was needed counts as working once it has powered its node on', async (t) => {
-  const { world } = await withDevices(1);
+  const { world } = await withDevices(1, 3, { bootMs: [8_000, 8_000] });
   world.bmcs.behave('node2', { silent: true });
   world.node(2).holdOff();
-  await world.runFor(400_000);
-  t.same(failingOn(world)?.includes('node1'), true);
+  while (world.nowMs < 400_000 && !failingOn(world)?.includes('node1')) await world.runFor(1_000);
+  t.ok(failingOn(world)?.includes('node1'));
   world.bmcs.behave('node2', null);
   t.ok(await world.runUntil(() => world.node(2).up, world.nowMs + 400_000));
   await world.runFor(5_000);
-  t.notOk(failingOn(world)?.includes('node1'));
+  t.notOk(failingOn(world)?.includes('node1'), 'while the node is still booting');
 });
 
 t.test('a check asks the device now, and brings what all nodes report up to date', async (t) => {
