@@ -140,7 +140,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'kept-node-restarts-nothing': {
     flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
     file: 'src/core/node/standing.ts',
-    code: "if (othersView(cluster, nowMs) !== null) return log.committed.options.isolated === 'keep';",
+    code: "if (othersView(cluster, nowMs) !== null) return node.log.committed.options.isolated === 'keep';",
     replacement: 'if (othersView(cluster, nowMs) !== null) return false;',
   },
   'slow-bmc': {
