@@ -9,6 +9,7 @@ import type { AgentEvent, IsolationStatus, NodeStatus, ServiceStatus, StatusRepo
 import { isKept } from '../status/running.js';
 import { markOf, shot } from './text/fence-devices.js';
 import { label } from './text/labels.js';
+import { nodeDetails } from './text/node-details.js';
 import { isolationStates, withdrawn } from './text/outage.js';
 import { groupText, ruleText } from './text/policies.js';
 import { fenced, storyOf } from './text/story.js';
@@ -35,24 +36,59 @@ export interface LiveState {
   readonly groups: readonly Group[];
   /** Oldest first. */
   readonly events: readonly AgentEvent[];
+  /** The earlier network outages that the page has seen, oldest first. The log has no record of them. */
+  readonly outages?: readonly Outage[];
   readonly explanation: Explanation | null;
   readonly configuration: ShownResource | null;
 }
 
+/** A time in which a node had no network, and lived on the heartbeat disk. */
+export interface Outage {
+  readonly nodeId: number;
+  readonly fromMs: number;
+  /** When it was last seen to last. */
+  readonly toMs: number;
+}
+
+/** Returns the outages, with those that this status shows added or extended. */
+export function withOutagesOf(status: StatusReport, known: readonly Outage[]): readonly Outage[] {
+  const present = status.nodes.flatMap((node) => {
+    const { kind, ms = null } = isolationOf(node, status) ?? {};
+    return kind === 'no-network' ? { nodeId: node.nodeId, fromMs: status.wallMs - (ms ?? 0), toMs: status.wallMs } : [];
+  });
+  const isOver = (old: Outage): boolean =>
+    !present.some(({ nodeId, fromMs }) => nodeId === old.nodeId && fromMs <= old.toMs);
+  return [...known.filter(isOver), ...present].slice(-mostEntries);
+}
+
 /** @param silence since when there has been no newer state, and why; null if this one is current */
 export function liveView(
-  { status, rules, groups, events, explanation, configuration }: LiveState,
+  { status, rules, groups, events, outages = [], explanation, configuration }: LiveState,
   silence: Silence | null = null,
 ): View {
   const { cluster, leader, wallMs: nowMs } = status;
   const nodes = status.nodes.map((node) => nodeView(node, status));
   const services = status.services.map(serviceView).sort((a, b) => byName.compare(a.sid, b.sid));
-  const { spans, marks, starts } = historyOf(events, nodes, nowMs);
+  const { spans, marks, starts } = historyOf(events, nodes, nowMs, interruptionsOf(status, outages));
   const isDisarmed = status.disarm !== null;
   const problems = status.warnings.filter(({ level }) => level === 'problem').length;
-  const facts = { isLive: true, silence, isDisarmed, problems, nowMs, leader, nodes, services, spans, marks, starts };
+  const facts = {
+    isLive: true,
+    shutdown: status.shutdown,
+    silence,
+    isDisarmed,
+    problems,
+    nowMs,
+    leader,
+    nodes,
+    services,
+    spans,
+    marks,
+    starts,
+  };
   return {
     ...facts,
+    isShutDown: status.shutdown !== undefined,
     shared: null,
     votes: { present: cluster.votes, expected: cluster.expectedVotes },
     log: events.slice(-mostEntries).map(logEntry),
@@ -63,7 +99,7 @@ export function liveView(
       text: ruleText(rule) + (dropped === null ? '' : ` (not in force: ${dropped})`),
     })),
     groups: groups.map((group) => ({ name: group.name, text: groupText(group) })),
-    shutdownPolicy: status.options.shutdownPolicy,
+    options: status.options,
     types: status.resourceTypes,
     story: storyOf(facts),
     explanation,
@@ -100,6 +136,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     isExposed: isHere(node) && isExposed(node),
     isUnprotected: node.unprotected,
     hasLeft: false,
+    details: nodeDetails(node, status),
     links: [],
   };
 }
@@ -117,6 +154,7 @@ const isolationPhases: Readonly<Record<IsolationStatus['kind'], Phase>> = {
 /** About another node, this one only knows that it is alive, and what the options let it do. */
 function isolationOf(node: NodeStatus, status: StatusReport): IsolationStatus | null {
   if (node.nodeId === status.local.nodeId) return status.cutOff;
+  if (status.cutOff?.kind === 'no-network' && node.heardOnDiskOnly) return status.cutOff;
   const isLost = node.state === 'unknown' || node.state === 'fence';
   if (!isLost || !node.heardOnDiskOnly || node.services === 0) return null;
   return { kind: isKept(node, status) ? 'kept' : 'stopping', ms: null };
@@ -133,8 +171,15 @@ function phaseOf(node: NodeStatus, status: StatusReport): Phase {
   if (node.state === 'fenced' || node.state === 'released') return 'proved';
   if (node.state === 'gone') return 'idle';
   if (node.state === 'unknown' || node.state === 'fence') return node.services > 0 ? 'lost' : 'idle';
+  if (isSilent(node, status)) return node.services > 0 ? 'lost' : 'idle';
   // If this node does not hear it, the log is all that is known.
   return node.lrm === 'active' || (node.lrm === 'unknown' && node.services > 0) ? 'held' : 'idle';
+}
+
+/** Without quorum, nothing is committed, so the log still has the node online. */
+function isSilent(node: NodeStatus, { cluster, local }: StatusReport): boolean {
+  const isLate = node.lastHeardAgoMs === null || node.lastHeardAgoMs > lateMs;
+  return isHere(node) && !cluster.quorate && node.name !== local.name && isLate;
 }
 
 function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPhase | null {
@@ -169,7 +214,8 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   const { name, state, maintenance, staying, empty, quorumLeft, lastHeardAgoMs } = node;
   const cutOff = isolationOf(node, status);
   if (cutOff !== null) return isolationStates[cutOff.kind];
-  if (isHere(node) && !status.cluster.quorate && name !== status.local.name) {
+  if (isSilent(node, status)) {
+    if (node.heardOnDiskOnly) return 'Heard only over the heartbeat disk';
     return lastHeardAgoMs === null ? 'No heartbeat' : `No heartbeat for ${Math.round(lastHeardAgoMs / 1_000)} s`;
   }
   const words = [states[state]];
@@ -196,8 +242,41 @@ function logEntry({ number, wallMs, level, text, detail: { sid } }: AgentEvent):
   return { number, atMs: wallMs, level, node: null, sid: typeof sid === 'string' ? sid : null, text };
 }
 
+/** Returns the spans that are not in the log, because nothing could be committed then. */
+function interruptionsOf(status: StatusReport, known: readonly Outage[]): Span[] {
+  const outages = withOutagesOf(status, known).map(({ nodeId, fromMs, toMs }): Span => {
+    return { nodeId, phase: 'apart', fromMs, toMs: toMs === status.wallMs ? null : toMs, cause: label('networkDown') };
+  });
+  const silences = status.nodes.flatMap((node): Span | [] => {
+    const { nodeId, lastHeardAgoMs } = node;
+    if (!isSilent(node, status) || phaseOf(node, status) !== 'lost' || lastHeardAgoMs === null) return [];
+    return { nodeId, phase: 'lost', fromMs: status.wallMs - lastHeardAgoMs, toMs: null, cause: label('noHeartbeat') };
+  });
+  return [...outages, ...silences];
+}
+
+/** Puts a span in the place of the part of its node's life that it covers. */
+function overlaid(spans: readonly Span[], over: Span): Span[] {
+  const rest = spans.flatMap((span) => {
+    const [fromMs, toMs] = [span.fromMs, span.toMs ?? Number.POSITIVE_INFINITY];
+    const endMs = over.toMs ?? Number.POSITIVE_INFINITY;
+    if (span.nodeId !== over.nodeId || toMs <= over.fromMs || fromMs >= endMs) return [span];
+    const cause = fromMs < over.fromMs && span.phase === 'held' ? label('networkBack') : span.cause;
+    return [
+      ...(fromMs < over.fromMs ? [{ ...span, toMs: over.fromMs }] : []),
+      ...(toMs > endMs ? [{ ...span, fromMs: endMs, cause }] : []),
+    ];
+  });
+  return [...rest, over].sort((a, b) => a.fromMs - b.fromMs);
+}
+
 /** Follows the decisions of the log, from the oldest that is known. */
-function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], nowMs: number) {
+function historyOf(
+  events: readonly AgentEvent[],
+  nodes: readonly NodeView[],
+  nowMs: number,
+  interruptions: readonly Span[],
+) {
   const spans: OpenSpan[] = [];
   const marks: Mark[] = [];
   const starts: Start[] = [];
@@ -220,7 +299,8 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
   // Before its first event, a node was in the state that this event ended. Without any event, it was as it is now.
   for (const { nodeId, phase } of nodes) {
     const first = events.find(({ detail }) => detail.nodeId === nodeId && changeOf(detail) !== undefined);
-    const then = first === undefined ? phase : before[String(first.detail.command)];
+    const now = interruptions.some((each) => each.nodeId === nodeId && each.toMs === null) ? 'held' : phase;
+    const then = first === undefined ? now : before[String(first.detail.command)];
     if (then !== undefined && then !== 'idle') begin(nodeId, then, fromMs, '');
   }
   for (const { wallMs, detail } of events) {
@@ -246,7 +326,7 @@ function historyOf(events: readonly AgentEvent[], nodes: readonly NodeView[], no
   }
   // The current state is certain, whatever the events say.
   for (const { nodeId, phase } of nodes) begin(nodeId, phase === 'idle' ? null : phase, nowMs, '');
-  return { spans, marks, starts };
+  return { spans: interruptions.reduce<readonly Span[]>(overlaid, spans), marks, starts };
 }
 
 /** The phase that each command ends. */

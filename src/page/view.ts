@@ -3,6 +3,7 @@
 import type { ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { ServiceState } from '../core/state/service-states.js';
+import type { ClusterOptions } from '../core/state/settings.js';
 import type { IsolationStatus, StatusReport, Warning } from '../status/report.js';
 
 /** Entries of the log that the page keeps. */
@@ -24,6 +25,8 @@ export interface View {
   readonly incidents: StatusReport['incidents'];
   /** The name of the leader; null if there is none. */
   readonly leader: string | null;
+  /** The whole cluster is shutting down, is shut down or is starting, so a node that is off has not failed. */
+  readonly isShutDown?: boolean;
   readonly votes: { readonly present: number; readonly expected: number };
   readonly nodes: readonly NodeView[];
   readonly services: readonly ServiceView[];
@@ -39,7 +42,7 @@ export interface View {
   readonly warnings: readonly Warning[];
   readonly rules: readonly { readonly id: string; readonly text: string }[];
   readonly groups: readonly { readonly name: string; readonly text: string }[];
-  readonly shutdownPolicy: string;
+  readonly options: ClusterOptions;
   /** The types of resources that can be added. */
   readonly types: readonly string[];
   readonly story: Story;
@@ -90,7 +93,7 @@ export interface NodeView {
   /** Its fence device. Null if there is none, and in a live cluster. */
   readonly bmc: 'works' | 'silent' | null;
   readonly switching: PowerPhase | null;
-  /** In a live cluster, only a node's own agent knows this. */
+  /** In a live cluster, this is inferred for the other nodes. */
   readonly cutOff: IsolationStatus | null;
   readonly maintenance: boolean;
   /** The resources that cannot leave the node, although it is being evacuated. The reason is a clause. */
@@ -101,12 +104,25 @@ export interface NodeView {
   readonly isUnprotected: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
+  /** Empty in the simulator. */
+  readonly details: readonly NodeDetail[];
   /** The links to the other nodes, each direction separately. */
   readonly links: readonly {
     readonly to: string;
     readonly toId: number;
     readonly sends: boolean;
     readonly receives: boolean;
+  }[];
+}
+
+/** Something that protects a node, or that it depends on. */
+export interface NodeDetail {
+  readonly title: string;
+  readonly lines: readonly {
+    readonly text: string;
+    readonly tone: 'good' | 'plain' | 'notable' | 'bad';
+    /** How much of it is in use, from 0 to 1. */
+    readonly share?: number;
   }[];
 }
 

@@ -8,6 +8,7 @@ import type { QuorumLeft } from '../core/node/risks.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
 import type { HostFinding, HostReport, LrmMode } from '../core/protocol/messages.js';
+import type { ClusterShutdown } from '../core/state/cluster-shutdown.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
 import type { ServiceState } from '../core/state/service-states.js';
@@ -284,6 +285,8 @@ export interface StatusReport {
   readonly services: readonly ServiceStatus[];
   /** Null if the cluster is armed. */
   readonly disarm: Pick<Disarm, 'mode' | 'phase'> | null;
+  /** The phase of a shutdown of the whole cluster, or of the start after it. Absent while the cluster is running. */
+  readonly shutdown?: ClusterShutdown['phase'];
   readonly options: ClusterOptions;
   /** Rules that are not in force, with the reason. */
   readonly rulesDropped: readonly RuleNote[];

@@ -99,6 +99,7 @@ export function statusSummary(input: ReportInput, staying = blockedIn(input)): S
     incidents: unseenIncidents(input),
     warnings: warnings(input, staying),
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
+    ...(node.log.committed.shutdown && { shutdown: node.log.committed.shutdown.phase }),
     options: node.log.committed.options,
     resourceTypes: input.resourceTypes,
     states: countStates(node.log.committed, electorate),

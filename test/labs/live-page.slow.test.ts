@@ -47,7 +47,7 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   const page = await context.newPage();
   await page.goto(await nextLink());
   // The watchdogs of the lab are emulated.
-  const calm = /^1 of 1 resources are running, but node1, node2 and node3 are not protected$/;
+  const calm = /^1 of 1 resource is running, but node1, node2 and node3 are not protected$/;
   await headline(page, calm);
 
   await stage.cut(victim);

@@ -5,6 +5,7 @@
 import type { Page } from 'playwright-core';
 import t from 'tap';
 import type { Preview } from '../../src/core/explain/preview.js';
+import { clusterOptions } from '../../src/core/state/settings.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { headline } from '../fixtures/page/browser.js';
 import { clusterOf, openLivePage, someNode, someService } from '../fixtures/page/live-page.js';
@@ -87,6 +88,36 @@ t.test('rules, groups and the shutdown policy change only after a confirmation',
   await choice(page, 'Rule').selectOption('should run on');
   const values = await page.locator('details[open] form').locator('input:not([type=checkbox]), select').all();
   t.same(await Promise.all(values.map((field) => field.inputValue())), ['', 'should', '', '', '']);
+});
+
+t.test('only the options that were changed are sent, and only after their preview', async (t) => {
+  const { page, control } = await openLivePage(t, clusterOf(nodes, services));
+  control.foretold = quiet;
+  await page.getByText('Cluster options').click();
+  t.equal(await page.locator('form.options .field').count(), Object.keys(clusterOptions).length);
+  await page.getByLabel('on-degraded').selectOption('restart');
+  await page.getByLabel('ha-auto-rebalance-hold-duration').fill('6');
+  await page.getByLabel('overcommit').selectOption('yes');
+  await button(page, 'Preview').click();
+  t.match((await dialog(page).textContent()) ?? '', /duration changes from 3 to 6.*from migrate to restart/);
+  t.same(control.mutations, []);
+  await button(page, 'Do it').click();
+  await until(() => control.mutations.length > 0);
+  const body = { autoRebalanceHoldS: 60, uselessNodes: 'all', overcommit: true };
+  t.strictSame(control.mutations, [{ path: '/v1/options', name: '', body }]);
+});
+
+t.test('on a phone, three incidents leave the nodes on the first screen', async (t) => {
+  const title = 'node2 was reset: the node stopped without a trace, as after a power loss or a hardware reset';
+  const incidents = ['a', 'b', 'c'].map((id) => ({ id, beganMs: 1, endedMs: 2, title, outcome: title }));
+  const screen = { width: 390, height: 844, mayChange: false };
+  const { page } = await openLivePage(t, { ...clusterOf(nodes, services), incidents }, screen);
+  for (const shown of [page.getByRole('article', { name: 'node3' }), button(page, '3 incidents below')]) {
+    const box = await shown.boundingBox();
+    t.ok(box !== null && box.y + box.height <= screen.height);
+  }
+  await page.getByText('Cluster options').click();
+  t.ok(await page.getByLabel('on-degraded').isDisabled(), 'a read-only page changes no option');
 });
 
 t.test('a refusal is shown, and cannot be confirmed', async (t) => {

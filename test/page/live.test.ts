@@ -1,7 +1,7 @@
 /** The page's view of a live cluster, from what one agent knows. */
 
 import t from 'tap';
-import { liveView } from '../../src/page/live.js';
+import { liveView, type Outage, withOutagesOf } from '../../src/page/live.js';
 import { lifeOf } from '../../src/page/text/node-events.js';
 import { timeText } from '../../src/page/text/times.js';
 import type { Silence } from '../../src/page/view.js';
@@ -21,6 +21,7 @@ function view(
   status: Partial<StatusReport>,
   events: readonly (readonly [number, AgentEvent['detail']])[] = [],
   silence: Silence | null = null,
+  outages: readonly Outage[] = [],
 ) {
   const numbered = events.map(([wallMs, detail], i) => ({
     ...{ number: i + 1, type: 'node', bootMs: 0, wallMs, level: 'info', text: `event ${i + 1}`, detail },
@@ -35,7 +36,7 @@ function view(
     ...status,
   };
   const known = { rules: [], groups: [], explanation: null, configuration: null };
-  return liveView({ status: report, events: numbered, ...known }, silence);
+  return liveView({ status: report, events: numbered, outages, ...known }, silence);
 }
 
 const assigned = (nodeId: number) => ({ command: 'service-state', sid: 'ocf:web', nodeId, state: 'started' });
@@ -43,7 +44,7 @@ const runs = { command: 'service-running', sid: 'ocf:web' };
 
 t.test('a healthy cluster', async (t) => {
   const { story, nodes } = view({ wallMs: 50_000 });
-  t.same(story, { headline: 'All is well: 1 of 1 resources are running', more: '', offer: null });
+  t.same(story, { headline: 'All is well: 1 of 1 resource is running', more: '', offer: null });
   t.same(
     nodes.map(({ phase }) => phase),
     ['held', 'held', 'held'],
@@ -263,7 +264,7 @@ t.test('all is well only if it is', async (t) => {
   const begun = node(2, { state: 'maintenance', maintenance: true });
   const services = [web, db];
   t.equal(said({ nodes: [node(1), begun], services }), 'node2 is in maintenance, but ocf:db still runs there');
-  t.equal(said({ nodes: [node(1), begun], services: [web] }), 'All is well: 1 of 1 resources are running');
+  t.equal(said({ nodes: [node(1), begun], services: [web] }), 'All is well: 1 of 1 resource is running');
 
   const exposed = node(2, { protection: 'UNPROTECTED (no watchdog)' });
   t.equal(said({ nodes: [node(1), exposed], services }), '2 of 2 resources are running, but node2 is not protected');
@@ -279,4 +280,78 @@ t.test('times are local, and have a date unless they are from today', async (t) 
   t.equal(timeText({ isLive: true }, today.getTime(), today), '08:05:07');
   t.equal(timeText({ isLive: true }, new Date(2026, 2, 8, 23, 59, 1).getTime(), today), '2026-03-08 23:59:01');
   t.equal(timeText({ isLive: false }, 3_665_000, today), '1:01:05');
+});
+
+const noNetwork = {
+  wallMs: 100_000,
+  leader: null,
+  cluster: { ...healthyReport.cluster, quorate: false },
+  cutOff: { kind: 'no-network', ms: 60_000 },
+  nodes: [
+    node(1),
+    node(2, { heardOnDiskOnly: true, lrm: 'unknown', lastHeardAgoMs: 60_000 }),
+    node(3, { lrm: 'unknown', lastHeardAgoMs: 60_000 }),
+  ],
+} as const;
+const lanes = ({ spans }: ReturnType<typeof view>, id: number) =>
+  spans.filter(({ nodeId }) => nodeId === id).map(({ phase, fromMs, toMs }) => [phase, fromMs, toMs]);
+
+t.test('a total network outage is drawn from its beginning, for each node that is heard over the disk', async (t) => {
+  const shown = view(noNetwork, [[1_000, runs]]);
+  t.same(
+    shown.nodes.map(({ state }) => state),
+    ['No network, still running', 'No network, still running', 'No heartbeat for 60 s'],
+  );
+  for (const [id, phase] of ['apart', 'apart', 'lost'].entries()) {
+    t.same(lanes(shown, id + 1), [
+      ['held', 1_000, 40_000],
+      [phase, 40_000, null],
+    ]);
+  }
+});
+
+t.test('an outage stays on the timeline when it is over, and only once', async (t) => {
+  const first = { ...healthyReport, local: { nodeId: 1, name: 'node1', bootId: 'b1' }, ...noNetwork };
+  const second = { ...first, wallMs: 101_000, cutOff: { kind: 'no-network', ms: 61_000 } } as const;
+  const outages = withOutagesOf(second, withOutagesOf(first, []));
+  t.same(lanes(view({ wallMs: 120_000 }, [[1_000, runs]], null, outages), 2), [
+    ['held', 1_000, 40_000],
+    ['apart', 40_000, 101_000],
+    ['held', 101_000, null],
+  ]);
+  t.equal(outages.length, 2);
+});
+
+t.test("a node's details are shown while all is well, and are unknown while it is not heard", async (t) => {
+  const reported = {
+    watchdog: { device: '/dev/watchdog0', identity: 'iTCO_wdt' },
+    storage: [{ name: '/vms', state: 'ok', detail: null }],
+    networks: [{ name: 'br0', state: 'failed', detail: 'no uplink' }],
+    load: { cpus: 8, usedCpus: 2, memoryBytes: 2 ** 34, usedMemoryBytes: 2 ** 32 },
+    failover: { watchdogMs: 61_061, fenceDeviceMs: null },
+  } as const;
+  const lines = (of: Partial<NodeStatus>) =>
+    view({ nodes: [node(1), node(2, of)] }).nodes[1]?.details.flatMap(({ lines }) =>
+      lines.map(({ tone, text }) => `${tone} ${text}`),
+    ) ?? [];
+  t.same(lines(reported), [
+    'good /dev/watchdog0 (iTCO_wdt): protected, armed',
+    'plain None',
+    'plain None',
+    'good /vms: works',
+    'bad br0: failed (no uplink)',
+    'plain CPU: 2.0 of 8',
+    'plain Memory: 4.0 of 16.0 GiB',
+    'plain Its resources start elsewhere after 61 s',
+  ]);
+  t.notOk(lines({ ...reported, lastHeardAgoMs: 20_000 }).some((line) => line.startsWith('good')));
+  t.match(lines({})[3], /Unknown: its agent does not report it/);
+});
+
+t.test('a shutdown of the cluster is not told as a failure', async (t) => {
+  const stopped = someService('ocf:web', 'node3', { state: 'stopped', running: false });
+  const off = { leader: null, nodes: [node(1), node(2, { state: 'released' })], services: [stopped] };
+  t.equal(view({ ...off, shutdown: 'stopped' }).story.headline, 'The cluster is shut down');
+  t.equal(view({ shutdown: 'stopped' }).story.headline, 'The cluster is shut down, but ocf:web may still be running');
+  t.match(view({ ...off, shutdown: 'starting' }).story.headline, /^The cluster is starting: 0 of 1/);
 });

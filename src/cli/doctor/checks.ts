@@ -434,13 +434,13 @@ function checkSleep({ sleepModes }: Facts): Line[] {
 function checkNodes({ status, hosts }: Facts): Line[] {
   if (!status?.cluster.connected) return [];
   const others = status.nodes.filter(({ nodeId, state }) => nodeId !== status.local.nodeId && state !== 'gone');
-  const faults = others.flatMap(({ name, mode, protection, storeOk }): Problem | Problem[] => {
+  const faults = others.flatMap(({ name, mode, protection, storeOk, heardOnDiskOnly }): Problem | Problem[] => {
     const host = hosts.find(({ node }) => node === name);
     if (host?.state === 'checked') return [];
     if (mode === null || host?.state === 'unreachable') {
       return problem(
         `${name} is unreachable, so its state is unknown`,
-        'power it on, or check its network, corosync and agent',
+        heardOnDiskOnly ? 'check its network' : 'power it on, or check its network, corosync and agent',
       );
     }
     return [
@@ -469,6 +469,8 @@ const maxServices = 5;
 function checkServices({ status }: Facts): Line[] {
   // Without quorum, this node does not know what runs elsewhere. The lost quorum is reported separately.
   if (!status?.cluster.connected || !status.cluster.quorate) return [];
+  // The agent warns of the shutdown itself.
+  if (status.shutdown === 'stopping' || status.shutdown === 'stopped') return [];
   const { missing } = runningOf(status);
   // Without the detail, which may contain parameter values: this output often goes to a log.
   const lines = missing.slice(0, maxServices).map((service): Line => {

@@ -29,7 +29,7 @@ function merged(findings: readonly Finding[]): Finding[] {
       const key = JSON.stringify([level, text, remedy, nodes.length]);
       same.set(key, { ...finding, nodes: [...new Set([...(same.get(key)?.nodes ?? []), ...nodes])].sort(compareText) });
     }
-    return [...same.values()];
+    return [...same.values()].sort((a, b) => compareText(a.nodes[0] ?? '', b.nodes[0] ?? ''));
   });
 }
 
@@ -62,8 +62,11 @@ const gain: readonly string[] = [
 ];
 
 function nextStep(findings: readonly Finding[], { name }: Facts): Finding {
-  const rank = ({ check, level }: Finding): number =>
-    (level === 'problem' ? 0 : 100) + (gain.includes(check) ? gain.indexOf(check) : gain.length);
+  const rank = ({ check, level }: Finding): number => {
+    // While all links are down, the other remedies would not help.
+    if (check === 'links' && level === 'problem') return -1;
+    return (level === 'problem' ? 0 : 100) + (gain.includes(check) ? gain.indexOf(check) : gain.length);
+  };
   const [first] = findings
     .filter((each) => rulesOutGood(each) && each.remedy !== null)
     .sort((a, b) => rank(a) - rank(b));

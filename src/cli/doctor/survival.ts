@@ -37,6 +37,7 @@ function verdictOf(judge: Judge, facts: Facts, findings: readonly Finding[]): Ve
   if (!status.cluster.connected) return ['unknown', 'the agent cannot reach corosync'];
   if (!status.cluster.quorate) return ['no', 'this node has no quorum, so nothing can fail over'];
   if (status.proxmox !== undefined && status.proxmox !== 'holdfast') return ['unknown', 'Holdfast is not in charge'];
+  if (status.shutdown !== undefined) return ['unknown', 'the cluster is shut down, or not fully started'];
   if (status.disarm !== null) return ['no', 'the cluster is disarmed, so nothing fails over'];
   if (status.nodes.filter(({ state }) => state !== 'gone').length < 2) return ['no', 'the cluster has only one node'];
   return judge(status, facts, findings);
@@ -50,7 +51,7 @@ function nodeFailure({ nodes, losses }: StatusReport): Verdict {
   const needed = present.filter(({ quorumLeft }) => quorumLeft === 'none');
   if (needed.length > 0) {
     const who = needed.length === present.length ? 'any node' : needed.map(({ name }) => name).join(' or ');
-    return ['no', `without ${who}, the others lose quorum, and all resources stop`];
+    return ['no', `if ${who} fails, the others lose quorum and all resources stop`];
   }
   const hosts = present.filter(({ isWitness }) => !isWitness);
   if (hosts.filter(({ state }) => state === 'online').length < 2)
@@ -87,7 +88,7 @@ function failoverText(hosts: readonly NodeStatus[]): string {
 }
 
 function switchFailure(
-  { pulseDisk, lease, options }: StatusReport,
+  { nodes, pulseDisk, lease, options }: StatusReport,
   facts: Facts,
   findings: readonly Finding[],
 ): Verdict {
@@ -95,7 +96,10 @@ function switchFailure(
   const hasSpareLink = linksOf(facts) > 1 && isSound('links');
   const spare = 'corosync continues on its other link without interruption, if that uses another switch';
   const reset = `self-fence after ${durationText(lease.leaseMs)}`;
-  const without = (pulseDisk?.nodes ?? []).filter(({ state }) => state !== 'ok').map(({ node }) => node);
+  const present = nodes.filter(isPresent).map(({ name }) => name);
+  const without = (pulseDisk?.nodes ?? []).flatMap(({ node, state }) =>
+    state !== 'ok' && present.includes(node) ? node : [],
+  );
   if (pulseDisk?.isReachedByMajority && without.length === 0 && isSound('disk')) {
     const kept = 'the heartbeat disk keeps all resources running, even if all links fail';
     if (options.isolated === 'keep') return ['yes', `${kept}; an isolated node keeps its resources`, 0];

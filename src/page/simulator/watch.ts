@@ -229,7 +229,7 @@ export class Watch {
       incidents: [],
       rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
       groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),
-      shutdownPolicy: options.shutdownPolicy,
+      options,
       story: storyOf(facts),
       ...answers,
     };
@@ -277,6 +277,7 @@ export class Watch {
       // The story describes a broken watchdog in its own words.
       isExposed: false,
       isUnprotected: record?.unprotected ?? false,
+      details: [],
       hasLeft: agent?.node.cluster != null && agent.node.cluster.aside.state !== 'in',
       links: world.nodes
         .filter((other) => other !== node)

@@ -7,6 +7,8 @@ import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.j
 export function isHarmless({ path }: Mutation, preview: Preview): boolean {
   const { refused, moves, unplaced, staying, warnings, before, after } = preview;
   if (refused !== null || warnings.length > 0 || staying.length > 0 || path.endsWith('/remove')) return false;
+  // An option may have no effect until the next failure.
+  if (path === '/v1/options') return false;
   // A resource that already had no node is not a consequence of the change.
   if (unplaced.some(({ sid }) => Object.hasOwn(before, sid) || Object.hasOwn(after, sid))) return false;
   if (moves.some(({ how }) => how !== 'start')) return false;

@@ -3,6 +3,9 @@
 /** Each has a short form for where the timeline is crowded. */
 const forms = {
   networkCut: ['network cut', 'cut'],
+  networkDown: ['network down', 'no network'],
+  networkBack: ['network back', 'back'],
+  noHeartbeat: ['no heartbeat', 'silent'],
   corosyncStopped: ['corosync stopped', 'stopped'],
   agentStopped: ['agent stopped', 'stopped'],
   notRenewed: ['not renewed', 'no lease'],

@@ -1,6 +1,7 @@
 /** Describes in one sentence what is happening in the cluster, and what comes next. */
 
 import { capitalized, counted, list, plural } from '../../core/text.js';
+import type { StatusReport } from '../../status/report.js';
 import {
   isMissing,
   type NodeView,
@@ -23,6 +24,7 @@ interface Facts {
   readonly isLive: boolean;
   readonly silence: Silence | null;
   readonly isDisarmed: boolean;
+  readonly shutdown?: StatusReport['shutdown'];
   /** The number of warnings about resources that are not running, or are not protected. */
   readonly problems: number;
   readonly nowMs: number;
@@ -48,6 +50,9 @@ function mainStory(view: Facts): Story {
   const { nodes, services } = view;
   const outage = aboutOutage(nodes);
   if (outage !== null) return outage;
+  // Nodes that are off are expected then, and so is the lack of quorum.
+  const isCalm = !nodes.some(({ phase }) => phase === 'ending');
+  if (view.shutdown !== undefined && isCalm) return aboutShutdown(view.shutdown, services);
   // A single node needs no other.
   const isIsolated = (node: NodeView): boolean =>
     node.phase === 'held' && brokenPart(node) !== null && nodes.length > 1;
@@ -101,7 +106,16 @@ function mainStory(view: Facts): Story {
 function countOf(services: readonly ServiceView[]): string {
   const wanted = services.filter(({ requested }) => requested === 'started');
   const running = wanted.filter((service) => !isMissing(service)).length;
-  return `${running} of ${wanted.length} resources are running`;
+  return `${running} of ${counted(wanted.length, 'resource is', 'resources are')} running`;
+}
+
+function aboutShutdown(phase: NonNullable<Facts['shutdown']>, services: readonly ServiceView[]): Story {
+  if (phase === 'starting') return plainStory(`The cluster is starting: ${countOf(services)}`);
+  const left = services.filter(({ runsOn, requested }) => runsOn !== null && requested !== 'ignored');
+  const more = 'Nothing starts or fails over until the cluster is started again.';
+  if (phase === 'stopping') return plainStory('The cluster is shutting down', more);
+  const except = left.length === 0 ? '' : `, but ${names(left)} may still be running`;
+  return plainStory(`The cluster is shut down${except}`, more);
 }
 
 function aboutSilence({ ageMs, why }: Silence): Story {

@@ -187,7 +187,9 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
       {answered}
       {playedShare < 1 && <p class="answer late">The simulator is catching up: {Math.round(100 * playedShare)} %</p>}
       {asked.isAsking && asked.question === null && <p class="answer late">Previewing the change …</p>}
-      {asked.question !== null && <ChangeDialog question={asked.question} propose={propose} answer={asked.answer} />}
+      {asked.question !== null && (
+        <ChangeDialog question={asked.question} options={view.options} propose={propose} answer={asked.answer} />
+      )}
       <Help dialog={help} isLive={isLive} mayChange={mayChange} />
     </>
   );

@@ -5,7 +5,7 @@ import type { AgentDescription, History } from '../../control/control.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Incident } from '../../incidents/story.js';
 import type { AgentEvent } from '../../status/report.js';
-import { type LiveState, liveView } from '../live.js';
+import { type LiveState, liveView, withOutagesOf } from '../live.js';
 import { requestOf } from '../requests.js';
 import { done, type FromSimulator, type Reply } from '../simulator/messages.js';
 import type { Catalogue } from './forms/add-form.js';
@@ -51,7 +51,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
     events = [...events, ...history.events].slice(-mostEvents);
     heardMs = Date.now();
     failure = null;
-    last = { ...state, events };
+    last = { ...state, events, outages: withOutagesOf(state.status, last?.outages ?? []) };
     receive({ type: 'view', view: liveView(last) });
   }
 

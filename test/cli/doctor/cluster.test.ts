@@ -99,6 +99,12 @@ t.test('another path to the same heartbeat disk is only a note', async (t) => {
   t.same(levels('other'), ['warning']);
 });
 
+t.test('resources that a shutdown of the cluster has stopped are no problem', async (t) => {
+  const services = status.services.map((service) => ({ ...service, state: 'stopped', running: false }));
+  t.equal(exitCodeFor(cluster(withStatus({ services }))), 1);
+  t.equal(exitCodeFor(cluster(withStatus({ services, shutdown: 'stopped' }))), 0);
+});
+
 const oneLink = { corosyncConf: parseConf(confText.replaceAll(/ring1.*/g, '')) };
 const slow = { failover: { watchdogMs: 91_000, fenceDeviceMs: null } };
 const lease = { ...status.lease, leaseMs: 39_000 };
@@ -112,7 +118,7 @@ const withVms = (uselessNodes: StatusReport['options']['uselessNodes'], state: '
 const outlooks: readonly (readonly [string, Partial<Facts>, string, number | null, RegExp])[] = [
   ['node', {}, 'yes', 10_000, /after 10 s plus .* or after 61 s if it fails too/],
   ['node', withStatus({ nodes: [node(1), node(2), node(3, slow)] }), 'yes', 91_000, /those of node3 after 91 s/],
-  ['node', withStatus({ nodes: allNodes({ quorumLeft: 'none' }) }), 'no', null, /without any node/],
+  ['node', withStatus({ nodes: allNodes({ quorumLeft: 'none' }) }), 'no', null, /if any node fails/],
   ['node', withStatus({ nodes: allNodes({ protection: 'UNPROTECTED (unvalidated)' }) }), 'no', null, /not protected/],
   [
     'node',

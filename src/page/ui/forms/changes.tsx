@@ -3,6 +3,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Mutation } from '../../../control/changes/table.js';
 import type { Preview } from '../../../core/explain/preview.js';
+import type { ClusterOptions } from '../../../core/state/settings.js';
+import { optionDifferences } from '../../entered-options.js';
 import type { FromSimulator, Reply, ToSimulator } from '../../simulator/messages.js';
 import { isHarmless, moveText, questionOf, quietChanges } from '../../text/consequences.js';
 import type { Send } from '../simulator.js';
@@ -95,10 +97,12 @@ export function useChanges(send: Send, say: (text: string, isRefused: boolean) =
 /** Shows the effect of a change, and waits for a decision. */
 export function ChangeDialog({
   question: { mutation, preview, onDone, isRetry },
+  options,
   propose,
   answer,
 }: {
   question: Question;
+  options: ClusterOptions;
   propose: Propose;
   answer: (isWanted: boolean) => void;
 }) {
@@ -114,6 +118,12 @@ export function ChangeDialog({
     <dialog ref={dialog} class="change" aria-labelledby="question" onClose={() => answer(false)}>
       <h3 id="question">{isRefused ? 'This cannot be done' : questionOf(mutation)}</h3>
       <div class="consequences">
+        {mutation.path === '/v1/options' &&
+          optionDifferences(mutation.body, options).map((text) => (
+            <p key={text}>
+              <b>{text}</b>
+            </p>
+          ))}
         {preview === null ? (
           <p class="muted">Previewing the change …</p>
         ) : preview.refused !== null ? (

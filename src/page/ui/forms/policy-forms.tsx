@@ -150,12 +150,12 @@ export function ShutdownPolicy({ view, propose }: PolicyProps) {
     <label>
       Its resources
       <select
-        value={view.shutdownPolicy}
+        value={view.options.shutdownPolicy}
         disabled={propose === null}
         onChange={({ currentTarget }) => {
           const shutdownPolicy = currentTarget.value as keyof typeof policies;
           // The list shows the cluster's policy, which is still the old one.
-          currentTarget.value = view.shutdownPolicy;
+          currentTarget.value = view.options.shutdownPolicy;
           propose?.({ path: '/v1/options', name: '', body: { shutdownPolicy } });
         }}
       >

@@ -59,7 +59,7 @@ interface FieldProps {
   readonly children: ComponentChildren;
 }
 
-function Field({ name, label, help, children }: FieldProps) {
+export function Field({ name, label, help, children }: FieldProps) {
   return (
     <div class="field">
       <label for={name}>{label}</label>

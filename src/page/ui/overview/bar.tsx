@@ -1,5 +1,6 @@
 /** The bar at the top: the leader, the time, and in the simulator its speed. */
 
+import { counted } from '../../../core/text.js';
 import { firstCluster, type Speed } from '../../simulator/messages.js';
 import { timeText } from '../../text/times.js';
 import type { View } from '../../view.js';
@@ -45,7 +46,7 @@ export function Bar({ view, mayChange, pace, send, help }: BarProps) {
           ? 'No answer'
           : leader === null
             ? 'No leader'
-            : `${votes.present} of ${votes.expected} votes, leader ${leader}`}
+            : `${votes.present} of ${counted(votes.expected, 'vote')}, leader ${leader}`}
       </p>
       {pace !== null && <PaceButtons pace={pace} send={send} />}
       <button type="button" aria-label="Keys" title="Keys (?)" onClick={help}>

@@ -1,11 +1,12 @@
 /** The sentence at the top of the page, with everything that must always be shown. */
 
 import { useRef } from 'preact/hooks';
+import { counted } from '../../../core/text.js';
 import type { View } from '../../view.js';
 import type { Send } from '../simulator.js';
 import { breakPart } from './node-card.js';
 
-export function Headline({ view: { story, nodes, warnings }, send }: { view: View; send: Send }) {
+export function Headline({ view: { story, nodes, warnings, incidents }, send }: { view: View; send: Send }) {
   const { headline, more, offer } = story;
   const accept = (): void => {
     if (offer?.part === 'switch') send({ type: 'act', fault: { kind: 'switch', works: true } });
@@ -14,6 +15,10 @@ export function Headline({ view: { story, nodes, warnings }, send }: { view: Vie
       if (node !== undefined) breakPart(node, offer.part, send);
     }
   };
+  const notices = [
+    ...(warnings.length === 0 ? [] : [counted(warnings.length, 'warning')]),
+    ...(incidents.length === 0 ? [] : [counted(incidents.length, 'incident')]),
+  ];
   return (
     <>
       <section class="story">
@@ -32,6 +37,13 @@ export function Headline({ view: { story, nodes, warnings }, send }: { view: Vie
         </p>
         <Announcement text={headline} />
       </section>
+      {notices.length > 0 && (
+        <p class="notices-link">
+          <button type="button" class="link" onClick={showNotices}>
+            {notices.join(' and ')} below
+          </button>
+        </p>
+      )}
       {warnings.length > 0 && (
         <ul class="warnings" aria-label="Warnings">
           {warnings.map(({ level, text }) => (
@@ -43,6 +55,10 @@ export function Headline({ view: { story, nodes, warnings }, send }: { view: Vie
       )}
     </>
   );
+}
+
+function showNotices(): void {
+  document.querySelector('.warnings, .incidents')?.scrollIntoView();
 }
 
 const ages = /\d+ (s|min|h)\b/g;

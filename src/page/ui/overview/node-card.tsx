@@ -132,7 +132,7 @@ function Lease({ node, services }: { node: NodeView; services: number }) {
   if (lease !== null) {
     return (
       <div class="lease">
-        <span>Lease</span> <b>{seconds(lease.leftMs)}</b>
+        <span>{phase === 'apart' ? 'Lease, over the heartbeat disk' : 'Lease'}</span> <b>{seconds(lease.leftMs)}</b>
         <i style={{ '--share': Math.min(1, lease.leftMs / lease.lengthMs) }} />
       </div>
     );
@@ -143,7 +143,7 @@ function Lease({ node, services }: { node: NodeView; services: number }) {
     proved: 'Proved to run nothing',
     lost: isBeingPowerFenced(node) ? 'Being powered off' : 'May still run',
     held: 'Holds a lease',
-    apart: 'Holds a lease',
+    apart: 'Kept alive by the heartbeat disk',
     ending: 'Its lease is expiring',
   }[phase];
   return (

@@ -47,7 +47,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
   const { nodes, nowMs } = view;
   const isTall = nodes.length <= mostLargeCards;
   const lane = isTall ? (nodes.length <= 3 ? 92 : 70) : 20;
-  const left = isTall ? 72 : 56;
+  const left = isTall ? 82 : 56;
   const fromMs = Math.max(0, nowMs - presentShare * range.lengthMs);
   const x = (ms: number): number => left + ((ms - fromMs) / range.lengthMs) * (width - left);
   const y = (nodeId: number): number => top + (nodes.findIndex((node) => node.nodeId === nodeId) + 0.5) * lane;
@@ -65,7 +65,9 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
       <div class="legend">
         <h3>Timeline</h3>
         <span class="held">{view.isLive ? 'online' : 'lease held'}</span>
-        {view.spans.some(({ phase }) => phase === 'apart') && <span class="apart">held by the heartbeat disk</span>}
+        {view.spans.some(({ phase }) => phase === 'apart') && (
+          <span class="apart">no network, heartbeat disk only</span>
+        )}
         <span class="ending">expiring</span>
         <span class="lost">{view.isLive ? 'may still run' : 'off, not proved'}</span>
         <span class="proved">proved off</span>
@@ -115,7 +117,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
               </text>
               {isTall && (
                 <text class="muted" x={0} y={y(nodeId) + 16}>
-                  {view.services.filter(({ runsOn }) => runsOn === name).length} run
+                  {view.services.filter(({ runsOn }) => runsOn === name).length} running
                 </text>
               )}
             </g>

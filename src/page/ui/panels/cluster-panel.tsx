@@ -5,6 +5,7 @@ import { spansOfLoss } from '../../text/story.js';
 import type { NodeView, View } from '../../view.js';
 import { AddForm, type Catalogue } from '../forms/add-form.js';
 import type { Changes } from '../forms/changes.js';
+import { OptionsForm } from '../forms/options-form.js';
 import { Groups, Rules, ShutdownPolicy } from '../forms/policy-forms.js';
 import { BmcPanel } from './bmc-panel.js';
 import { OutagePanel } from './outage-panel.js';
@@ -22,7 +23,7 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
   const propose = changes?.propose ?? null;
   return (
     <section class="panel">
-      {lost !== undefined && <Steps node={lost} view={view} />}
+      {lost !== undefined && !view.isShutDown && <Steps node={lost} view={view} />}
       {propose !== null && (
         <details>
           <summary>Add a {view.isLive ? 'resource' : 'VM'}</summary>
@@ -35,6 +36,12 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
         <summary>When a node shuts down</summary>
         <ShutdownPolicy view={view} propose={propose} />
       </details>
+      {view.isLive && (
+        <details>
+          <summary>Cluster options</summary>
+          <OptionsForm options={view.options} propose={propose} />
+        </details>
+      )}
       {view.shared !== null && (
         <>
           <BmcPanel hasBmcs={view.shared.bmcs} send={run.send} />

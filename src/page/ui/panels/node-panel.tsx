@@ -1,7 +1,7 @@
-/** The selected node: its maintenance, what cannot leave it, and in the simulator the parts that can be broken. */
+/** The selected node: its maintenance, what cannot leave it, what it depends on, and in the simulator the parts that can be broken. */
 
 import type { Mutation } from '../../../control/changes/table.js';
-import type { NodeView } from '../../view.js';
+import type { NodeDetail, NodeView } from '../../view.js';
 import type { Changes } from '../forms/changes.js';
 import { partsInPanel, Switch } from '../overview/node-card.js';
 import type { Send } from '../simulator.js';
@@ -44,6 +44,9 @@ export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelPr
           {node.works !== null && <PowerButtons node={node} send={send} />}
         </p>
       )}
+      {node.details.map((detail) => (
+        <Detail key={detail.title} {...detail} />
+      ))}
       {node.works !== null && (
         <>
           <div class="switches">
@@ -57,6 +60,22 @@ export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelPr
         </>
       )}
     </section>
+  );
+}
+
+function Detail({ title, lines }: NodeDetail) {
+  return (
+    <>
+      <h4>{title}</h4>
+      <ul class="details" aria-label={title}>
+        {lines.map(({ text, tone, share }) => (
+          <li key={text} class={tone}>
+            {text}
+            {share !== undefined && <i style={{ '--share': share }} />}
+          </li>
+        ))}
+      </ul>
+    </>
   );
 }
 

@@ -1,0 +1,112 @@
+/** Describes what protects a node of a live cluster, and what it depends on, also when all is well. */
+
+import { durationText, list } from '../../core/text.js';
+import type { FenceDeviceStatus, MonitoredPart, NodeStatus, StatusReport } from '../../status/report.js';
+import type { NodeDetail } from '../view.js';
+
+type Line = NodeDetail['lines'][number];
+
+const line = (tone: Line['tone'], text: string): Line => ({ tone, text });
+
+export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[] {
+  // The last report of a silent node says nothing about the present.
+  const isHeard = node.name === status.local.name || (node.lastHeardAgoMs ?? Number.POSITIVE_INFINITY) < silentMs;
+  const unknown = line('plain', isHeard ? 'Unknown: its agent does not report it' : 'Unknown: the node is not heard');
+  const known = (lines: readonly Line[] | null): readonly Line[] => (isHeard && lines ? lines : [unknown]);
+  const load = { title: 'Load', lines: known(loadLines(node)) };
+  if (node.isWitness) return [{ title: 'Role', lines: [line('plain', 'A witness votes, and runs nothing')] }, load];
+  return [
+    { title: 'Watchdog', lines: known(watchdogLines(node)) },
+    { title: 'Fence devices', lines: fenceLines(status.fenceDevices.filter((device) => device.node === node.name)) },
+    { title: 'Heartbeat disk', lines: [diskLine(node, status)] },
+    { title: 'VM storage', lines: known(partLines(node.storage)) },
+    { title: 'VM networks', lines: known(partLines(node.networks)) },
+    load,
+    ...(isHeard ? failoverDetail(node, status) : []),
+  ];
+}
+
+/** Agents send a heartbeat every second. */
+const silentMs = 5_000;
+
+function watchdogLines({ watchdog, protection, lrm }: NodeStatus): Line[] | null {
+  if (protection === null) return null;
+  const tone = protection === 'protected' ? 'good' : protection.startsWith('UNPROTECTED') ? 'bad' : 'notable';
+  const state = `${protection}, ${lrm === 'active' ? 'armed' : 'not armed'}`;
+  return [line(tone, watchdog ? `${watchdog.device} (${watchdog.identity}): ${state}` : state)];
+}
+
+function fenceLines(devices: readonly FenceDeviceStatus[]): Line[] {
+  if (devices.length === 0) return [line('plain', 'None')];
+  return devices.map(({ id, agent, parameters: { ip }, state, problem, failures }) => {
+    const name = `${id} (${ip ? `${agent}, ${ip}` : agent})`;
+    if (state === 'new') return line('notable', `${name}: not validated, so it is not used`);
+    if (state === 'doubted') return line('bad', `${name}: not used, because ${problem}`);
+    const [first] = failures;
+    if (first === undefined) return line('good', `${name}: validated`);
+    return line('bad', `${name}: ${list(failures.map(({ node }) => node))} cannot use it, because it ${first.problem}`);
+  });
+}
+
+function diskLine({ name }: NodeStatus, { pulseDisk }: StatusReport): Line {
+  const disk = pulseDisk?.nodes.find(({ node }) => node === name);
+  if (disk === undefined) return line('plain', 'None');
+  const { state, path, tookMs, problem } = disk;
+  switch (state) {
+    case 'ok': {
+      const write = tookMs === null ? '' : `, a write takes ${Math.ceil(tookMs)} ms`;
+      return line('good', `${path === null ? '' : `${path}: `}works${write}`);
+    }
+    case 'failed':
+      return line('bad', `${path ?? 'It'} ${problem}`);
+    case 'other':
+      return line('bad', `${path ?? 'It'} is not the disk that the other nodes use`);
+    case 'none':
+      return line('notable', 'None, although other nodes have one');
+    case 'outdated':
+      return line('notable', 'Its agent is too old to use one');
+    case 'unknown':
+      return line('plain', 'Unknown: no other node confirms that it is heard there');
+  }
+}
+
+const partStates = { ok: ['good', 'works'], failed: ['bad', 'failed'], unknown: ['plain', 'unknown'] } as const;
+
+function partLines(parts: readonly MonitoredPart[] | undefined): Line[] | null {
+  if (parts === undefined) return null;
+  if (parts.length === 0) return [line('plain', 'None monitored')];
+  return parts.map(({ name, state, detail }) => {
+    const [tone, word] = partStates[state];
+    return line(tone, `${name}: ${word}${detail === null ? '' : ` (${detail})`}`);
+  });
+}
+
+function loadLines({ load }: NodeStatus): Line[] | null {
+  if (load === null) return null;
+  const { cpus, usedCpus, memoryBytes, usedMemoryBytes } = load;
+  const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
+  const meter = (text: string, share: number): Line => ({ tone: 'plain', text, share: Math.min(1, share || 0) });
+  return [
+    meter(`CPU: ${usedCpus.toFixed(1)} of ${cpus}`, usedCpus / cpus),
+    meter(`Memory: ${gib(usedMemoryBytes)} of ${gib(memoryBytes)} GiB`, usedMemoryBytes / memoryBytes),
+  ];
+}
+
+function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
+  const failover = failoverLine(node, status);
+  return failover === null ? [] : [{ title: 'If it fails now', lines: [failover] }];
+}
+
+function failoverLine({ name, failover, quorumLeft, services }: NodeStatus, status: StatusReport): Line | null {
+  if (failover === undefined || quorumLeft === null) return null;
+  if (status.disarm !== null) return line('notable', 'Nothing fails over, because the cluster is disarmed');
+  if (quorumLeft === 'none') return line('bad', 'The other nodes lose quorum, and all resources stop');
+  if (services === 0) return line('plain', 'It has no resources that would fail over');
+  const ms = failover.fenceDeviceMs ?? failover.watchdogMs;
+  if (ms === null) return line('bad', 'Nothing can fence it, so its resources stay down');
+  const { nowhere = [], lackingMemory = [] } = status.losses.find(({ node }) => node === name) ?? {};
+  const left = [...nowhere, ...lackingMemory];
+  if (left.length > 0) return line('notable', `No other node has room for ${list(left)}`);
+  const device = failover.fenceDeviceMs === null ? '' : ', plus the time that its fence device takes';
+  return line('plain', `Its resources start elsewhere after ${durationText(ms)}${device}`);
+}
