@@ -59,7 +59,7 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
   const nodes = [...new Set(devices.map(({ node }) => node))];
   const untried = nodes.filter((node) => devices.some((each) => each.node === node && each.state === 'new'));
   const whose = `the fence devices of ${list(untried)}`;
-  const name = untried.length === 1 ? untried[0] : 'NODE';
+  const name = untried.length === 1 ? untried[0] : '--all';
   return [
     ...(untried.length === 0
       ? []

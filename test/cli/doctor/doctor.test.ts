@@ -112,7 +112,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     'fence-devices',
     'note',
     /^node1 has no fence device/,
-    /^run 'holdfast fence scan --add' on that node$/,
+    /^run 'holdfast fence scan --add --ssh /,
   ],
   [
     'a fence device in the network of corosync',
