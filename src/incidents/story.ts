@@ -92,7 +92,7 @@ function outageStory(outage: FoldedOutage): Story {
   const stops = lead.stoppedMs === undefined ? [] : [{ atMs: lead.stoppedMs, text: 'all resources have stopped' }];
   const steps = parts.flatMap((part) => {
     const atMs = stoppedMs(part, lead);
-    const how = part.isPlanned ? 'shut down cleanly' : `stopped${part.cause === undefined ? '' : `: ${part.cause}`}`;
+    const how = part.isPlanned ? 'shut down cleanly' : `went down${part.cause === undefined ? '' : `: ${part.cause}`}`;
     return [
       ...(atMs === null ? [] : [{ atMs, text: `${part.node} ${how}` }]),
       ...(part.back === undefined ? [] : [{ atMs: part.back.atMs, text: `${part.node} is back` }]),

@@ -18,7 +18,9 @@ t.test('a resource is down while it should run and does not', async (t) => {
 
   const [sid = ''] = world.node(3).running;
   world.node(3).powerOff();
-  await world.runFor(10_000);
+  while (world.state.nodes[3]?.state === 'online') await world.runFor(100);
+  await world.runFor(100);
+  t.equal(world.state.services[sid]?.state, 'started');
   t.strictSame(down(), [sid], 'as soon as its node is lost');
   await world.runFor(90_000);
   t.strictSame(down(), []);

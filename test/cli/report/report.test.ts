@@ -16,7 +16,8 @@ import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 
 const holdfastConf = `# webhook = "https://192.0.2.9/${planted}-comment"
 stateDir = "STATE"
-migrateUri = "qemu+ssh://root:${planted}-uri@{node}/system"
+[corosync]
+stop = ["/usr/bin/stop", "--password", "${planted}-stop"]
 [notify]
 command = ["/usr/bin/page", "--to", "${planted}-confarg"]
 webhook = "https://192.0.2.9/${planted}-confhook"
@@ -67,7 +68,9 @@ async function echoes(t: Test, { world }: ServedCluster): Promise<string[]> {
 
 t.test('no secret reaches the log or the archive', async (t) => {
   const { cluster, conf, unpack } = await start(t);
-  t.match(await cluster.holdfast('apply', cluster.write('c.toml', everything), '--yes'), { exitCode: 0 });
+  // One secret has a part that begins all others. Redacting that part would hide their leaks from this test.
+  const text = everything.replace(`${planted}-'`, () => `${planted}-odd'`);
+  t.match(await cluster.holdfast('apply', cluster.write('c.toml', text), '--yes'), { exitCode: 0 });
   await cluster.world.runFor(30_000);
   const details = await echoes(t, cluster);
   t.match(details, [/\(login\)/, /\(options\)/, /\(password\)/, /\(argument\)/], 'the programs have printed them');
@@ -77,7 +80,7 @@ t.test('no secret reaches the log or the archive', async (t) => {
   t.notMatch([...details, ...cluster.log].join('\n'), planted);
 
   // Other programs log what they like.
-  const own = ['marked', 'bmc', 'kg', 'pager', 'url', 'cifs', 'vnc', 'confarg', 'uri', 'key'];
+  const own = ['marked', 'bmc', 'kg', 'pager', 'url', 'cifs', 'vnc', 'confarg', 'stop', 'key'];
   const foreign = [
     ...own.map((name) => `agent: cannot use ${planted}-${name}`),
     JSON.stringify({ msg: cluster.world.state.services['ocf:db']?.parameters }),
@@ -95,6 +98,7 @@ t.test('no secret reaches the log or the archive', async (t) => {
   t.match(unpack('r.tar.gz', 'status.txt'), /^service ocf:db .*\[redacted\]/m);
   t.match(JSON.parse(unpack('r.tar.gz', 'status.json')), { cluster: { quorate: true } });
   t.match(unpack('r.tar.gz', 'configuration.toml'), /password = "\$\{secret:node2\/3\/password\}"/);
+  t.match(unpack('r.tar.gz', 'holdfast.conf'), cluster.directory, 'the rest of a valid file stays');
   t.match(unpack('r.tar.gz', 'corosync.conf'), 'token: 3000');
   t.match(unpack('r.tar.gz', 'journal-holdfast.txt'), 'agent: cannot use [redacted]');
   t.match(await cluster.holdfast('report', cluster.path('r.tar.gz')), { exitCode: 1, stderr: /HF_EXISTS/ });
