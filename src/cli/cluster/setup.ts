@@ -7,7 +7,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { tokenForMs } from '../../core/fencing/budget.js';
 import { loggedNodeNamePattern } from '../../core/names.js';
 import { splitList } from '../../core/state/settings.js';
-import { list } from '../../core/text.js';
+import { counted, list } from '../../core/text.js';
 import { firstRecordedVersion } from '../../core/versions.js';
 import { loadConfig } from '../../host/config.js';
 import {
@@ -256,7 +256,7 @@ function differences({ nodes, version }: CorosyncConf, { versions, selfId }: Rin
 }
 
 function votesIn({ votes, expectedVotes, quorumVotes }: Ring): string {
-  return `${votes} of ${expectedVotes} votes, ${quorumVotes} needed`;
+  return `${votes} of ${counted(expectedVotes, 'vote')}, ${quorumVotes} needed`;
 }
 
 // ---- checks ----
