@@ -37,7 +37,7 @@ t.test('a new cluster is restored from the export and its secrets, and exports t
   for (const sid of ['ocf:fs', 'ocf:db', 'vm:web']) t.equal(fresh.world.where(sid).length, 1, `${sid} runs`);
   t.equal(fresh.world.where('ocf:spare').length, 0);
   const { services, options, channels } = fresh.world.state;
-  t.equal(services['ocf:db']?.parameters.monitor_password, `${planted}-'"\\\n`);
+  t.equal(services['ocf:db']?.parameters.monitor_password, `${planted}-odd'"\\\n`);
   t.strictSame(services['ocf:db']?.requires, ['ocf:fs']);
   t.equal(services['vm:web']?.definition, old.world.state.services['vm:web']?.definition);
   t.match(services['vm:web'], { cpus: 2, memoryMiB: 512, definition: /G2kA\+I2UqI0=/ });
