@@ -22,7 +22,7 @@ t.test('the whole network fails without a heartbeat disk, and with one', async (
   await button(page, '10×').click();
   await links.click();
   await headline(page, /^The network between the nodes is down, but the resources keep running$/);
-  await page.locator('.legend').getByText('held by the heartbeat disk').waitFor();
+  await page.locator('.legend').getByText('heartbeat disk only').waitFor();
   await node(page, 'node3')
     .getByRole('button', { name: /^node3/ })
     .click();

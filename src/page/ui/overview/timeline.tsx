@@ -65,9 +65,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
       <div class="legend">
         <h3>Timeline</h3>
         <span class="held">{view.isLive ? 'online' : 'lease held'}</span>
-        {view.spans.some(({ phase }) => phase === 'apart') && (
-          <span class="apart">no network, heartbeat disk only</span>
-        )}
+        {view.spans.some(({ phase }) => phase === 'apart') && <span class="apart">heartbeat disk only</span>}
         <span class="ending">expiring</span>
         <span class="lost">{view.isLive ? 'may still run' : 'off, not proved'}</span>
         <span class="proved">proved off</span>
