@@ -97,6 +97,8 @@ export interface WrittenDefinition {
 
 /** Translates between the stored definition and the written one. */
 export interface DefinitionFormat {
+  /** Two resources with the same identity would be one VM that runs twice. */
+  identityOf(definition: string): string;
   /** @param hide returns the text that stands for a secret */
   write(definition: string, hide: (name: string, secret: string) => string): WrittenDefinition;
   /**

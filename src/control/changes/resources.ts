@@ -220,7 +220,15 @@ function dependenciesOf(
   { state }: ChangeContext,
   { requires, after }: ResourceOptions,
 ): Pick<ResourceOptions, 'requires' | 'after'> {
-  const full = (sids: readonly string[]): string[] => [...new Set(sids.map((sid) => serviceNamed(state, sid).sid))];
+  const named = (name: string): string => {
+    const { sid, removing } = serviceNamed(state, name);
+    if (!removing) return sid;
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${sid} is being removed, so nothing can depend on it: name another resource`,
+    );
+  };
+  const full = (sids: readonly string[]): string[] => [...new Set(sids.map(named))];
   return {
     ...(requires === undefined ? {} : { requires: full(requires) }),
     ...(after === undefined ? {} : { after: full(after) }),

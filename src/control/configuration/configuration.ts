@@ -94,18 +94,19 @@ export class Configuration {
 
   /** Resolves when the changes are committed. Rejects with HF_OUTCOME_UNKNOWN if they may still be. */
   async apply(request: ApplyRequest, user: string): Promise<Applied> {
-    const { plan, errors, command, differences } = await this.#plan(request);
+    const { plan, errors, command, differences, before } = await this.#plan(request);
     const [error] = errors;
     if (error !== undefined) {
       const place = error.path.length === 0 ? '' : `${pathText(error.path)}: `;
       throw new HoldfastError(error.code, place + error.message);
     }
     if (plan.parts.length === 0) return { changed: false, differences, warnings: [] };
-    if (request.digest !== undefined && request.digest !== digestOf(command)) {
-      const text = 'nothing was changed, because the cluster has changed since the preview: run the command again';
-      throw new HoldfastError('HF_CONFLICT', text);
-    }
+    if (request.digest !== undefined && request.digest !== digestOf(command)) throw changedMeanwhile();
     const fixes = await fixFindings(plan.fixes, { fix: true, isReal: true });
+    // Planning takes a while, and a VM's node may have stored an edit such as a snapshot meanwhile.
+    const { services } = this.#agent.node.log.committed;
+    if ([...plan.summaries.keys()].some((sid) => services[sid]?.definition !== before.services[sid]?.definition))
+      throw changedMeanwhile();
     await this.#agent.request(command, user);
     return { changed: true, differences, warnings: [...new Set([...fixes, ...plan.warnings])] };
   }
@@ -131,8 +132,13 @@ export class Configuration {
       errors.attempt([], () => throwIfRefused(tryOut(before, command).result));
     }
     const differences = await unhurried(differenceSteps({ before, after, parts, summaries }, this.#drivers));
-    return { plan, errors: errors.all, command, differences };
+    return { plan, errors: errors.all, command, differences, before };
   }
+}
+
+function changedMeanwhile(): HoldfastError {
+  const text = 'nothing was changed, because the cluster has changed since the preview: run the command again';
+  return new HoldfastError('HF_CONFLICT', text);
 }
 
 function digestOf(command: Command): string {

@@ -22,6 +22,7 @@ import type { FenceAdd } from '../changes/bodies.js';
 import { deviceWarnings, fencedNode } from '../changes/fence-devices.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
+import { driverOf } from '../changes/resources.js';
 import { newPause } from '../unhurried.js';
 import { type DocumentErrors, KeyError, type Path } from './document.js';
 import { AgentFacts, isSame, type PlannedResource, planResource } from './plan-resource.js';
@@ -56,6 +57,8 @@ export class Plan {
   readonly #errors: DocumentErrors;
   /** The new resources that cannot run on this node, by the reason. */
   readonly #prevented = new Map<string, string[]>();
+  /** The sids of the new resources with a definition, by its identity. */
+  readonly #identities = new Map<string, string>();
 
   constructor(context: ChangeContext, options: PlanOptions, errors: DocumentErrors) {
     this.#context = context;
@@ -171,10 +174,25 @@ export class Plan {
   }
 
   #addResource(path: Path, { part, findings, warnings, summary }: PlannedResource): void {
-    if (part.type === 'resource-add') for (const finding of findings) this.#noteFinding(part, finding);
+    if (part.type === 'resource-add') {
+      this.#refuseTwin(part);
+      for (const finding of findings) this.#noteFinding(part, finding);
+    }
     if (summary !== undefined && 'sid' in part) this.summaries.set(part.sid, summary);
     this.warnings.push(...warnings);
     this.#add(path, part);
+  }
+
+  /** The driver compares a new resource only with those that the cluster already has. */
+  #refuseTwin({ sid, definition }: BatchPart & { type: 'resource-add' }): void {
+    const identity = driverOf(this.#context, sid).definitionFormat?.identityOf(definition);
+    if (identity === undefined) return;
+    const twin = this.#identities.get(identity);
+    if (twin !== undefined) {
+      const text = `${sid} has the same ${identity} as ${twin}, so one VM would run twice`;
+      throw new KeyError(['definition'], 'HF_EXISTS', `${text}: give it its own name, UUID and disks`);
+    }
+    this.#identities.set(identity, sid);
   }
 
   /** Unlike `add`, this accepts a resource that cannot run here: a document describes the whole cluster. */

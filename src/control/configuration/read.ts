@@ -128,11 +128,17 @@ function readChannels(table: unknown, resolve: Resolve): Partial<Channels> {
 function readDevice(id: string, table: unknown, resolve: Resolve): FenceAdd {
   checkName('fence device', id, fields.pathNames.device.schema);
   const reader = new TableReader(id, table, ['node', 'agent', 'level', 'parameters'], resolve);
+  const { values: parameters, referenced } = reader.parameters();
+  const shown = referenced.find((name) => !isSecret(name, parameters[name] ?? ''));
+  if (shown !== undefined) {
+    const text = `${shown} cannot be a secret, because the status shows it to every local user: write its value here`;
+    throw new KeyError(['parameters', shown], 'HF_ARGUMENT', text);
+  }
   return {
     node: reader.optional('node', 'text', fields.node) ?? id.slice(0, id.lastIndexOf('/')),
     agent: reader.required('agent', 'text', fields.fenceAgent),
     level: reader.optional('level', 'number', fields.level) ?? 1,
-    parameters: reader.parameters().values,
+    parameters,
   };
 }
 

@@ -4,11 +4,16 @@ import { readFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import t, { type Test } from 'tap';
 import { terminal } from '../../../src/cli/kit/question.js';
+import { unsharedDiskRefusal } from '../../../src/core/state/disk-locations.js';
+import { unindented } from '../../../src/host/drivers/libvirt/definitions/definition.js';
 import { checkingDrivers, domainXml, everything, planted } from '../../fixtures/configuration.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 
 const resource = (name: string, more = ''): string => `[resources."ocf:${name}"]\nagent = "Dummy"\n${more}\n`;
+
+const newVm = (name: string): string =>
+  `[resources."vm:${name}"]\ndefinition = ${JSON.stringify(domainXml().replace('7f3c', '1111'))}`;
 
 async function start(t: Test, text?: string) {
   const cluster = await ServedCluster.start(t, checkingDrivers);
@@ -97,6 +102,12 @@ t.test('an error names its line, and nothing of the file is applied', async (t) 
     ['[resources."ocf:x"]\nagent = “Dummy”', 2, /typographic quotes/],
     ['[resources.x]', 1, /must be written TYPE:NAME/],
     ['[resource."ocf:x"]', 1, /did you mean "resources"/],
+    [`${newVm('a')}\n${newVm('b')}`, 4, /vm:b has the same UUID \S+ as vm:a/],
+    [
+      `[fence-devices."node1/1"]\nagent = "fence_x"\nparameters.username = "\${secret:ocf:db/login}"`,
+      3,
+      /cannot be a secret/,
+    ],
     ['[resources."vm:gone"]', 1, /not defined here/],
     ['[resources."vm:x"]\n\ndefinition = "<domain>"', 3, /not valid XML/],
     ['[rules.r]\ntype = "node-affinity"\nresources = ["ocf:new"]', 1, /"nodes" is missing/],
@@ -181,3 +192,56 @@ t.test('the example in the manual is valid', async (t) => {
     stdout: /applied: /,
   });
 });
+
+t.test('a VM with a local disk is not started from a copy while its node is down', async (t) => {
+  const here = {
+    path: '/images/web.qcow2',
+    kind: 'root',
+    storage: 'the root file system',
+    id: '',
+    inode: '2',
+  } as const;
+  const located = new Map([[here.path, here]]);
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const { world } = cluster;
+  Object.assign(world.node('node1').agent?.checks ?? {}, { locateDisks: async () => located });
+  world.node('node3').powerOff();
+  await world.runFor(30_000);
+  const file = cluster.write('c.toml', `${newVm('a')}\nnode = "node3"\nstate = "stopped"\nunshared-disks = "refuse"`);
+  t.match(await cluster.holdfast('apply', '--yes', file), { exitCode: 0 });
+  const vm = world.state.services['vm:a'] ?? { sid: '' };
+  t.match(unsharedDiskRefusal(vm, located, 1), /is not shared \(node3 has it/);
+  t.equal(unsharedDiskRefusal(vm, located, 3), null);
+  t.match((await cluster.holdfast('export')).stdout, /^node = "node3"$/m);
+});
+
+t.test('an edit that is stored while the file is being checked is not overwritten', async (t) => {
+  let calls = 0;
+  const definition = unindented(domainXml({ disk: '/images/overlay.qcow2' }));
+  const validateReplacement = async (): Promise<void> => {
+    if (++calls === 2)
+      await cluster.world.request('node2', { type: 'resource-set', sid: 'vm:web', changes: { definition }, unset: [] });
+  };
+  const cluster: ServedCluster = await ServedCluster.start(
+    t,
+    checkingDrivers.map((driver) => ({ ...driver, validateReplacement })),
+  );
+  await cluster.holdfast('apply', '--yes', cluster.write('c.toml', everything));
+  const edited = cluster.write('c.toml', everything.replace('<vcpu>2', '<vcpu>4'));
+  t.match(await cluster.holdfast('apply', '--yes', edited), { exitCode: 3 });
+  t.equal(cluster.world.state.services['vm:web']?.definition, definition);
+});
+
+t.test(
+  'nothing can depend on a resource that is being removed, which would leave an export that cannot be applied',
+  async (t) => {
+    const { cluster, world } = await start(t, resource('a', 'node = "node3"') + resource('b'));
+    world.node('node3').powerOff();
+    await world.runFor(8_000);
+    await cluster.holdfast('remove', 'ocf:a');
+    t.match(await cluster.holdfast('set', 'ocf:b', '--after', 'ocf:a'), {
+      exitCode: 3,
+      stderr: /ocf:a is being removed/,
+    });
+  },
+);

@@ -9,6 +9,8 @@ import { indented, joinDefinition, splitDefinition } from './definition.js';
 import { describeChange, replacedDisk } from './differences.js';
 
 export const definitionFormat: DefinitionFormat = {
+  identityOf: (definition) => `UUID ${readDomain(definition).uuid}`,
+
   write(definition, hide) {
     const { xml, variables } = splitDefinition(definition);
     return { text: `${withoutSecrets(indented(xml), hide)}\n`, variables };
