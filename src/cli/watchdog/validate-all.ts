@@ -32,7 +32,7 @@ export async function validateAllWatchdogs(options: ValidateAllOptions): Promise
   const names = report.nodes.filter(isUnprotected).map(({ name }) => name);
   const others = names.filter((name) => name !== own);
   if (names.length === 0) {
-    await printLines(['all nodes already have a validated watchdog']);
+    await printLines(["no node has a watchdog that needs validation: 'holdfast doctor' checks the rest"]);
     return exitCodes.done;
   }
   if (!options.yes) await confirm([...others, ...names.filter((name) => name === own)]);
