@@ -33,9 +33,7 @@ t.test('a directory gets a file, once for each cluster', needsRoot, async (t) =>
     stderr: `warning: ${warning}\n`,
     stdout: [
       `the heartbeat disk ${path} is prepared for the cluster office`,
-      'to use it, do this on all nodes',
-      `\tadd this line to /etc/holdfast/holdfast.conf: heartbeatDisk = "${path}"`,
-      '\trun this: systemctl restart holdfast',
+      `to use it on all nodes, run: holdfast disk set ${path}`,
       '',
     ].join('\n'),
   });
