@@ -75,9 +75,9 @@ const entrySchema = z.object({
 
 type JournalEntry = z.infer<typeof entrySchema>;
 
-/** @param bootId null for the boot before this one */
+/** @param bootId `MACHINE.BOOT`, of which journald knows only the second part; null for the boot before this one */
 export async function readLog({ run }: Machine, bootId: string | null): Promise<LogTail | null> {
-  const boot = bootId?.replaceAll('-', '') ?? '-1';
+  const boot = bootId?.replace(/^.*\.|-/g, '') ?? '-1';
   const { stdout } = await run({
     file: 'journalctl',
     args: [`--boot=${boot}`, `--lines=${journalLimits.lines}`, '--output=json', '--quiet', '--no-pager'],

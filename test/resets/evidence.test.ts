@@ -58,8 +58,14 @@ t.test('the journal gives the last lines of a boot', async (t) => {
     panic: null,
   });
   await readLog(machine, null);
+  // The agent's notes have it in this form.
+  await readLog(machine, `0123456789abcdef.${bootId}`);
   const boots = machine.asked.map(({ args }) => args.find((arg) => arg.startsWith('--boot')));
-  t.strictSame(boots, ['--boot=11111111111111111111111111111111', '--boot=-1']);
+  t.strictSame(boots, [
+    '--boot=11111111111111111111111111111111',
+    '--boot=-1',
+    '--boot=11111111111111111111111111111111',
+  ]);
   t.equal(await readLog(printing(), bootId), null);
 });
 
