@@ -55,22 +55,17 @@ export class HostNotifier implements Notifier {
   get #channels(): readonly Channel[] {
     const { log, run, limits = notifierLimits, clusterChannels } = this.#options;
     const current = new Map<string, Channel>();
-    const keep = (key: string, name: () => string, send: () => Send): void => {
-      current.set(key, current.get(key) ?? this.#known.get(key) ?? new Channel(name(), send(), log, limits));
+    const keep = (key: string, create: () => Channel): void => {
+      current.set(key, current.get(key) ?? this.#known.get(key) ?? create());
     };
     for (const { command, webhook } of [this.#own, clusterChannels?.() ?? noChannels]) {
-      if (command !== null)
-        keep(
-          JSON.stringify(command),
-          () => commandName(command),
-          () => toCommand(command, new Attempts(run), limits),
-        );
+      if (command !== null) {
+        const create = () =>
+          new Channel(commandName(command), toCommand(command, new Attempts(run), limits), log, limits);
+        keep(JSON.stringify(command), create);
+      }
       if (webhook !== null)
-        keep(
-          webhook,
-          () => webhookName(webhook),
-          () => toWebhook(webhook, limits),
-        );
+        keep(webhook, () => new Channel(webhookName(webhook), toWebhook(webhook, limits), log, limits));
     }
     for (const [key, channel] of this.#known) if (!current.has(key)) channel.close();
     this.#known = current;
