@@ -20,6 +20,8 @@ export interface ShutdownStatus {
   readonly summary: string;
   /** The resources that may be running. `problem` says why waiting does not stop one; null if it does. */
   readonly running: readonly { readonly sid: string; readonly node: string; readonly problem: string | null }[];
+  /** The resources that did not stop in time, and were forced off. */
+  readonly forcedOff: readonly string[];
   /** The resources that are requested to run, and are not running. */
   readonly missing: readonly string[];
   /** The nodes that resources are waiting for. */
@@ -57,6 +59,7 @@ function factsOf(round: Round, { progress }: ClusterPart): Facts {
     running: round.services
       .filter((service) => mayRun(service.state) && !provedDead(state, service.nodeId, service.bootId))
       .map((service) => ({ sid: service.sid, node: nameOf(round, service.nodeId), problem: whyStuck(service, round) })),
+    forcedOff: wanted.flatMap(({ sid, wasForced }) => (wasForced ? sid : [])),
     missing: wanted.filter((service) => !isUp(service)).map(({ sid }) => sid),
     awaitedNodes: [...new Set(awaited.map(({ nodeId }) => nameOf(round, nodeId)))].sort(),
     armedNodes: [...members].flatMap(([nodeId, { lrm }]) => (lrm.active ? nameOf(round, nodeId) : [])),

@@ -56,6 +56,7 @@ const lrmReport = z.object({
         isHalted: z.literal(true).optional(),
         isWitnessed: z.literal(true).optional(),
         hasVanished: z.literal(true).optional(),
+        wasForced: z.literal(true).optional(),
         hasArrived: z.literal(true).optional(),
         detail: z.string().max(16_384),
       }),

@@ -131,6 +131,7 @@ const memo = z.strictObject({
   rescue: z.exactOptional(z.enum(rescues)),
   hasVanished: z.exactOptional(z.literal(true)),
   isToResume: z.exactOptional(z.boolean()),
+  wasForced: z.exactOptional(z.literal(true)),
 });
 
 /** The most nodes that corosync's node list can have (PROCESSOR_COUNT_MAX). */

@@ -109,12 +109,15 @@ async function follow(options: ClusterOptions, isOver: (status: ShutdownStatus) 
 
 function newsOf(before: ShutdownStatus | null, now: ShutdownStatus): string[] {
   const [running, missing] = [new Set(now.running.map(({ sid }) => sid)), new Set(now.missing)];
-  const stopped =
-    before?.phase === 'stopping' ? before.running.flatMap(({ sid }) => (running.has(sid) ? [] : sid)) : [];
+  const isClean = (sid: string): boolean => !running.has(sid) && !now.forcedOff.includes(sid);
+  const stopped = before?.phase === 'stopping' ? before.running.map(({ sid }) => sid).filter(isClean) : [];
+  const forced = now.phase === 'starting' ? [] : now.forcedOff.filter((sid) => !before?.forcedOff.includes(sid));
+  const wereForced = `${list(forced)} did not stop in time, and ${plural(forced.length, 'was', 'were')} forced off`;
   const started = before?.phase === 'starting' ? before.missing.filter((sid) => !missing.has(sid)) : [];
   const isWaitNew = now.awaitedNodes.length > 0 && now.awaitedNodes.join() !== before?.awaitedNodes.join();
   return [
     ...(stopped.length === 0 ? [] : [`${list(stopped)} ${plural(stopped.length, 'has', 'have')} stopped`]),
+    ...(forced.length === 0 ? [] : [wereForced]),
     ...(started.length === 0 ? [] : [`${list(started)} ${plural(started.length, 'is', 'are')} running`]),
     ...(isWaitNew ? [now.summary] : []),
   ];

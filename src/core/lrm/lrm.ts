@@ -119,6 +119,8 @@ export interface LocalService {
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
   done: boolean;
+  /** The stop of this request had to be forced. */
+  wasForced: boolean;
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
   hasVanished: boolean;
   /** Whether it was paused on an I/O error when this agent migrated it away; null if this agent has not. */
@@ -460,6 +462,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isUnable: false,
     done: false,
     hasVanished: false,
+    wasForced: false,
     hasLeftPaused: null,
     arrivesPaused: false,
     isSpared: false,
@@ -513,6 +516,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.failure = null;
   local.isUnable = false;
   local.done = false;
+  local.wasForced = false;
   local.hasLeftPaused = null;
   local.isSpared = false;
   local.retryMs = 0;

@@ -216,6 +216,7 @@ function afterVanishing(local: LocalService, isRepeated: boolean, nowMs: number,
  * stop.
  */
 function awaitLastWrites(local: LocalService, waitMs: number, nowMs: number, effects: Effect[]): void {
+  local.wasForced = true;
   if (local.condition !== 'unknown') local.condition = 'broken';
   local.retryMs = nowMs + waitMs;
   const text = `${local.sid} was killed while its storage was hung, and may have writes in flight, so it counts as stopped only in ${Math.ceil(waitMs / 1_000)} s`;
@@ -340,7 +341,9 @@ function afterStop(
     local.condition = 'stopped';
     local.retryMs = service?.state === 'started' ? Math.max(local.retryMs, nowMs) : 0;
     if (asked && (service.state === 'request_stop' || service.state === 'relocate')) local.done = true;
-    notice(effects, 'service', 'info', `${local.sid} has stopped`, { sid: local.sid });
+    if (outcome.wasForced) local.wasForced = true;
+    const text = `${local.sid} ${local.wasForced ? 'did not stop in time, and was forced off' : 'has stopped'}`;
+    notice(effects, 'service', local.wasForced ? 'warn' : 'info', text, { sid: local.sid });
     return;
   }
   if (asked && isToBeKilled(service) && outcome.outcome === 'running') {

@@ -152,6 +152,7 @@ export function results(lrm: Lrm, standing: Standing): LrmResult[] {
 function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult {
   const result = { sid: local.sid, uid: local.uid, outcome, detail: local.failure ?? local.progress ?? local.detail };
   if ((outcome === 'left' || outcome === 'stopped') && local.hasVanished) return { ...result, hasVanished: true };
+  if (outcome === 'stopped' && local.wasForced) return { ...result, wasForced: true };
   if (outcome === 'ready' && local.condition === 'running') return { ...result, hasArrived: true };
   if (outcome === 'left' && local.hasLeftPaused !== null) {
     return { ...result, isWitnessed: true, ...(local.hasLeftPaused && { isHalted: true }) };

@@ -49,6 +49,8 @@ export interface LrmResult {
   readonly isWitnessed?: true | undefined;
   /** With `left` or `stopped`: it was not seen to stop, so it may be running on any other node. Absent if not. */
   readonly hasVanished?: true | undefined;
+  /** With `stopped`: it did not stop in time, and was forced off. Absent if not. */
+  readonly wasForced?: true | undefined;
   /** With `ready`: it is already running on the target. Absent if not, or not known. */
   readonly hasArrived?: true | undefined;
   readonly detail: string;

@@ -131,6 +131,8 @@ export interface ServiceMemo {
    * false, which is never stored.
    */
   readonly isToResume?: boolean;
+  /** It is stopped because it was forced off. The flag lasts until its next transition. Absent if not. */
+  readonly wasForced?: true;
 }
 
 export const rescues = ['move', 'kill'] as const;

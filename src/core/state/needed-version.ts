@@ -54,6 +54,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
+export const forcedStopSince = commandsSince['cluster-shutdown'];
 
 /**
  * The version that introduced `edit` in `resource-set`, and `lastRun`, `hasVanished` and `diskLocations` in a
@@ -131,6 +132,7 @@ function needsOfFields(command: Command): Need[] {
     case 'service-state':
       if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
       if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
+      if (command.memo.wasForced) return [{ version: forcedStopSince, feature: 'the record of a forced stop' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
     case 'cluster-shutdown':
       return [{ version: commandsSince[command.type], feature: "'holdfast cluster shutdown'" }];

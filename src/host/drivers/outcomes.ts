@@ -8,6 +8,10 @@ import type { DriverOutcome, OperationResult, ResourceOperation } from '../../po
 export const running: DriverOutcome = { outcome: 'running', detail: 'it is running' };
 
 /** The caller has verified that no part of the resource runs here. `detail` says how. */
+export function forcedOff(detail: string): DriverOutcome {
+  return { outcome: 'stopped', wasForced: true, detail };
+}
+
 export function stopped(detail: string): DriverOutcome {
   return { outcome: 'stopped', detail };
 }

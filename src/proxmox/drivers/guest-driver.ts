@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type Problem, problem } from '../../core/problem.js';
 import type { LastWrites } from '../../host/drivers/disks/last-writes.js';
-import { carryOut, running, stopped, unclear } from '../../host/drivers/outcomes.js';
+import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {
   DriverOutcome,
@@ -185,7 +185,10 @@ export class GuestDriver implements ResourceDriver {
     const servesBackup = isOff && state !== 'absent' && this.ports.files.latest?.guests.get(sid)?.lock === 'backup';
     if (isStoppedForStorage || state === 'io-error' || state === 'silent') await lastWrites.expect(sid);
     if (!servesBackup && !(await this.#end(sid))) return { outcome: 'error', detail: 'it has survived SIGKILL' };
-    const result = await this.#afterLastWrites(sid, stopped(isOff ? 'it has shut down' : 'it was forced off'));
+    const result = await this.#afterLastWrites(
+      sid,
+      isOff ? stopped('it has shut down') : forcedOff('it was forced off'),
+    );
     if (result.outcome === 'stopped' && target !== null) await this.#send(sid, target);
     return result;
   }

@@ -205,7 +205,8 @@ class SimDriver implements ResourceDriver {
     const startMs = timeline.nowMs;
     const beginsMs = Math.max(startMs, busyUntilMs.get(sid) ?? 0);
     if (beginsMs === Number.POSITIVE_INFINITY) return new Promise(() => undefined);
-    const endsMs = beginsMs + (limitMs === 0 ? 0 : Math.min(limitMs, random.within(behaviour[`${operation}Ms`])));
+    const neededMs = limitMs === 0 ? Number.POSITIVE_INFINITY : random.within(behaviour[`${operation}Ms`]);
+    const endsMs = beginsMs + Math.min(limitMs, neededMs);
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
     const pending = { nodeId: this.#world.nodeId, sid, isAlive };
     resources.pending.add(pending);
@@ -215,7 +216,8 @@ class SimDriver implements ResourceDriver {
         if (result.outcome === 'stopped') unstopped.delete(sid);
         else if (operation === 'stop') unstopped.add(sid);
         if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
-        deliver(() => resolve({ ...result, durationMs: Math.round(timeline.nowMs - startMs) }));
+        const forced = result.outcome === 'stopped' && neededMs > limitMs && ({ wasForced: true } as const);
+        deliver(() => resolve({ ...result, ...forced, durationMs: Math.round(timeline.nowMs - startMs) }));
       };
       let isOver = false;
       const end = (): void => {

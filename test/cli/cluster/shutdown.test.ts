@@ -42,6 +42,21 @@ t.test('a shutdown needs a confirmation, can be previewed and repeated, and chan
   t.match(await cluster.holdfast('cluster', 'start'), { exitCode: 0, stdout: /not shut down/ });
 });
 
+t.test('a VM that misses the deadline is reported as forced off, until it starts again', async (t) => {
+  const cluster = await served(t);
+  await request(cluster.world, add('vm:hung'), add('vm:quick'));
+  cluster.world.setBehaviour('vm:hung', { startMs: [300, 300], stopMs: [600_000, 600_000] });
+  await cluster.world.runFor(15_000);
+  const { exitCode, stdout } = await cluster.holdfast('cluster', 'shutdown', '--yes', '--deadline', '20');
+  t.equal(exitCode, 0);
+  t.same(stdout.match(/^.*vm:hung.*$/gm), ['vm:hung did not stop in time, and was forced off']);
+  const again = await cluster.holdfast('cluster', 'shutdown', '--yes', '--deadline', '20', '--json');
+  t.strictSame(JSON.parse(again.stdout).forcedOff, ['vm:hung']);
+  t.match(cluster.world.state.services['vm:hung']?.reason, /shut down; it did not stop in time, and was forced off/);
+  await cluster.holdfast('cluster', 'start');
+  t.equal(cluster.world.state.services['vm:hung']?.wasForced, undefined);
+});
+
 t.test('a resource that cannot be stopped is named, and fails the command', async (t) => {
   const cluster = await served(t);
   cluster.world.setBehaviour('ocf:db', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });

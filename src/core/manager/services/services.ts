@@ -9,7 +9,7 @@ import {
   type ServiceRecord,
 } from '../../state/cluster-state.js';
 import { lostRequirement } from '../../state/dependencies.js';
-import { managesWorkloads } from '../../state/needed-version.js';
+import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
 import {
   ageMs,
@@ -267,6 +267,11 @@ function whileStopping(service: ServiceRecord, round: Round): Command | null {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
   const memo = { ...evacuationOf(service), ...vanishingOf(service, round) };
+  if (answer?.wasForced) {
+    const reason = `${service.reason}; it did not stop in time, and was forced off`;
+    const flag = round.input.usableVersion < forcedStopSince ? {} : ({ wasForced: true } as const);
+    return transition(service, 'stopped', service.nodeId, reason, { memo: { ...memo, ...flag } });
+  }
   if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
   return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;

@@ -42,7 +42,7 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   const { hasVanished, isToResume: wasToResume } = service;
   const { isToResume = wasToResume, ...memo } = command.memo;
   state.services[command.sid] = {
-    ...without(service, ['rescue', 'hasVanished', 'isToResume']),
+    ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced']),
     ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
     ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
     ...memo,
@@ -62,8 +62,10 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   return done;
 }
 
+type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced';
+
 /** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
-function without(service: ServiceRecord, names: readonly ('rescue' | 'hasVanished' | 'isToResume')[]): ServiceRecord {
+function without(service: ServiceRecord, names: readonly Flag[]): ServiceRecord {
   if (names.every((name) => service[name] === undefined)) return service;
   const copy = { ...service };
   for (const name of names) delete copy[name];

@@ -30,7 +30,7 @@ import { type CommandRunner, runProcess } from '../../os/process.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
 import { DiskReads } from '../disks/disk-reads.js';
 import { LastWrites } from '../disks/last-writes.js';
-import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
 import { joinDefinition, splitDefinition } from './definitions/definition.js';
@@ -520,7 +520,8 @@ export class VmDriver implements ResourceDriver {
     if (result.outcome !== 'stopped' || result.hasVanished) return result;
     const { vm, xml } = await this.#trackIfPossible(given, 'leave');
     const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
-    return { ...stopped(result.detail), ...changeOf(vm.cluster, { xml, variables }) };
+    const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
+    return { ...end, ...changeOf(vm.cluster, { xml, variables }) };
   }
 
   async #stop(vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
@@ -550,7 +551,8 @@ export class VmDriver implements ResourceDriver {
       await this.#libvirt.destroy(path).catch(unlessRefused);
       const status = await this.#libvirt.statusOf(path);
       if (status.state === 'off') {
-        return this.#afterEnd(vm, status, 'it did not shut down in time, so it was powered off', true);
+        const end = await this.#afterEnd(vm, status, 'it did not shut down in time, so it was powered off', true);
+        return end.outcome === 'stopped' ? { ...end, wasForced: true } : end;
       }
       await sleep(this.#times.pollMs);
     }

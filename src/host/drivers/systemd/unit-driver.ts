@@ -21,7 +21,7 @@ import {
   type UsageReader,
 } from '../../../ports/resource-driver.js';
 import { DBusError } from '../dbus/messages.js';
-import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { findBootStart } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
@@ -303,7 +303,7 @@ export class UnitDriver implements ResourceDriver {
     if (!isDown(state)) return { outcome: 'error', detail: `it is still ${state.active}, despite the stop request` };
     if (state.active === 'failed') await this.systemd.resetFailed(unit);
     if (!isKilled) return stopped('it has stopped');
-    return stopped(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);
+    return forcedOff(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);
   }
 
   /** @param isPatient the operator has chosen `endMs`, so an unanswered call does not cut the wait short */

@@ -94,7 +94,7 @@ t.test(
     t.match(await driver.run('stop', vm, 50), { outcome: 'stopped', detail: /did not shut down in time/ });
     domain.state = domainStates.running;
     libvirt.calls.length = 0;
-    t.match(await driver.run('stop', vm, 0), { outcome: 'stopped', detail: /was powered off/ });
+    t.match(await driver.run('stop', vm, 0), { outcome: 'stopped', wasForced: true, detail: /was powered off/ });
     t.same(libvirt.calls, ['Destroy 100']);
   },
 );

@@ -229,6 +229,7 @@ t.test('a unit that does not stop is killed at the deadline', async (t) => {
     fake.add('nginx.service', { active: 'active', sub: 'running', onStop: 'deaf', processes: ['nginx'] });
     t.match(await units.run('stop', nginx, timeoutMs), {
       outcome: 'stopped',
+      wasForced: true,
       detail: `stop of unit:nginx.service: ${detail}`,
     });
     t.equal(fake.units.get('nginx.service')?.active, 'inactive', 'it no longer counts as failed');
