@@ -128,8 +128,10 @@ function stopLimitMs(
   if (typeOf(service.sid) === 'ocf') return null;
   const limitsMs = forcedStopMs === null ? [] : [forcedStopMs - nowMs];
   // A web server that hangs must leave its database the time to stop cleanly.
-  if (shutdownDeadlineMs !== null)
-    limitsMs.push(Math.floor((shutdownDeadlineMs - nowMs) / (1 + levelsBelow(state, service))));
+  if (shutdownDeadlineMs !== null) {
+    const shares = 1 + (levelsBelow(state, [service]).get(service.sid) ?? 0);
+    limitsMs.push(Math.floor((shutdownDeadlineMs - nowMs) / shares));
+  }
   return limitsMs.length === 0 ? null : Math.max(0, Math.min(...limitsMs));
 }
 

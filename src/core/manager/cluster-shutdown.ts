@@ -5,7 +5,7 @@
 
 import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster-shutdown.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
-import { allPredecessorsOf, levelsBelow } from '../state/dependencies.js';
+import { levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
 import { ageMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
 import { decideInFull } from './services/services.js';
@@ -59,16 +59,26 @@ export function isPending(service: ServiceRecord, round: Round): boolean {
 function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input, services }: Round) {
   if (deadlineS === null) return pending;
   const { state, shutdownAgeMs = 0 } = input;
-  const levels = 1 + services.reduce((most, service) => Math.max(most, levelsBelow(state, service)), 0);
-  const endMs = (service: ServiceRecord): number => (1 - levelsBelow(state, service) / levels) * deadlineS * 1_000;
+  const below = levelsBelow(state, services);
+  const levels = 1 + Math.max(0, ...below.values());
+  const endMs = ({ sid }: ServiceRecord): number => (1 - (below.get(sid) ?? 0) / levels) * deadlineS * 1_000;
   return pending.filter((service) => shutdownAgeMs < endMs(service) + forcingMs);
 }
 
 /** Returns, for each resource, a pending one that has to stop before it. */
 function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependants'] {
-  return new Map(
-    pending.flatMap((service) => allPredecessorsOf(input.state, service).map(({ sid }) => [sid, [service.sid]])),
-  );
+  const successors = new Map<string, string[]>();
+  // The loop also visits what it adds, each resource once.
+  const open = pending.map((service) => ({ service, awaitedSid: service.sid }));
+  for (const { service, awaitedSid } of open) {
+    for (const sid of [...service.requires, ...service.after]) {
+      const predecessor = input.state.services[sid];
+      if (predecessor === undefined || successors.has(sid)) continue;
+      successors.set(sid, [awaitedSid]);
+      open.push({ service: predecessor, awaitedSid });
+    }
+  }
+  return successors;
 }
 
 function nextStop(service: ServiceRecord, round: Round): Command | null {

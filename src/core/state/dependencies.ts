@@ -137,14 +137,23 @@ export function allPredecessorsOf(state: ClusterState, service: ServiceRecord): 
   return reachedFrom(state, service, ({ requires, after }) => [...requires, ...after]);
 }
 
-/** Returns the length of the longest chain of resources that stop after this one. */
-export function levelsBelow({ services }: ClusterState, service: ServiceRecord): number {
-  let level = new Set([service]);
-  for (let levels = 0; ; levels++) {
-    const sids = [...level].flatMap(({ requires, after }) => [...requires, ...after]);
-    level = new Set(sids.flatMap((sid) => services[sid] ?? []));
-    if (level.size === 0) return levels;
+/**
+ * Returns the length of the longest chain of resources that stop after each of these, and after each of their
+ * predecessors.
+ */
+export function levelsBelow({ services }: ClusterState, from: readonly ServiceRecord[]): Map<string, number> {
+  const levels = new Map<string, number>();
+  // A chain may be longer than the call stack allows.
+  const open = [...from];
+  for (let service = open.at(-1); service !== undefined; service = open.at(-1)) {
+    const below = [...service.requires, ...service.after].flatMap((sid) => services[sid] ?? []);
+    const unknown = below.filter(({ sid }) => !levels.has(sid));
+    if (unknown.length === 0) {
+      levels.set(service.sid, Math.max(0, ...below.map(({ sid }) => 1 + (levels.get(sid) ?? 0))));
+      open.pop();
+    } else open.push(...unknown);
   }
+  return levels;
 }
 
 function reachedFrom(
