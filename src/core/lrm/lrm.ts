@@ -119,7 +119,7 @@ export interface LocalService {
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
   done: boolean;
-  /** The stop of this request had to be forced. */
+  /** The last stop of this request had to be forced. */
   wasForced: boolean;
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
   hasVanished: boolean;

@@ -310,6 +310,7 @@ function afterStart(
   if (outcome.outcome === 'running') {
     local.condition = 'running';
     local.attempts = 0;
+    local.wasForced = false;
     local.runningSinceMs = nowMs;
     local.startedMs = nowMs;
     notice(effects, 'service', 'info', `${local.sid} has started`, { sid: local.sid });

@@ -7,11 +7,12 @@ import type { DriverOutcome, OperationResult, ResourceOperation } from '../../po
 
 export const running: DriverOutcome = { outcome: 'running', detail: 'it is running' };
 
-/** The caller has verified that no part of the resource runs here. `detail` says how. */
+/** Like `stopped`, for a resource that did not stop in time, and was powered off or killed. */
 export function forcedOff(detail: string): DriverOutcome {
   return { outcome: 'stopped', wasForced: true, detail };
 }
 
+/** The caller has verified that no part of the resource runs here. `detail` says how. */
 export function stopped(detail: string): DriverOutcome {
   return { outcome: 'stopped', detail };
 }
