@@ -24,8 +24,8 @@ import {
 import { finishRetry } from '../retry.js';
 import { unhurried } from '../unhurried.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
-import type { PlannedChange } from './planned-change.js';
-import { type ChangePath, changeTable, type Mutation, type RowContext } from './table.js';
+import type { PlannedChange, RowContext } from './planned-change.js';
+import { type ChangePath, changeTable, type Mutation } from './table.js';
 
 export interface Committed {
   /** Log index of the command. */

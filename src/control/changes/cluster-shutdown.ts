@@ -5,15 +5,13 @@ import { HoldfastError } from '../../core/errors.js';
 import { isShutDown, type ShutdownSettings, tookPart } from '../../core/state/cluster-shutdown.js';
 import { counted, list, plural } from '../../core/text.js';
 import { settingsOf } from '../../status/cluster-shutdown.js';
-import { type ControlledAgent, clusterOf, managerInputOf } from '../controlled-agent.js';
-import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
-
-type Context = ChangeContext & { readonly agent: ControlledAgent };
+import { clusterOf, managerInputOf } from '../controlled-agent.js';
+import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 
 /** A node that is still up this long after it began to power off has failed to. */
 const powerOffMs = 120_000;
 
-export function planClusterShutdown(context: Context, settings: ShutdownSettings): PlannedChange {
+export function planClusterShutdown(context: RowContext, settings: ShutdownSettings): PlannedChange {
   const { state } = context;
   const change = planned('', { type: 'cluster-shutdown', ...settings }, shutdownWarnings(context, settings));
   // The UPS clients of several nodes may ask, and must not restart the deadline.
@@ -25,7 +23,7 @@ export function planClusterShutdown(context: Context, settings: ShutdownSettings
 }
 
 /** Returns what the shutdown leaves running. */
-function shutdownWarnings({ state, agent, isWitness }: Context, { powersOff }: ShutdownSettings): string[] {
+function shutdownWarnings({ state, agent, isWitness }: RowContext, { powersOff }: ShutdownSettings): string[] {
   const { loads } = managerInputOf(agent);
   const ignored = Object.values(state.services).flatMap(({ sid, requested }) => (requested === 'ignored' ? sid : []));
   const ofNodes = Object.values(state.nodes).flatMap(({ nodeId, name, state: nodeState }) => {
@@ -39,7 +37,10 @@ function shutdownWarnings({ state, agent, isWitness }: Context, { powersOff }: S
   return [...ofNodes, ...(ignored.length === 0 ? [] : [`${whose}, and will not be stopped`])];
 }
 
-export function planClusterStart({ state, agent, isWitness }: Context, nodeWaitS: number | undefined): PlannedChange {
+export function planClusterStart(
+  { state, agent, isWitness }: RowContext,
+  nodeWaitS: number | undefined,
+): PlannedChange {
   const { shutdown } = state;
   if (shutdown === undefined) throw new HoldfastError('HF_EXISTS', 'the cluster is not shut down: nothing was changed');
   const { members, nowMs } = managerInputOf(agent);

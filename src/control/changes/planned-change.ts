@@ -12,6 +12,7 @@ import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { ControlledAgent } from '../controlled-agent.js';
 
 /** What this node knows when it checks a change. */
 export interface ChangeContext {
@@ -36,6 +37,9 @@ export interface ChangeContext {
   /** The change will be made. False for a preview, which must not fix anything. */
   readonly isReal: boolean;
 }
+
+/** Some changes, such as forcing quorum, depend on the agent's view of its peers, not only on the log. */
+export type RowContext = ChangeContext & { readonly agent: ControlledAgent };
 
 /** An accepted change: its command, and the answer for the client. */
 export interface PlannedChange {

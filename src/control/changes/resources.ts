@@ -4,8 +4,8 @@ import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js'
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
 import { tryOut } from '../../core/state/apply/apply.js';
-import type { Command, ServiceRecord } from '../../core/state/cluster-state.js';
-import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
+import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -80,7 +80,7 @@ export function firstOwner(
   return definition !== '' && requested !== 'started' ? selfId : null;
 }
 
-/** Records this node's disks as the data of a new VM. If it is added for another node, that node records them. */
+/** Records where the data of a new VM is: on this node's disks, unless it is added for another node. */
 export async function withDiskLocations(
   { checks, state, selfId }: ChangeContext,
   command: Command & { type: 'resource-add' },
@@ -91,11 +91,30 @@ export async function withDiskLocations(
   if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
   const guarded = { ...command, unsharedDisks };
   const unshared = sharingRemarks(guarded, located);
-  if (selfId === null || (command.nodeId ?? selfId) !== selfId) return { added: guarded, unshared };
+  const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
+  if (other !== undefined) return { added: withPresumedDisks(guarded, located, other), unshared };
+  if (selfId === null) return { added: guarded, unshared };
   const diskLocations = firstRecord(located, { nodeId: selfId, node: state.nodes[selfId]?.name ?? `node ${selfId}` });
   // The manager may place it before the other nodes have reported that they cannot run it.
   const isBound = unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, guarded));
   return { added: { ...guarded, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
+}
+
+/**
+ * The other node may be down, so the record cannot wait for it: any other node would start the VM from an old copy. It
+ * corrects the record when it has the VM.
+ */
+function withPresumedDisks(
+  command: Command & { type: 'resource-add' },
+  located: LocatedDisks,
+  { nodeId, name }: NodeRecord,
+): typeof command {
+  const presumed = { kind: 'root', storage: 'its own storage', id: '', inode: '', nodeId, node: name } as const;
+  const diskLocations = [...located]
+    .filter(([, found]) => (found === null ? !dependsOnOthers(command) : isPrivate(found, command)))
+    .slice(0, limits.diskLocations)
+    .map(([path]) => ({ path, ...presumed }));
+  return diskLocations.length === 0 ? command : { ...command, diskLocations };
 }
 
 /**

@@ -8,7 +8,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { defaultNodeWaitS, longestShutdownWaitS } from '../../core/state/cluster-shutdown.js';
 import { noChannels } from '../../core/state/cluster-state.js';
 import { clusterOptions, resourceSettings } from '../../core/state/settings.js';
-import { type ControlledAgent, clusterOf, managerInputOf } from '../controlled-agent.js';
+import { clusterOf, managerInputOf } from '../controlled-agent.js';
 import { boolean, command, integer, level, type NameKind, node, optionalShapeOf, webhook, word } from '../fields.js';
 import { newSid, settingOf } from '../known-names.js';
 import { type BodySchema, parseBody } from '../parse-body.js';
@@ -18,13 +18,10 @@ import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
-import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planAdd, planRemove, planSet, planStop } from './resources.js';
 import { planFinishUpgrade } from './upgrade.js';
-
-/** Forcing quorum and finishing an upgrade depend on the agent's view of its peers, not only on the log. */
-export type RowContext = ChangeContext & { readonly agent: ControlledAgent };
 
 /** `name` is the part of the path in braces, or empty if there is none. */
 interface Row<Body> {

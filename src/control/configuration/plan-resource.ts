@@ -2,8 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
-import { type BatchPart, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { dependsOnOthers, isPrivate } from '../../core/state/disk-locations.js';
+import type { BatchPart, ServiceRecord } from '../../core/state/cluster-state.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
 import type { Finding, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
@@ -116,37 +115,7 @@ async function planAddition(
   const flaw = driver.flawOf?.(command) ?? null;
   const { added, unshared } = await withDiskLocations(context, command, settings);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
-  return {
-    part: await withPresumedDisks(context, added),
-    findings,
-    warnings: [...unshared, ...flaws, ...(remarks ?? [])],
-  };
-}
-
-/**
- * A VM that is added for another node has its data there. That node may be down, so the record cannot wait for it: any
- * other node would start the VM from an old copy. It corrects the record when it has the VM.
- */
-async function withPresumedDisks(
-  { checks, state, selfId }: ChangeContext,
-  command: BatchPart & { type: 'resource-add' },
-): Promise<BatchPart> {
-  const node = state.nodes[command.nodeId ?? 0];
-  const located = node === undefined || node.nodeId === selfId ? null : await checks.locateDisks(command);
-  if (node === undefined || located === null) return command;
-  const presumed = {
-    kind: 'root',
-    storage: 'its own storage',
-    id: '',
-    inode: '',
-    nodeId: node.nodeId,
-    node: node.name,
-  } as const;
-  const diskLocations = [...located]
-    .filter(([, found]) => (found === null ? !dependsOnOthers(command) : isPrivate(found, command)))
-    .slice(0, limits.diskLocations)
-    .map(([path]) => ({ path, ...presumed }));
-  return diskLocations.length === 0 ? command : { ...command, diskLocations };
+  return { part: added, findings, warnings: [...unshared, ...flaws, ...(remarks ?? [])] };
 }
 
 async function planChange(

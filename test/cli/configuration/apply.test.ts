@@ -202,7 +202,11 @@ t.test('a VM with a local disk is not started from a copy while its node is down
     inode: '2',
   } as const;
   const located = new Map([[here.path, here]]);
-  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const find = async () => ({ definition: unindented(domainXml()), cpus: 1, memoryMiB: 64 });
+  const cluster = await ServedCluster.start(
+    t,
+    checkingDrivers.map((driver) => ({ ...driver, find })),
+  );
   const { world } = cluster;
   Object.assign(world.node('node1').agent?.checks ?? {}, { locateDisks: async () => located });
   world.node('node3').powerOff();
@@ -213,6 +217,13 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   t.match(unsharedDiskRefusal(vm, located, 1), /is not shared \(node3 has it/);
   t.equal(unsharedDiskRefusal(vm, located, 3), null);
   t.match((await cluster.holdfast('export')).stdout, /^node = "node3"$/m);
+
+  t.match(await cluster.holdfast('add', 'vm:b', '--node', 'node3', '--state', 'stopped'), { exitCode: 0 });
+  t.match(
+    unsharedDiskRefusal(world.state.services['vm:b'] ?? { sid: '' }, located, 1),
+    /node3 has it/,
+    "as with 'add'",
+  );
 });
 
 t.test('an edit that is stored while the file is being checked is not overwritten', async (t) => {
