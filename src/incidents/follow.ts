@@ -197,6 +197,8 @@ function followService(
     settle(records, committed, sid, 'left');
     return;
   }
+  if (current === undefined && (state === 'request_stop' || state === 'relocate') && service?.requested === 'started')
+    noteDependant(records, committed, service);
   // A failed start sends the resource to the next node. The manager counts the consecutive failures. A VM that is
   // killed because its storage is hung has failed as well.
   if (state !== 'error' && !(state === 'relocate' && (memo.failedStarts > 0 || memo.rescue === 'kill'))) return;
@@ -206,6 +208,22 @@ function followService(
   const record = current ?? together;
   if (record !== undefined) records.put(withFate(record, committed, sid, fate));
   else records.put(begin(committed, { kind: 'services', node: null, services: { [sid]: fate } }));
+}
+
+/** A resource on a healthy node is stopped while one that it requires is down with a lost node. */
+function noteDependant(records: Records, committed: Committed, { sid, requires }: ServiceRecord): void {
+  const { entry, state } = committed;
+  // The loop also visits what it adds: the ends of a chain are stopped first.
+  const required = new Set(requires);
+  for (const each of required) for (const next of state.services[each]?.requires ?? []) required.add(next);
+  const loss = records
+    .open()
+    .findLast(({ kind, services }) => kind === 'node' && [...required].some((each) => isUnsettled(services?.[each])));
+  if (loss === undefined || hasSeen(loss, entry)) return;
+  const atMs = Math.max(0, entry.wallMs);
+  const record = withFate(loss, committed, sid, { state: 'away', node: null, atMs });
+  const isTracked = record.services?.[sid] !== undefined;
+  records.put(isTracked ? { ...record, dependants: { ...record.dependants, [sid]: atMs } } : record);
 }
 
 function isWanted(requested: ServiceRecord['requested']): boolean {

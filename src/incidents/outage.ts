@@ -4,9 +4,9 @@
  */
 
 import { isShutDown } from '../core/state/cluster-shutdown.js';
-import { type Command, provedDead } from '../core/state/cluster-state.js';
+import { type ClusterState, type Command, provedDead, type ServiceRecord } from '../core/state/cluster-state.js';
 import type { Committed, Records } from './committed.js';
-import { hasSeen, type IncidentRecord } from './record.js';
+import { hasSeen, type IncidentRecord, recordLimits } from './record.js';
 
 /** The first command of a view that this node has seen. */
 export interface ViewStart {
@@ -18,36 +18,86 @@ export interface ViewStart {
 /** Call it after the command has been applied to the records of its node. */
 export function followOutage(records: Records, committed: Committed, command: Command, view: ViewStart): void {
   const { type } = command;
-  const { entry } = committed;
-  const atMs = Math.max(0, entry.wallMs);
-  const open = openOutage(records);
-  if (open === undefined) {
-    if (type === 'node-up' || (type === 'node-state' && command.state === 'unknown')) begin(records, committed, view);
-    if (type === 'cluster-shutdown')
-      records.put({
-        ...outageRecord(`shutdown-${entry.index}`, entry),
-        text: 'the whole cluster was shut down',
-        isPlanned: true,
-      });
-    return;
+  const earlier = records.open().findLast(({ kind }) => kind === 'outage');
+  if (earlier !== undefined && hasSeen(earlier, committed.entry)) return;
+  let next: IncidentRecord | null = null;
+  if (earlier === undefined || earlier.starts !== undefined) {
+    if (type === 'cluster-shutdown') next = announced(committed);
+    else if (type === 'node-up' || (type === 'node-state' && command.state === 'unknown'))
+      next = recognized(records, committed, view);
   }
-  if (hasSeen(open, entry)) return;
-  const update = (changes: Partial<IncidentRecord>): void =>
-    records.put({ ...open, ...changes, events: open.events + 1, throughIndex: entry.index });
-  const mayEndWait = type === 'resource-set' || type === 'resource-stop' || type === 'service-forget';
-  const isOver = type === 'service-running' || type === 'cluster-started' || (mayEndWait && !isAnyWanted(committed));
-  if (isOver && !isShutDown(committed.state)) update({ endedMs: atMs });
-  else if (type === 'cluster-stopped' && open.stoppedMs === undefined) update({ stoppedMs: atMs });
-  else if (open.isPlanned) {
-    const part = records
-      .open()
-      .find(({ id, kind, isPlanned }) => id === `${entry.index}` && kind === 'node' && isPlanned);
-    if (part !== undefined) update({ parts: [...(open.parts ?? []), part.id] });
+  if (earlier !== undefined) {
+    // Resources that are still down belong to the next outage from here on.
+    const changes = next === null ? changesBy(command, earlier, records, committed) : { endedMs: next.atMs };
+    if (changes !== null)
+      records.put({ ...earlier, ...changes, events: earlier.events + 1, throughIndex: committed.entry.index });
+  }
+  if (next !== null) records.put(next);
+}
+
+/** Returns the outage after which no resource has started yet. */
+export function openOutage(records: Records): IncidentRecord | undefined {
+  return records.open().find(({ kind, starts }) => kind === 'outage' && starts === undefined);
+}
+
+/** Returns null if the command changes nothing. */
+function changesBy(
+  command: Command,
+  outage: IncidentRecord,
+  records: Records,
+  committed: Committed,
+): Partial<IncidentRecord> | null {
+  const { entry, state } = committed;
+  const atMs = Math.max(0, entry.wallMs);
+  switch (command.type) {
+    case 'cluster-stopped':
+      return outage.stoppedMs === undefined ? { stoppedMs: atMs } : null;
+    case 'cluster-started':
+      return { ...progress(committed), endedMs: atMs };
+    case 'service-running':
+      // A start that was in progress when the shutdown began does not end it.
+      if (isShutDown(state)) return null;
+      return { ...progress(committed), starts: startsWith(command.sid, outage, committed), lastStartMs: atMs };
+    case 'service-state':
+    case 'resource-set':
+    case 'resource-stop':
+    case 'service-forget': {
+      if (isShutDown(state) || (command.type === 'service-state' && command.state !== 'error')) return null;
+      const now = progress(committed);
+      return now.endedMs === null && now.notRunning === outage.notRunning ? null : now;
+    }
+    default: {
+      if (!outage.isPlanned || outage.starts !== undefined) return null;
+      const id = String(entry.index);
+      const isPart = records.open().some((each) => each.id === id && each.kind === 'node' && each.isPlanned);
+      return isPart ? { parts: [...(outage.parts ?? []), id] } : null;
+    }
   }
 }
 
-export function openOutage(records: Records): IncidentRecord | undefined {
-  return records.open().find(({ kind }) => kind === 'outage');
+function startsWith(sid: string, { starts = [] }: IncidentRecord, { entry, state, nameOf }: Committed) {
+  if (starts.length >= recordLimits.starts || starts.some((each) => each.sid === sid)) return starts;
+  return [...starts, { sid, node: nameOf(state.services[sid]?.nodeId ?? null), atMs: Math.max(0, entry.wallMs) }];
+}
+
+/** A resource in error has an incident of its own, and does not prolong the outage. */
+function progress({ entry, state }: Committed): { readonly notRunning: number; readonly endedMs: number | null } {
+  const down = Object.values(state.services).filter((service) => isWanted(service) && !isUp(service, state));
+  const isOver = down.every((service) => service.state === 'error');
+  return { notRunning: down.length, endedMs: isOver ? Math.max(0, entry.wallMs) : null };
+}
+
+/** A resource counts as `running` until its node is fenced, although the node is not back. */
+function isUp({ state, running, nodeId }: ServiceRecord, { nodes }: ClusterState): boolean {
+  return (running || state === 'migrate') && nodes[nodeId ?? 0]?.state === 'online';
+}
+
+function announced({ entry }: Committed): IncidentRecord {
+  return {
+    ...outageRecord(`shutdown-${entry.index}`, entry),
+    text: 'the whole cluster was shut down',
+    isPlanned: true,
+  };
 }
 
 /** Released agents show the text of a kind that they do not know. */
@@ -65,7 +115,8 @@ function outageRecord(id: string, { index, wallMs }: Committed['entry']): Incide
   };
 }
 
-function begin(records: Records, committed: Committed, view: ViewStart): void {
+/** Returns null unless all nodes were down before this view. */
+function recognized(records: Records, committed: Committed, view: ViewStart): IncidentRecord | null {
   const { entry, state, nameOf, isWitness } = committed;
   const nodes = Object.values(state.nodes).filter((node) => node.state !== 'gone' && isWitness?.(node.nodeId) !== true);
   const all = records.all();
@@ -73,27 +124,29 @@ function begin(records: Records, committed: Committed, view: ViewStart): void {
   // The records say where each node stands. The state may already include later commands.
   for (const { nodeId, bootId, unprotected } of nodes) {
     const last = all.findLast(({ kind, node }) => kind === 'node' && node === nameOf(nodeId));
-    if (last === undefined) return;
+    if (last === undefined) return null;
     const { back, throughIndex } = last;
     // Without a watchdog, an absent node may have kept its resources running.
     const wasDown =
       back === undefined
         ? !unprotected || provedDead(state, nodeId, bootId)
         : back.hasBooted && throughIndex >= view.index && back.atMs >= view.wallMs;
-    if (!wasDown) return;
+    if (!wasDown) return null;
     parts.push(last);
   }
   const id = `outage-${view.epoch}`;
-  if (!parts.some(({ back }) => back?.hasBooted) || all.some((record) => record.id === id)) return;
+  // A node may register late in the view in which the cluster has started after a shutdown.
+  const isKnown = all.some((each) => each.id === id || (each.kind === 'outage' && each.throughIndex >= view.index));
+  if (isKnown || !parts.some(({ back }) => back?.hasBooted)) return null;
   const record = outageRecord(id, entry);
-  records.put({
+  return {
     ...record,
-    endedMs: isAnyWanted(committed) ? null : record.atMs,
+    endedMs: Object.values(state.services).some(isWanted) ? null : record.atMs,
     resumedIndex: view.index,
     parts: parts.map((part) => part.id),
-  });
+  };
 }
 
-function isAnyWanted({ state }: Committed): boolean {
-  return Object.values(state.services).some(({ requested, removing }) => requested === 'started' && !removing);
+function isWanted({ requested, removing }: ServiceRecord): boolean {
+  return requested === 'started' && !removing;
 }

@@ -10,6 +10,8 @@ import type { Entry } from '../core/protocol/messages.js';
 export const recordLimits = {
   /** Resources that are tracked individually. The others are only counted. */
   services: 400,
+  /** Starts after an outage that are listed individually. */
+  starts: 10,
   textCharacters: 300,
 } as const;
 
@@ -52,7 +54,7 @@ export const recordSchema = z.looseObject({
   /**
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
    * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
-   * the first resource runs.
+   * the resources are running again.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -73,6 +75,12 @@ export const recordSchema = z.looseObject({
   powerOffAskedMs: z.exactOptional(instant),
   /** When all resources had stopped in a shutdown of the whole cluster. */
   stoppedMs: z.exactOptional(instant),
+  /** The first resources that ran again after an outage. */
+  starts: z.exactOptional(z.array(z.object({ sid: z.string().regex(sidPattern), node: name, atMs: instant }))),
+  /** When the latest of all its resources did. */
+  lastStartMs: z.exactOptional(instant),
+  /** How many of them were not running at its last event. */
+  notRunning: z.exactOptional(z.int().min(0)),
   /** The log index of the first command after an outage. */
   resumedIndex: z.exactOptional(z.int().min(0)),
   /** The ids of the node losses in an outage. */
@@ -88,6 +96,8 @@ export const recordSchema = z.looseObject({
   /** The cause of its reset, as determined by the node itself. */
   cause: z.exactOptional(text),
   services: z.exactOptional(z.record(z.string().regex(sidPattern), fateSchema)),
+  /** Those of them that were stopped on other nodes, because they require a lost one: when that began. */
+  dependants: z.exactOptional(z.record(z.string().regex(sidPattern), instant)),
   observed: z.exactOptional(observationSchema),
   /** Resources beyond the limit. */
   uncounted: z.exactOptional(z.int().min(0)),
@@ -127,13 +137,14 @@ export function subjectOf({ kind, node, services = {}, text, by, command, proved
 }
 
 export function lastEventMs(record: IncidentRecord): number {
-  const { atMs, endedMs, proved, back, powerOffAskedMs, stoppedMs, services = {} } = record;
+  const { atMs, endedMs, proved, back, powerOffAskedMs, stoppedMs, lastStartMs, services = {} } = record;
   const times = [
     endedMs,
     proved?.atMs,
     back?.atMs,
     powerOffAskedMs,
     stoppedMs,
+    lastStartMs,
     ...Object.values(services).map((each) => each.atMs),
   ];
   return Math.max(atMs, ...times.map((each) => each ?? 0));

@@ -4,7 +4,7 @@ import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { counted, durationText, list, plural } from '../core/text.js';
 import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs } from './fold.js';
-import type { Fate, IncidentRecord, Observation } from './record.js';
+import { type Fate, type IncidentRecord, type Observation, recordLimits } from './record.js';
 
 /** An incident as users and their scripts get it. */
 export interface Incident {
@@ -81,14 +81,9 @@ function outageStory(outage: FoldedOutage): Story {
   const { lead, records, downMs, isPlanned } = outage;
   const parts = records.filter((record) => record !== lead);
   const beganMs = Math.min(downMs ?? lead.atMs, lead.atMs);
-  const services = Object.assign({}, ...parts.map((part) => part.services));
-  const uncounted = parts.find((part) => part.uncounted !== undefined)?.uncounted;
   const absent = parts.flatMap(({ node, back, endedMs }) =>
     back === undefined && endedMs === null ? (node ?? []) : [],
   );
-  const all = { ...lead, services, ...(uncounted === undefined ? {} : { uncounted }) };
-  const isLate = (fate: Fate): boolean => fate.state !== 'runs' || fate.atMs - (lead.endedMs ?? 0) >= laterMs;
-  const late = Object.fromEntries(Object.entries<Fate>(services).filter(([, fate]) => isLate(fate)));
   const stops = lead.stoppedMs === undefined ? [] : [{ atMs: lead.stoppedMs, text: 'all resources have stopped' }];
   const steps = parts.flatMap((part) => {
     const atMs = stoppedMs(part, lead);
@@ -98,31 +93,55 @@ function outageStory(outage: FoldedOutage): Story {
       ...(part.back === undefined ? [] : [{ atMs: part.back.atMs, text: `${part.node} is back` }]),
     ];
   });
+  const fates = parts.flatMap(({ services = {} }) => Object.entries(services));
+  const failures = fates.flatMap(([sid, fate]) => failureOf(sid, fate)).slice(0, recordLimits.starts);
   return {
     beganMs,
     title: isPlanned ? 'the whole cluster was shut down' : 'the whole cluster was down',
     outcome: joined([
       downtimeOf(outage),
-      ...(lead.endedMs === null || downMs === null ? [] : consequences({ ...all, services: late }, downMs)),
+      ...recoveryOf(lead, downMs === null ? null : beganMs),
       absent.length === 0 ? null : `${list(absent)} ${plural(absent.length, 'is', 'are')} not back yet`,
     ]),
-    steps: inOrder([...stops, ...steps, ...stepsOf(all)]),
+    steps: inOrder([...stops, ...steps, ...startsOf(lead), ...failures]),
   };
 }
 
+/** Describes the time in which no resource ran at all. Most were down for longer. */
 function downtimeOf({ lead, downMs }: FoldedOutage): string {
-  const { atMs, endedMs, events, isPlanned: wasAnnounced } = lead;
-  if (wasAnnounced && endedMs === null)
+  const { atMs, endedMs, starts, isPlanned: wasAnnounced } = lead;
+  const firstMs = starts?.[0]?.atMs;
+  const untilMs = firstMs ?? endedMs;
+  if (wasAnnounced && untilMs === null)
     return downMs === null ? 'its resources are stopping' : 'no resource is running';
   if (wasAnnounced && downMs === null) return 'it was started again before all resources were known to have stopped';
-  const duration = downMs === null ? 'an unknown time' : durationText((endedMs ?? atMs) - downMs);
-  if (endedMs === null) return `it was back after ${duration}, but no resource is running yet`;
-  // Without resources, the outage ends with the command that begins its record.
-  return `${endedMs === atMs && events === 1 ? 'it was' : 'all resources were'} down for ${duration}`;
+  const duration = downMs === null ? 'an unknown time' : durationText((untilMs ?? atMs) - downMs);
+  if (untilMs === null) return `it was back after ${duration}, but no resource is running yet`;
+  return `${firstMs === undefined ? 'it was down' : 'it ran no resources'} for ${duration}`;
 }
 
-/** After an outage, resources that start this much later than the first one are mentioned separately. */
-const laterMs = 30_000;
+/** @param beganMs null if it is not known when the outage began */
+function recoveryOf({ endedMs, lastStartMs, notRunning = 0 }: IncidentRecord, beganMs: number | null): string[] {
+  const some = counted(notRunning, 'resource');
+  if (lastStartMs === undefined) return endedMs === null || notRunning === 0 ? [] : [`${some} did not start`];
+  if (endedMs === null) return [`${some} ${plural(notRunning, 'is', 'are')} not running yet`];
+  const after = beganMs === null ? null : `were running again after ${durationText(lastStartMs - beganMs)}`;
+  if (notRunning === 0) return after === null ? [] : [`all ${after}`];
+  return [`${some} did not start${after === null ? '' : `, and the others ${after}`}`];
+}
+
+function startsOf({ endedMs, starts = [], lastStartMs, notRunning = 0 }: IncidentRecord): Incident['steps'] {
+  const first = starts.map(({ sid, node, atMs }) => ({ atMs, text: `${sid} is running again on ${node}` }));
+  if (endedMs === null || lastStartMs === undefined) return first;
+  const text = `all resources${notRunning === 0 ? '' : ` but ${notRunning}`} are running again`;
+  return [...first, { atMs: lastStartMs, text }];
+}
+
+function failureOf(sid: string, { failure }: Fate): Incident['steps'] {
+  return failure === undefined
+    ? []
+    : [{ atMs: failure.atMs, text: `${sid} failed on ${failure.node}: ${failure.reason}` }];
+}
 
 function joined(parts: readonly (string | null)[]): string | null {
   return parts.filter((part) => part !== null).join('; ') || null;
@@ -180,12 +199,21 @@ function consequences(record: IncidentRecord, beganMs: number): (string | null)[
   return [
     runs.length === 0 ? null : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - beganMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
+    dependantsOf(record),
     record.kind === 'trouble' && record.endedMs !== null
       ? `resolved after ${durationText(record.endedMs - record.atMs)}`
       : null,
     record.observed === undefined ? null : comparison(record.observed),
     record.uncounted === undefined ? null : 'further resources were affected, but not tracked individually',
   ];
+}
+
+function dependantsOf({ node, dependants = {} }: IncidentRecord): string | null {
+  const sids = Object.keys(dependants);
+  if (sids.length === 0) return null;
+  return sids.length === 1
+    ? `that includes ${sids[0]}, which requires a resource of ${node}`
+    : `that includes ${sids.length} that require resources of ${node}`;
 }
 
 function comparison({ guests, provedAfterMs, recoveredAfterMs }: Observation): string {
@@ -218,13 +246,13 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
   if (kind === 'change') return [];
   if (kind === 'trouble' && series !== undefined)
     return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
-  const steps = Object.entries(record.services ?? {}).flatMap(([sid, { state, node: on, atMs: sinceMs, failure }]) => [
-    ...(failure === undefined
-      ? []
-      : [{ atMs: failure.atMs, text: `${sid} failed on ${failure.node}: ${failure.reason}` }]),
-    ...(state === 'runs' ? [{ atMs: sinceMs, text: `${sid} is running again on ${on}` }] : []),
-    ...(state === 'left' ? [{ atMs: sinceMs, text: `${sid} is no longer supposed to run` }] : []),
+  const steps = Object.entries(record.services ?? {}).flatMap(([sid, fate]) => [
+    ...failureOf(sid, fate),
+    ...(fate.state === 'runs' ? [{ atMs: fate.atMs, text: `${sid} is running again on ${fate.node}` }] : []),
+    ...(fate.state === 'left' ? [{ atMs: fate.atMs, text: `${sid} is no longer supposed to run` }] : []),
   ]);
+  for (const [sid, stopMs] of Object.entries(record.dependants ?? {}))
+    steps.push({ atMs: stopMs, text: `${sid} is being stopped, because it requires a resource of ${node}` });
   if (kind === 'node') {
     if (heardMs !== undefined) steps.push({ atMs: Math.min(heardMs, atMs), text: `${node} was last heard` });
     steps.push({ atMs, text: `${node} ${isPlanned ? 'shut down cleanly' : 'was lost'}` });
