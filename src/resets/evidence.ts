@@ -5,11 +5,13 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { proofWords } from '../core/fencing/proofs.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import type { FencingProof } from '../core/state/cluster-state.js';
 import { readPart } from '../host/os/files.js';
 import { localTime } from '../host/os/local-time.js';
 import type { ProcessEnd, ProcessOutput, ProcessRequest } from '../host/os/process.js';
 import type { Validation } from '../host/watchdog/validation-record.js';
 import type { WatchdogInfo } from '../ports/watchdog.js';
+import { isSameBoot, kernelPartOf } from './boot-id.js';
 import type { BootNotes } from './notes.js';
 import { type Evidence, type LogLine, oneLine, type ResetReport, resetLimits } from './report.js';
 
@@ -28,6 +30,7 @@ export interface ResetEvidence {
 export type WatchdogWord = Pick<WatchdogInfo, 'device' | 'bootStatus'>;
 
 export interface LogTail {
+  /** Only the kernel's part. */
   readonly bootId: string;
   readonly lines: readonly LogLine[];
   readonly lastMs: number | null;
@@ -75,9 +78,9 @@ const entrySchema = z.object({
 
 type JournalEntry = z.infer<typeof entrySchema>;
 
-/** @param bootId `MACHINE.BOOT`, of which journald knows only the second part; null for the boot before this one */
+/** @param bootId null for the boot before this one */
 export async function readLog({ run }: Machine, bootId: string | null): Promise<LogTail | null> {
-  const boot = bootId?.replace(/^.*\.|-/g, '') ?? '-1';
+  const boot = bootId === null ? '-1' : kernelPartOf(bootId).replaceAll('-', '');
   const { stdout } = await run({
     file: 'journalctl',
     args: [`--boot=${boot}`, `--lines=${journalLimits.lines}`, '--output=json', '--quiet', '--no-pager'],
@@ -156,8 +159,13 @@ export async function findPanic({ root }: Machine, lastSeenMs: number | null): P
 /**
  * Describes what the other nodes decided about this node's boot `bootId`, according to the replicated log. Times are by
  * the leader's clock. Null until this node has caught up with the log.
+ * @param wasClean the node was shut down or rebooted cleanly
  */
-export function peersEvidence({ cluster, log, options }: LocalNode, bootId: string): readonly Evidence[] | null {
+export function peersEvidence(
+  { cluster, log, options }: LocalNode,
+  bootId: string,
+  wasClean: boolean,
+): readonly Evidence[] | null {
   const own = cluster === null ? undefined : log.committed.nodes[cluster.selfId];
   if (own === undefined || cluster?.acting.hasKnownAll !== true || own.bootId !== options.bootId) return null;
   let said: string[] = [];
@@ -169,18 +177,28 @@ export function peersEvidence({ cluster, log, options }: LocalNode, bootId: stri
       break;
     }
     // Whatever came before this belongs to another boot, or to a brief absence.
-    if (command.type === 'node-up' && command.bootId === bootId) said = [];
+    if (command.type === 'node-up') said = [];
     else if (command.type === 'node-state' && command.state === 'unknown')
       said.push(`they lost contact with this node at ${at}`);
-    else if (command.type === 'node-power' && command.bootId === bootId && command.phase === 'off')
+    else if (!('bootId' in command) || !isSameBoot(command.bootId, bootId)) continue;
+    else if (command.type === 'node-power' && command.phase === 'off')
       said.push(`they asked its fence devices to power this node off at ${at}`);
-    else if (command.type === 'node-released' && command.bootId === bootId)
-      said.push(`this node reported at ${at} that it was shutting down and no longer ran any resources`);
-    else if (command.type === 'node-fenced' && command.bootId === bootId)
-      said.push(`they declared this node fenced at ${at}, because ${proofWords[command.proof].evidence}`);
+    // An isolated node reports this too, over the heartbeat disk.
+    else if (command.type === 'node-released')
+      said.push(
+        `this node reported at ${at} that it ${wasClean ? 'was shutting down and ' : ''}no longer ran any resources`,
+      );
+    else if (command.type === 'node-fenced') said.push(...fencingOf(command.proof, at, wasClean));
   }
   if (said.length === 0) said.push('the replicated log does not go back to this reset');
   return said.map((text) => ({ source: 'peers', text }));
+}
+
+/** The log closes every boot with a fencing, even one that ended cleanly. Nothing was done to the node then. */
+function fencingOf(proof: FencingProof, at: string, wasClean: boolean): readonly string[] {
+  if (wasClean && proof === 'reboot') return [];
+  if (wasClean && proof === 'takeover') return [`they considered this node to be off from ${at}`];
+  return [`they declared this node fenced at ${at}, because ${proofWords[proof].evidence}`];
 }
 
 /**
@@ -197,13 +215,13 @@ export function powerFencingIn(
   let isAsked = false;
   let testedNodeId: number | null = null;
   for (const command of commands) {
-    if (command.type === 'node-power' && command.bootId === bootId) {
+    if (command.type === 'node-power' && isSameBoot(command.bootId, bootId)) {
       isAsked ||= command.phase === 'off' && command.testedLevel === null;
       testedNodeId = command.testedLevel === null || command.phase === 'done' ? null : command.nodeId;
     } else if (command.type === 'node-state' && command.nodeId === testedNodeId) {
       return { cause: 'validation', summary: "'holdfast fence validate' powered the node off on purpose" };
-    } else if (command.type === 'node-up' && command.bootId === bootId) isAsked = false;
-    else if (command.type === 'node-fenced' && command.bootId === bootId && command.proof === 'device') {
+    } else if (command.type === 'node-up' && isSameBoot(command.bootId, bootId)) isAsked = false;
+    else if (command.type === 'node-fenced' && isSameBoot(command.bootId, bootId) && command.proof === 'device') {
       const summary = 'the other nodes had lost the node, and its fence devices powered it off';
       return { cause: 'switched-off', summary: `${summary}, unless it had already lost power` };
     }

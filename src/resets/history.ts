@@ -8,6 +8,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { makeDirectory, storeError, writeDurably } from '../host/os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../host/store/stored-format.js';
 import { type Validation, ValidationFiles } from '../host/watchdog/validation-record.js';
+import { isSameBoot } from './boot-id.js';
 import { causeOf, sentencesOf } from './cause.js';
 import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog, type WatchdogWord } from './evidence.js';
 import { type BootNotes, notesSchema } from './notes.js';
@@ -55,7 +56,7 @@ export class ResetFiles {
   /** Finds the validation that ended this boot, or that may have left a watchdog armed in it. */
   async validationIn(bootId: string | null): Promise<Validation | null> {
     const results = await this.#validations.results().catch(() => []);
-    const its = results.filter(({ bootBefore }) => bootId !== null && bootBefore === bootId);
+    const its = results.filter(({ bootBefore }) => isSameBoot(bootBefore, bootId));
     return (
       its.find(({ verdict }) => verdict === 'resets') ?? its.find(({ verdict }) => verdict === 'unfinished') ?? null
     );
@@ -108,7 +109,7 @@ export async function examineLastReset(
   if (latest?.bootId === bootId || known.some((reset) => reset.bootId === bootId)) return null;
   if (latest === null && known.length === 0) return null;
   // If the history has the end of the boot that the notes are about, the last boot has left no notes of its own.
-  const notes = known.some(({ endedBootId }) => endedBootId === latest?.bootId) ? null : latest;
+  const notes = known.some(({ endedBootId }) => isSameBoot(endedBootId, latest?.bootId)) ? null : latest;
   const log = await readLog(machine, notes?.bootId ?? null);
   const endedBootId = notes?.bootId ?? log?.bootId ?? null;
   const seen = [notes?.aliveMs, log?.lastMs].filter((atMs) => atMs != null);
@@ -198,7 +199,7 @@ export class ResetHistory {
     const [newest, ...earlier] = this.#resets;
     if (newest === undefined || newest.bootId !== node.options.bootId || newest.endedBootId === null) return true;
     if (newest.evidence.some(({ source }) => source === 'peers')) return true;
-    const said = peersEvidence(node, newest.endedBootId);
+    const said = peersEvidence(node, newest.endedBootId, newest.cause === 'shutdown');
     if (said === null) return false;
     // A node that loses power leaves no trace of its own.
     const powerFencing = newest.cause === 'unknown' ? powerFencingIn(node, newest.endedBootId) : null;

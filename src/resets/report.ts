@@ -56,9 +56,9 @@ export const resetSchema = z
     evidence: z.array(evidenceSchema).readonly(),
     /** End of the log of the boot that ended. */
     lastLines: z.array(logLineSchema).readonly(),
-    /** Kernel's id of the boot that ended; null if it is not known. */
+    /** Id of the boot that ended, or only the kernel's part of it (boot-id.ts); null if it is not known. */
     endedBootId: z.string().nullable(),
-    /** Kernel's id of the boot in which the reset was examined. */
+    /** Id of the boot in which the reset was examined. */
     bootId: z.string(),
     /** Newest sign of life from the boot that ended; null if there is none. */
     lastSeenMs: instantSchema.nullable(),

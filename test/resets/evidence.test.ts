@@ -4,12 +4,12 @@ import { mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import type { LocalNode } from '../../src/core/node/local-node.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { ProcessRequest } from '../../src/host/os/process.js';
 import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog } from '../../src/resets/evidence.js';
 import { resetLimits } from '../../src/resets/report.js';
 import { world } from '../fixtures/agent/fake-ports.js';
+import { rewriteLog } from '../fixtures/agent/rewrite-log.js';
 
 const base = await mkdtemp(join(tmpdir(), 'holdfast-evidence-'));
 t.teardown(() => rm(base, { recursive: true, force: true }));
@@ -125,19 +125,11 @@ t.test('a kernel panic in pstore, and where systemd moves it to', async (t) => {
 
 // ---- the other nodes
 
-/** Puts these commands into the log before the one by which the agent's own boot was registered. */
-function rewriteLog({ log, options }: LocalNode, commands: readonly Command[]): void {
-  const up = log.record.entries.find(({ command }) => 'bootId' in command && command.bootId === options.bootId);
-  if (up === undefined) throw new Error('this node is not registered');
-  const entries = [...commands, up.command].map((command, i) => ({ ...up, command, index: i + 1, wallMs: 1_000 * i }));
-  log.record = { ...log.record, entries, commitIndex: entries.length };
-}
-
 t.test('the replicated log shows what the other nodes decided', async (t) => {
   const { agent, settle } = world();
-  t.equal(peersEvidence(agent.node, 'b0'), null, 'before this node has caught up');
+  t.equal(peersEvidence(agent.node, 'b0', false), null, 'before this node has caught up');
   await settle();
-  const said = () => peersEvidence(agent.node, 'b0')?.map(({ text }) => text);
+  const said = () => peersEvidence(agent.node, 'b0', false)?.map(({ text }) => text);
   t.match(said(), [/they saw this node come back/]);
   rewriteLog(agent.node, [
     { type: 'node-state', nodeId: 1, state: 'unknown' },
@@ -155,7 +147,7 @@ t.test('the replicated log shows what the other nodes decided', async (t) => {
   log.record = { ...log.record, commitIndex: 4 };
   t.equal(said()?.length, 1, 'only what is committed is decided');
   rewriteLog(agent.node, [{ type: 'node-released', nodeId: 1, bootId: 'b0' }]);
-  t.match(said(), [/was shutting down and no longer ran any resources/, /come back/]);
+  t.match(said(), [/that it no longer ran any resources/, /come back/], 'it may have been isolated');
   log.record = { ...log.record, entries: [] };
   t.strictSame(said(), ['the replicated log does not go back to this reset']);
 });
@@ -175,4 +167,17 @@ t.test('a request to power the node off is not taken for its success', async (t)
   const test = { ...off, testedLevel: 1 };
   t.match(causeAfter(test, lost), { cause: 'validation' });
   t.equal(causeAfter(test, { ...test, phase: 'done' }, lost, fenced), null, 'the validation had failed earlier');
+});
+
+t.test("the log is also read for a boot of which only the kernel's id is known", async (t) => {
+  const { agent, settle } = world();
+  await settle();
+  const boot = { nodeId: 1, bootId: `0123456789abcdef.${bootId}` };
+  rewriteLog(agent.node, [
+    { type: 'node-state', nodeId: 1, state: 'unknown' },
+    { type: 'node-up', ...boot, name: 'node1', fenceBoundMs: 60_000 },
+    { type: 'node-fenced', ...boot, proof: 'device' },
+  ]);
+  t.match(peersEvidence(agent.node, bootId, false), { length: 2, 0: { text: /fence devices had powered it off/ } });
+  t.match(powerFencingIn(agent.node, bootId), { cause: 'switched-off' });
 });

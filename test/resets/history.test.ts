@@ -10,6 +10,7 @@ import type { Machine } from '../../src/resets/evidence.js';
 import { ResetFiles, ResetHistory } from '../../src/resets/history.js';
 import { resetLimits, resetWarnings } from '../../src/resets/report.js';
 import { world } from '../fixtures/agent/fake-ports.js';
+import { rewriteLog } from '../fixtures/agent/rewrite-log.js';
 import { aliveMs, bootedMs, noQuorum, selfFenced, wellNotes } from '../fixtures/watchdog/reset-samples.js';
 
 const base = await mkdtemp(join(tmpdir(), 'holdfast-resets-'));
@@ -98,6 +99,12 @@ t.test('a validation explains the reset of the boot in which it began', async (t
   t.match(history.report().resets, [{ cause: 'validation' }]);
   t.strictSame(history.unexplained(), []);
   t.match((await node.boot('three')).report().resets, [{ cause: 'unknown' }, { cause: 'validation' }]);
+
+  const bootBefore = '0123456789abcdef.33333333-3333-3333-3333-333333333333';
+  await new ValidationFiles(node.stateDir).writeResult({ ...validation, bootBefore });
+  node.journal.push('3'.repeat(32));
+  await rm(join(node.stateDir, 'resets', 'boot.json'));
+  t.equal((await node.boot('four')).report().resets[0]?.cause, 'validation', 'also if that boot has left no notes');
 });
 
 t.test('resets are acknowledged durably; a shutdown needs none', async (t) => {
@@ -132,6 +139,27 @@ t.test('the other nodes are asked once this node knows what they decided', async
     [{ text: /come back/ }],
     'once',
   );
+});
+
+t.test('a clean shutdown is not reported as a fencing', async (t) => {
+  const { agent, settle } = world();
+  await settle();
+  const peersAfter = async (ended: 'reboot' | null, proof: 'reboot' | 'takeover') => {
+    const node = await newNode();
+    await node.boot('b0', { ended });
+    const history = await node.boot('b1');
+    const boot = { nodeId: 1, bootId: 'b0' };
+    rewriteLog(agent.node, [
+      { type: 'node-released', ...boot },
+      { type: 'node-fenced', ...boot, proof },
+    ]);
+    history.addPeers(agent.node);
+    await history.acknowledge(5);
+    return history.report().resets[0]?.evidence.flatMap(({ source, text }) => (source === 'peers' ? text : []));
+  };
+  t.match(await peersAfter('reboot', 'reboot'), [/was shutting down/, /come back at/]);
+  t.match(await peersAfter('reboot', 'takeover'), [/was shutting down/, /to be off/, /come back at/]);
+  t.match(await peersAfter(null, 'reboot'), [/no longer ran/, /fenced/, /come back at/]);
 });
 
 t.test('the history is bounded, and the newest resets stay', async (t) => {
