@@ -345,6 +345,8 @@ export interface NodeHeartbeatDisk {
    * `unknown`: the node is unreachable, has only just started, or no other node can confirm that it is heard.
    */
   readonly state: 'ok' | 'failed' | 'other' | 'none' | 'outdated' | 'unknown';
+  /** It is `unknown` because it is heard neither over the network nor through the disk. Absent if not. */
+  readonly isUnreachable?: true;
   readonly path: string | null;
   /** Random, in the header of the disk. */
   readonly id: string | null;

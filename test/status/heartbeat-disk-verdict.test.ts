@@ -90,6 +90,10 @@ t.test('a node that is off is unknown, and neither its loss nor its boot raises 
   world.node(3).powerOff();
   await watch(30);
   t.equal(statesOn(world, 1), 'ok ok unknown');
+  t.strictSame(
+    statusOn(world, 1)?.nodes.map((node) => node.isUnreachable),
+    [undefined, undefined, true],
+  );
   world.node(3).powerOn();
   await watch(60);
   t.strictSame(statesOnAll(world), ['ok ok ok']);

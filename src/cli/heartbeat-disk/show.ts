@@ -19,7 +19,7 @@ import {
   warn,
   withProgress,
 } from '../kit/output.js';
-import { heartbeatDiskLine, verdictOnDisk } from '../status/render.js';
+import { heartbeatDiskLine } from '../status/render.js';
 
 /** A candidate that this node has examined. */
 export interface ExaminedCandidate extends DiskCandidate {
@@ -38,7 +38,7 @@ export async function listDisks({ socket, json }: CommonOptions): Promise<ExitCo
   const disks = { ...report, candidates: await withProgress('the storage', examine(report.candidates)) };
   if (json) await printJson(disks);
   else await print(renderDisks(disks, paintFor()).join('\n'));
-  const isFaulty = report.pulseDisk !== null && verdictOnDisk(report.pulseDisk) !== 'OK';
+  const isFaulty = report.pulseDisk?.nodes.some(({ state }) => state !== 'ok');
   return isFaulty ? exitCodes.failed : exitCodes.done;
 }
 
@@ -87,7 +87,10 @@ function group(heading: string, lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : section(heading, lines);
 }
 
-export function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDisk, paint: Paint): string {
+export function nodeLine(
+  { node, state, isUnreachable, path, tookMs, problem }: NodeHeartbeatDisk,
+  paint: Paint,
+): string {
   const where = path === null ? '' : `${path} `;
   const texts: Readonly<Record<NodeHeartbeatDisk['state'], string>> = {
     ok: `${where}${paint('good', 'OK')}${tookMs === null ? '' : ` (${Math.ceil(tookMs)} ms)`}`,
@@ -95,7 +98,7 @@ export function nodeLine({ node, state, path, tookMs, problem }: NodeHeartbeatDi
     other: `${where}${paint('bad', 'is not the same disk')} as on the other nodes`,
     none: paint('notable', 'none is configured'),
     outdated: paint('notable', 'its agent has no heartbeat disk support'),
-    unknown: `${where}${paint('notable', 'UNKNOWN')}: no other node confirms that it is heard through the disk`,
+    unknown: `${where}${paint('notable', 'UNKNOWN')}: ${isUnreachable ? 'it is unreachable' : 'no other node confirms that it is heard through the disk'}`,
   };
   return `${printable(node)}: ${texts[state]}`;
 }

@@ -1,6 +1,6 @@
 /** The status as text. Its lines follow those of `ha-manager status`. */
 
-import { counted, list } from '../../core/text.js';
+import { counted, list, plural } from '../../core/text.js';
 import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
@@ -98,18 +98,22 @@ export function heartbeatDiskLine({ pulseDisk }: Pick<StatusReport, 'pulseDisk'>
   const good = nodes.filter(({ state }) => state === 'ok');
   const took = good.flatMap(({ tookMs }) => tookMs ?? []);
   const slowest = took.length === 0 ? '' : `, ${Math.ceil(Math.max(...took))} ms`;
+  const absent = nodes.filter(({ isUnreachable }) => isUnreachable).map(({ node }) => printable(node));
+  const why = absent.length === 0 ? '' : `; ${list(absent)} ${plural(absent.length, 'is', 'are')} unreachable`;
   const verdict = verdictOnDisk(pulseDisk);
   return [
-    `heartbeat disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${counted(nodes.length, 'node')}${slowest})`,
+    `heartbeat disk ${paint(diskTones[verdict], verdict)} (${good.length} of ${counted(nodes.length, 'node')}${slowest}${why})`,
   ];
 }
 
 const diskTones = { OK: 'good', UNKNOWN: 'notable', INCOMPLETE: 'notable', USELESS: 'bad' } as const;
 
-export function verdictOnDisk({ nodes, isReachedByMajority }: HeartbeatDiskStatus): keyof typeof diskTones {
+function verdictOnDisk({ nodes, isReachedByMajority }: HeartbeatDiskStatus): keyof typeof diskTones {
   const hasFault = nodes.some(({ state }) => state !== 'ok' && state !== 'unknown');
   if (hasFault) return isReachedByMajority ? 'INCOMPLETE' : 'USELESS';
-  return nodes.every(({ state }) => state === 'ok') ? 'OK' : 'UNKNOWN';
+  // A node that is down is no fault of the disk.
+  const isOk = nodes.every(({ state, isUnreachable }) => state === 'ok' || (isUnreachable && isReachedByMajority));
+  return isOk ? 'OK' : 'UNKNOWN';
 }
 
 function quorumLine({ cluster }: StatusReport, paint: Paint): string {

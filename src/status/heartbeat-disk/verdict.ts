@@ -70,7 +70,15 @@ function claimOf(cluster: Reporters, nodeId: number, usualId: string | undefined
     return { ...known, state: 'ok', path, id, tookMs: null, problem: null };
   }
   const { path = null, id = null, tookMs = null, problem = null } = load?.storage?.pulseDisk ?? {};
-  return { ...known, state: claimedState(load, usualId), path, id, tookMs, problem };
+  return {
+    ...known,
+    state: claimedState(load, usualId),
+    ...(load === null && { isUnreachable: true }),
+    path,
+    id,
+    tookMs,
+    problem,
+  };
 }
 
 function claimedState(load: NodeReport | null, usualId: string | undefined): NodeHeartbeatDisk['state'] {

@@ -28,6 +28,9 @@ t.test('the status has one line about the heartbeat disk, and none without one',
   t.strictSame(lines(disk(ok, ok, { ...ok, tookMs: 0.3 })), ['heartbeat disk OK (3 of 3 nodes, 2 ms)']);
   t.strictSame(lines(disk(ok, ok, failed)), ['heartbeat disk INCOMPLETE (2 of 3 nodes, 2 ms)']);
   t.strictSame(lines(disk(ok, ok, unknown)), ['heartbeat disk UNKNOWN (2 of 3 nodes, 2 ms)']);
+  const down = { ...unknown, isUnreachable: true } as const;
+  t.strictSame(lines(disk(ok, ok, down)), ['heartbeat disk OK (2 of 3 nodes, 2 ms; node3 is unreachable)']);
+  t.match(lines({ nodes: [ok, ok, down, down], isReachedByMajority: false }), [/UNKNOWN/]);
   t.strictSame(lines({ nodes: [ok, failed, failed], isReachedByMajority: false }), [
     'heartbeat disk USELESS (1 of 3 nodes, 2 ms)',
   ]);
