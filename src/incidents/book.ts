@@ -35,6 +35,9 @@ const saveDelayMs = 2_000;
 /** How many superseded lines the file may hold before it is rewritten. */
 const mostOutdated = 1_000;
 
+/** A node that releases its resources because it is shutting down is off within this time. */
+const shutdownMs = 60_000;
+
 /** A record changes with each resource that recovers, so its text and hash are computed lazily. */
 interface Kept {
   readonly record: IncidentRecord;
@@ -187,8 +190,10 @@ export class IncidentBook {
       if (reset === undefined) continue;
       const { cause, aliveMs = null } = reset;
       const why = cause === null ? { isPlanned: true } : { cause: cause.slice(0, recordLimits.textCharacters) };
+      const isExplained =
+        record.cause !== undefined || record.isPlanned || (cause === null && outlived(record, aliveMs));
       const found = {
-        ...(record.cause === undefined && record.isPlanned !== true && why),
+        ...(!isExplained && why),
         ...(record.aliveMs === undefined && aliveMs !== null && { aliveMs }),
       };
       if (Object.keys(found).length > 0) this.put({ ...record, ...found, events: record.events + 1 });
@@ -394,6 +399,11 @@ function marksOf(records: readonly IncidentRecord[]): Mark[] {
   for (const mark of all.sort((a, b) => b.index - a.index))
     if (mark.wallMs > (marks.at(-1)?.wallMs ?? -1)) marks.push(mark);
   return marks;
+}
+
+/** True if the node kept running after it was isolated. Then a later shutdown is not the cause of its loss. */
+function outlived({ proved }: IncidentRecord, aliveMs: number | null): boolean {
+  return proved?.proof === 'withdrawal' && aliveMs !== null && aliveMs - proved.atMs > shutdownMs;
 }
 
 /** The agent knows the whole boot id only if it left notes in that boot. */

@@ -130,8 +130,9 @@ function followNode(
   const known = {
     ...(silentMs === null ? {} : { heardMs: Math.max(0, atMs - silentMs) }),
     ...(record.bootId === undefined && bootId !== undefined ? { bootId } : {}),
+    // The first proof is the one that allowed the failover. A node that has released its resources may be fenced later.
     ...(command.type === 'node-fenced'
-      ? { proved: { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') }
+      ? { proved: record.proved ?? { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') }
       : {}),
     ...(isReleased && !isNew
       ? { proved: { atMs, proof: 'withdrawal' }, ...lostWith(records, record, committed, 'recovery') }

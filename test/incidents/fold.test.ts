@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
 import { IncidentFile } from '../../src/host/store/incident-file.js';
-import { IncidentBook } from '../../src/incidents/book.js';
+import { IncidentBook, type OwnReset } from '../../src/incidents/book.js';
 import { type IncidentRecord, merge, textOf } from '../../src/incidents/record.js';
 
 const startMs = Date.UTC(2026, 0, 2);
@@ -13,15 +13,16 @@ const alice = { user: 'alice', node: 'node1' };
 
 function newBook(lines: readonly string[] = [], from = { index: 0, ms: startMs }) {
   const at = { ...from };
+  const resets: OwnReset[] = [];
   const store = { load: async () => lines, append: async () => undefined, replace: async () => undefined };
   const clock = { wallMs: () => at.ms, after: () => () => undefined };
-  const book = new IncidentBook({ store, clock, log: { warn: () => undefined }, ownResets: () => [] }, lines);
-  const state = { nodes: {}, services: { 'vm:1': { nodeId: 1, requested: 'started' } } } as never;
+  const book = new IncidentBook({ store, clock, log: { warn: () => undefined }, ownResets: () => resets }, lines);
+  const state = { nodes: {} as Record<number, object>, services: { 'vm:1': { nodeId: 1, requested: 'started' } } };
   const commit = (command: object, user?: string): void => {
     at.ms += 1_000;
     const origin = user === undefined ? null : { nodeId: 1, requestId: `a-1@${user}` };
     const entry = { index: ++at.index, epoch: 1, origin, wallMs: at.ms, command: command as never };
-    book.follow({ entry, text: 'a change', state, nameOf: (nodeId) => `node${nodeId}` });
+    book.follow({ entry, text: 'a change', state: state as never, nameOf: (nodeId) => `node${nodeId}` });
   };
   const fail = (afterMs: number, ...sids: readonly string[]): void => {
     at.ms += afterMs;
@@ -35,7 +36,7 @@ function newBook(lines: readonly string[] = [], from = { index: 0, ms: startMs }
     commit({ type: 'node-fenced', nodeId: 2, bootId: 'a', proof: 'takeover' });
     commit({ type: 'node-up', nodeId: 2, bootId: 'b' });
   };
-  return { book, at, commit, fail, loseNode, lines: () => book.all().map(textOf) };
+  return { book, at, resets, state, commit, fail, loseNode, lines: () => book.all().map(textOf) };
 }
 
 t.test('a flapping resource is one incident, and displaces nothing else', async (t) => {
@@ -77,6 +78,36 @@ t.test('a power-off that was only requested is not reported as done', async (t) 
   loseNode({ type: 'node-power', nodeId: 2, bootId: 'a', phase: 'off', testedLevel: null });
   const outcome = 'its fence devices did not confirm a power-off, so the failover waited for its watchdog';
   t.match(book.tell(0), [{ title: /^node2 was reset$/, outcome }]);
+});
+
+t.test('a node that registers late after a shutdown begins no second outage', async (t) => {
+  const { book, commit, state } = newBook();
+  const nodeIds = [1, 2];
+  for (const nodeId of nodeIds) state.nodes[nodeId] = { nodeId, state: 'online', bootId: 'a' };
+  const boot = (nodeId: number): void => {
+    commit({ type: 'node-fenced', nodeId, bootId: 'a', proof: 'reboot' });
+    commit({ type: 'node-up', nodeId, bootId: 'b' });
+  };
+  commit({ type: 'cluster-shutdown' });
+  commit({ type: 'cluster-stopped' });
+  commit({ type: 'node-released', nodeId: 2, bootId: 'a' });
+  state.nodes[2] = { nodeId: 2, state: 'released', bootId: 'a', unprotected: true };
+  boot(1);
+  commit({ type: 'service-running', sid: 'vm:1' });
+  boot(2);
+  t.match(book.tell(0), { length: 1, 0: { id: 'shutdown-1' } });
+});
+
+t.test('a later reboot does not turn the isolation of a node into a note', async (t) => {
+  const { book, at, resets, commit } = newBook();
+  commit({ type: 'node-state', nodeId: 2, state: 'unknown' });
+  commit({ type: 'node-released', nodeId: 2, bootId: 'a' });
+  at.ms += 600_000;
+  resets.push({ bootId: 'a', cause: null, aliveMs: at.ms });
+  commit({ type: 'node-fenced', nodeId: 2, bootId: 'a', proof: 'reboot' });
+  commit({ type: 'node-up', nodeId: 2, bootId: 'b' });
+  book.news();
+  t.match(book.tell(0), [{ kind: 'failure', title: 'node2 was isolated, and released its resources' }]);
 });
 
 t.test('an index that is too high hides nothing, and a restart repeats nothing', async (t) => {
