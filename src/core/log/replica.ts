@@ -29,7 +29,9 @@ export interface Replica {
    */
   storing: boolean;
   /** The record that was last submitted to the disk. */
-  lastSave: DurableRecord | null;
+  lastSave: DurableRecord;
+  /** When `lastSave` last had the present commit index. */
+  commitSavedMs: number;
   /** Since when a write has been outstanding; 0 if none is. */
   unsavedSinceMs: number;
   /** When a failed save is retried; 0 if none has failed. */
@@ -193,7 +195,8 @@ export function newReplica(
     log,
     hold: newQuorumHold(),
     storing: true,
-    lastSave: null,
+    lastSave: log.record,
+    commitSavedMs: 0,
     unsavedSinceMs: 0,
     retrySaveMs: 0,
     view: null,

@@ -20,6 +20,18 @@ export function save(replica: Replica, effects: Effect[]): void {
   effects.push({ type: 'save', record: replica.lastSave });
 }
 
+/** While commands keep coming, the save of the next one stores the commit index anyway. */
+const commitDelayMs = 500;
+
+/**
+ * Stores that the last entries are committed. The log does not depend on that. But an agent that is restarted without
+ * a quorum does: it would otherwise undo the last change, such as the choice of a heartbeat disk.
+ */
+export function saveCommitIndex(replica: Replica, nowMs: number, effects: Effect[]): void {
+  if (replica.lastSave.commitIndex === replica.log.record.commitIndex) replica.commitSavedMs = nowMs;
+  else if (replica.storing && nowMs - replica.commitSavedMs >= commitDelayMs) save(replica, effects);
+}
+
 /**
  * Detects a hung disk. It returns no error, but this node has to report to the others that it cannot store anything.
  */

@@ -44,7 +44,7 @@ import {
   type Replica,
   type ViewContext,
 } from './replica.js';
-import { doViewChange, retrySave, save, saveLimitMs, watchSaves } from './saving.js';
+import { doViewChange, retrySave, save, saveCommitIndex, saveLimitMs, watchSaves } from './saving.js';
 
 /** An answer takes a few milliseconds and one disk write. The view starts without agents that take longer. */
 const answerWaitMs = 1_000;
@@ -64,6 +64,7 @@ const askAgainMs = 10_000;
 /** Begins or continues a view change if one is due. It is called after every event. */
 export function considerView(replica: Replica, context: ViewContext, effects: Effect[]): void {
   retrySave(replica, context, effects);
+  saveCommitIndex(replica, context.nowMs, effects);
   watchSaves(replica, context.nowMs, effects);
   repeatAnswer(replica, context.nowMs, effects);
   for (const doubted of [replica.distrusted, replica.undelivered])

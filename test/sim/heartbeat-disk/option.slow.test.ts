@@ -35,6 +35,15 @@ t.test('the disk protects the nodes from when it is set until it is unset, also 
   t.strictSame(lostIn(world).sort(), [1, 2, 3]);
 });
 
+t.test('an agent that is restarted in an outage uses the disk, even if setting it was the last change', async (t) => {
+  const world = await clusterAtHome(1, 3, { nodes });
+  setDisk(world, '/a');
+  for (const { nodeId } of nodes) world.after(20_000 * nodeId, () => world.node(nodeId).killAgent(300));
+  await outage(world);
+  t.strictSame(lostIn(world), []);
+  t.same(world.violations, []);
+});
+
 t.test('nothing runs twice if the option changes amid partitions', async (t) => {
   const first = Number(process.env.SEED ?? 1);
   for (let seed = first; seed < first + 20; seed++) {
