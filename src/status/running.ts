@@ -2,7 +2,7 @@
 
 import type { NodeStatus, ServiceStatus, StatusReport } from './report.js';
 
-type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'> & Partial<Pick<StatusReport, 'disarm'>>;
+type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'> & Partial<Pick<StatusReport, 'disarm' | 'shutdown'>>;
 
 export interface Running {
   /** The number of resources that should run, without the unmonitored ones. */
@@ -14,10 +14,15 @@ export interface Running {
 }
 
 export function runningOf(report: Known): Running {
-  const all = report.services.filter(shouldRun);
+  const all = isShutDownOnPurpose(report) ? [] : report.services.filter(shouldRun);
   const wanted = all.filter((service) => !isUnmonitored(service, report));
   const missing = wanted.filter((service) => !runs(service, report));
   return { wanted: wanted.length, missing, unmonitored: all.length - wanted.length };
+}
+
+/** True from the request for a shutdown of the cluster until its next start. No resource should run then. */
+export function isShutDownOnPurpose({ shutdown }: Pick<Known, 'shutdown'>): boolean {
+  return shutdown === 'stopping' || shutdown === 'stopped';
 }
 
 /** On a node that is known to run nothing, a frozen resource is known not to run. */
@@ -50,6 +55,8 @@ export function isKept({ heardOnDiskOnly, unprotected }: NodeStatus, { options }
  * wrong.
  */
 export function isUnderWay(service: ServiceStatus, report: Known): boolean {
+  // While the cluster starts, a resource waits for its node and for what it depends on.
+  if (report.shutdown === 'starting' && ['stopped', 'request_start'].includes(service.state)) return true;
   // An isolated node that is alive stops its resources, so that they can start elsewhere.
   const isHandedOver = report.nodes.some(({ name, heardOnDiskOnly }) => name === service.node && heardOnDiskOnly);
   const isKnown = isHandedOver || !isOutdated(service, report);

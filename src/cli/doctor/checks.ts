@@ -94,6 +94,8 @@ const withoutCorosync = (facts: Facts): string | null =>
   withoutAgent(facts) ?? (facts.status?.cluster.connected ? null : 'the agent cannot reach corosync');
 const withoutConf = ({ corosyncConf }: Facts): string | null =>
   corosyncConf === null ? 'corosync.conf cannot be read' : null;
+const withoutCluster = ({ corosyncConf }: Facts): string | null =>
+  corosyncConf !== null && isDebianDefault(corosyncConf) ? 'this host is not in a cluster' : null;
 
 /** A witness or an observing agent needs no watchdog, and may sleep: it runs nothing that could run twice. */
 function runsResources({ status, isWitness }: Facts): boolean {
@@ -153,7 +155,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'links',
       isClusterWide: true,
       good: (facts) => `corosync has ${counted(linksOf(facts), 'link')}, and no link is down`,
-      unknown: (facts) => withoutConf(facts) ?? whyLinksAreUnknown(facts),
+      unknown: (facts) => withoutConf(facts) ?? withoutCluster(facts) ?? whyLinksAreUnknown(facts),
       find: checkLinks,
       findHere: brokenLinks,
     },
@@ -180,7 +182,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'encryption',
       good: () => 'corosync accepts only messages that are authenticated with its key',
-      unknown: withoutConf,
+      unknown: (facts) => withoutConf(facts) ?? withoutCluster(facts),
       find: checkEncryption,
     },
     {
@@ -469,8 +471,6 @@ const maxServices = 5;
 function checkServices({ status }: Facts): Line[] {
   // Without quorum, this node does not know what runs elsewhere. The lost quorum is reported separately.
   if (!status?.cluster.connected || !status.cluster.quorate) return [];
-  // The agent warns of the shutdown itself.
-  if (status.shutdown === 'stopping' || status.shutdown === 'stopped') return [];
   const { missing } = runningOf(status);
   // Without the detail, which may contain parameter values: this output often goes to a log.
   const lines = missing.slice(0, maxServices).map((service): Line => {

@@ -307,7 +307,8 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
 
 for (const [name, facts, check, level, text, remedy] of faults) {
   t.test(`finding: ${name}`, async (t) => {
-    const findings = found(facts);
+    // Without a cluster, other checks have no result.
+    const findings = found(facts).filter((each) => !each.text.endsWith('because this host is not in a cluster'));
     t.match(findings, [{ check, level, text, remedy }]);
     t.equal(findings.length, 1);
     t.equal(exitCodeFor(findings), { problem: 1, warning: 7, note: 0, good: 0 }[level]);
@@ -417,4 +418,11 @@ t.test('a witness needs no watchdog, whether or not its agent answers', async (t
   t.strictSame(faulted(server), ['watchdog', 'sleep']);
   t.strictSame(faulted({ ...server, isWitness: true }), []);
   t.strictSame(faulted({ ...server, status: { ...status, protection: 'not needed (witness)' } }), []);
+});
+
+t.test("Debian's sample corosync.conf is neither called authenticated nor well connected", async (t) => {
+  const corosyncConf = parseConf('nodelist {\n node {\n ring0_addr: 127.0.0.1\n }\n}');
+  const findings = diagnose({ ...healthy, corosyncConf });
+  for (const name of ['links', 'encryption'])
+    t.equal(findings.find(({ check }) => check === name)?.level, 'note', name);
 });
