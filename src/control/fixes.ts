@@ -42,7 +42,13 @@ export async function fixFlaw(
   }
   if (!isReal) return { definition, warnings: [`would be fixed: ${flaw.text}`] };
   const fixed = await flaw.fix().catch(unanswered);
-  return { definition: fixed, warnings: [`fixed, effective at the next start; until then, ${flaw.text}`] };
+  const done = (await mayRunHere(driver, resource)) ? 'fixed, effective at the next start; until then,' : 'fixed:';
+  return { definition: fixed, warnings: [`${done} ${flaw.text}`] };
+}
+
+/** Looks for its usage, because a monitor may act on the resource, and must not overlap with another operation. */
+async function mayRunHere(driver: ResourceDriver, resource: ResourceDefinition): Promise<boolean> {
+  return (await driver.findUsage?.(resource).catch(() => undefined)) !== null;
 }
 
 function unanswered(error: unknown): never {

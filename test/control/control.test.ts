@@ -4,6 +4,7 @@ import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
 import type { ResourceOptions } from '../../src/control/changes/bodies.js';
 import type { Mutation } from '../../src/control/changes/table.js';
+import { parseMutation } from '../../src/control/changes/table.js';
 import type { ResourceConfig } from '../../src/control/control.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
@@ -487,6 +488,27 @@ t.test('a new resource is stored without its flaw', async (t) => {
   await settle(1_000);
   t.same((await answer).warnings, ['fixed, effective at the next start; until then, it may break']);
   t.equal(running.node.log.committed.services['ocf:web']?.definition, 'sound');
+});
+
+t.test('only a resource that may be running has to wait for its fix', async (t) => {
+  const { control, driver } = await controlled();
+  const warningsWith = async (findUsage: () => Promise<unknown>) => {
+    Object.assign(driver, {
+      findUsage,
+      find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
+      flawOf: () => ({ text: 'it may break', fix: async () => 'sound' }),
+    });
+    return (await control.check({ sid: 'ocf:web', agent, fix: true })).warnings;
+  };
+  t.same(await warningsWith(async () => null), ['fixed: it may break']);
+  t.match(await warningsWith(async () => () => null), [/until then/]);
+  t.match(await warningsWith(() => Promise.reject(new Error('no answer'))), [/until then/]);
+});
+
+t.test('a migration URI with a password is refused, and not repeated', async (t) => {
+  const set = (migrateUri: string) => () => parseMutation('/v1/options', '', { migrateUri });
+  t.throws(set('qemu+libssh://root:hunter2@{node}/system'), { code: 'HF_ARGUMENT', message: /^(?!.*hunter2)/ });
+  t.doesNotThrow(set('qemu+ssh://root@{node}:2222/system'));
 });
 
 t.test('no resource is reported as missing while this node knows nothing of the cluster', async (t) => {
