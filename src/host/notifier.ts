@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Problem } from '../core/problem.js';
+import { type Problem, problem } from '../core/problem.js';
 import { commandName, webhookName } from '../core/secrets.js';
 import { type Channels, noChannels } from '../core/state/cluster-state.js';
 import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
@@ -91,8 +91,13 @@ export class HostNotifier implements Notifier {
 
   /** Returns the channels that are failing, as sentences for the status. */
   problems(): readonly Problem[] {
-    return this.#channels.flatMap(({ name, problem }) =>
-      problem === null ? [] : [{ text: `notifications cannot be sent (${name}): ${problem}` }],
+    return this.#channels.flatMap(({ name, problem: cause }) =>
+      cause === null
+        ? []
+        : problem(
+            `notifications cannot be sent through the ${name} (${cause})`,
+            "fix the channel, then run 'holdfast notify test'",
+          ),
     );
   }
 }

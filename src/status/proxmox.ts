@@ -46,7 +46,12 @@ export function proxmoxWarnings({ manager, waitsFor, findings }: ProxmoxStatus):
     holdfast: [],
     'taking-over': [unprotected('take-over', "wait, or undo it with 'holdfast proxmox give-back'")],
     'giving-back': [unprotected('give-back', "follow it with 'holdfast proxmox give-back'")],
-    unknown: [warning('warning', problem(`it is not known which HA manager is in charge, because ${waitsFor}`))],
+    unknown: [
+      warning(
+        'warning',
+        problem(`it is not known which HA manager is in charge, because ${waitsFor}`, "run 'holdfast proxmox check'"),
+      ),
+    ],
   };
   const more = findings.length - mostShown;
   return [

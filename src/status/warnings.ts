@@ -253,10 +253,10 @@ function findingsOfChecks({ peers, electorate }: ClusterPart): Problem[] {
     (load?.obstacles ?? []).flatMap(({ sid, text, prevents, remedyAt }) =>
       prevents
         ? []
-        : prefixed(`${sid} on ${nodeName(electorate, nodeId)}: `, {
-            text,
-            ...(remedyAt && { remedy: text.slice(remedyAt) }),
-          }),
+        : prefixed(
+            `${sid} on ${nodeName(electorate, nodeId)}: `,
+            remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text),
+          ),
     ),
   );
   const rest = found.length - maxFindings;

@@ -426,6 +426,7 @@ t.test('every resource is checked periodically, and the load report carries the 
   await all.settle(80_000);
   t.same(told(), [{ sid: 'ocf:a', ...atBoot }], 'what runs here can run here');
   t.ok(warnings(all).includes('ocf:a on node1: it starts at boot: disable it'));
+  t.equal(report(all).warnings.find(({ about }) => about === 'services')?.remedy, 'disable it');
 });
 
 t.test('the status has the version of each agent, which comes with its heartbeats', async (t) => {

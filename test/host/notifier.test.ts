@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { textsOf } from '../../src/core/problem.js';
 import { HostNotifier, notifierLimits } from '../../src/host/notifier.js';
 import type { Notification } from '../../src/ports/notifier.js';
 
@@ -99,7 +98,9 @@ t.test('a failure is reported without secrets, in the log, the answer to a test 
     { log, limits: { ...limits, webhookMs: 200, giveUpMs: 0 } },
   );
   t.strictSame(await notifier.test(message('a')), [{ channel: `webhook ${origin}`, problem: 'HTTP status 404' }]);
-  t.strictSame(textsOf(notifier.problems()), [`notifications cannot be sent (webhook ${origin}): HTTP status 404`]);
+  const remedy = "fix the channel, then run 'holdfast notify test'";
+  const text = `notifications cannot be sent through the webhook ${origin} (HTTP status 404): ${remedy}`;
+  t.strictSame(notifier.problems(), [{ text, remedy }]);
   t.match(await notifier.test(message('a')), [{ problem: 'no answer within 0.2 s' }]);
   notifier.send(message('b'));
   await until(() => lines.length > 0);
