@@ -76,7 +76,12 @@ export async function journalOf(unit: string): Promise<string> {
 const packages = ['holdfast', 'corosync', 'libknet1*', 'systemd', 'libvirt-daemon', 'qemu-system-*', 'pve-manager'];
 
 export async function packageVersions(): Promise<string> {
-  const text = await outputOf('dpkg-query', ['--show', ...packages, 'fence-agents', 'resource-agents'], 20_000, 65_536);
+  const text = await outputOf(
+    'dpkg-query',
+    ['--show', ...packages, 'fence-agents*', 'resource-agents'],
+    20_000,
+    65_536,
+  );
   // A package that is not installed has no version.
   return text.replace(/^\S+\s*\n/gm, '');
 }

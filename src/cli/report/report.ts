@@ -6,6 +6,7 @@ import { packageVersion } from '../../api/version.js';
 import type { Exported } from '../../control/configuration/export.js';
 import { HoldfastError } from '../../core/errors.js';
 import { isSecret } from '../../core/secrets.js';
+import { splitList } from '../../core/state/settings.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { configurationText } from '../configuration/toml-writer.js';
 import { AgentClient } from '../kit/agent-client.js';
@@ -96,7 +97,7 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
     'corosync.conf': await attempt('corosync.conf', corosyncConf(confPath)),
   };
   const exported = await attempt('configuration.toml', client.get('/v1/configuration', {}, exportMs));
-  const known = exported ? Promise.resolve(Object.values(exported.secrets)) : secretsOfOlderAgent(client);
+  const known = exported ? Promise.resolve(Object.values(exported.secrets)) : secretsOfResources(client);
   const secrets = await attempt('the status and the history', known);
   const scrubber = new Scrubber([...(secrets ?? []), ...Object.values(confs).flatMap((conf) => conf?.secrets ?? [])]);
 
@@ -133,11 +134,13 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
   return { files, missing: reasons };
 }
 
-/** Released agents cannot export the configuration. They never show the passwords of fence devices or channels. */
-async function secretsOfOlderAgent(client: AgentClient): Promise<string[]> {
+/** For an agent that is too old or too busy to export. No agent shows the passwords of fence devices or channels. */
+async function secretsOfResources(client: AgentClient): Promise<string[]> {
   const { resources } = await client.get('/v1/resources');
-  return resources.flatMap(({ parameters, probe }) => [
-    ...Object.entries(parameters).flatMap(([name, value]) => (value !== null && isSecret(name, value) ? [value] : [])),
+  return resources.flatMap(({ parameters, probe, secretParameters = '' }) => [
+    ...Object.entries(parameters).flatMap(([name, value]) =>
+      value !== null && (splitList(secretParameters).includes(name) || isSecret(name, value)) ? [value] : [],
+    ),
     probe.replace(/^command:\S*\s*|^[^?]*\??/, ''),
   ]);
 }

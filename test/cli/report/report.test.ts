@@ -4,6 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, statSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { Scrubber } from '../../../src/cli/report/scrubber.js';
+import { Configuration } from '../../../src/control/configuration/configuration.js';
+import { HoldfastError } from '../../../src/core/errors.js';
 import { OcfDriver } from '../../../src/host/drivers/ocf/driver.js';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
 import { Attempts } from '../../../src/host/os/attempts.js';
@@ -100,6 +102,15 @@ t.test('no secret reaches the log or the archive', async (t) => {
   t.match(unpack('r.tar.gz', 'corosync.conf'), 'token: 3000');
   t.match(unpack('r.tar.gz', 'journal-holdfast.txt'), 'agent: cannot use [redacted]');
   t.match(await cluster.holdfast('report', cluster.path('r.tar.gz')), { exitCode: 1, stderr: /HF_EXISTS/ });
+});
+
+t.test('a parameter that is marked as secret is removed even if the export fails', async (t) => {
+  const { cluster, conf, unpack } = await start(t);
+  await cluster.holdfast('apply', cluster.write('c.toml', everything), '--yes');
+  t.capture(Configuration.prototype, 'export', () => Promise.reject(new HoldfastError('HF_BUSY', 'the agent is busy')));
+  cluster.write('journal', `agent: cannot use ${planted}-marked\n`);
+  t.match(await cluster.holdfast('report', cluster.path('r.tar.gz'), ...conf(holdfastConf)), { stderr: /is busy/ });
+  t.equal(unpack('r.tar.gz', 'journal-holdfast.txt'), 'agent: cannot use [redacted]\n');
 });
 
 t.test('without the agent it collects the rest, and says what is missing', async (t) => {
