@@ -59,7 +59,7 @@ async function readMetaData(agent: string, { path }: ProgramFile): Promise<Agent
   const refuse = (why: string) =>
     new HoldfastError(
       'HF_AGENT',
-      `${agent} does not list its parameters (${why}): run 'apt install --reinstall fence-agents'`,
+      `${agent} does not list its parameters (${why}): reinstall the package that 'dpkg -S ${path}' names`,
     );
   if (end.kind !== 'exit' || end.status !== 0)
     throw refuse(end.kind === 'exit' ? `exit status ${end.status}` : end.kind);

@@ -198,7 +198,9 @@ t.test('what keeps an agent from being called', async (t) => {
   fake.program('fence_imm', 'echo oops');
   t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(text outside the root/ });
   fake.program('fence_imm', 'exit 2');
-  t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(exit status 2\): run/ });
+  t.match(await ask('fence_imm', 'off'), {
+    problem: /does not list its parameters \(exit status 2\): reinstall .* 'dpkg -S \S+\/fence_imm'/,
+  });
 });
 
 t.test('the metadata is read once for each version of an agent', async (t) => {
