@@ -176,10 +176,10 @@ function phaseOf(node: NodeStatus, status: StatusReport): Phase {
   return node.lrm === 'active' || (node.lrm === 'unknown' && node.services > 0) ? 'held' : 'idle';
 }
 
-/** Without quorum, nothing is committed, so the log still has the node online. */
+/** Without quorum, or until the quorum device has decided, nothing is committed, so the log still has the node online. */
 function isSilent(node: NodeStatus, { cluster, local }: StatusReport): boolean {
   const isLate = node.lastHeardAgoMs === null || node.lastHeardAgoMs > lateMs;
-  return isHere(node) && !cluster.quorate && node.name !== local.name && isLate;
+  return isHere(node) && (!cluster.quorate || node.lrm === 'unknown') && node.name !== local.name && isLate;
 }
 
 function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPhase | null {

@@ -355,3 +355,19 @@ t.test('a shutdown of the cluster is not told as a failure', async (t) => {
   t.equal(view({ shutdown: 'stopped' }).story.headline, 'The cluster is shut down, but ocf:web may still be running');
   t.match(view({ ...off, shutdown: 'starting' }).story.headline, /^The cluster is starting: 0 of 1/);
 });
+
+t.test('no failover is promised while Holdfast would not make one', async (t) => {
+  const nodes = [node(1), node(2, { failover: { watchdogMs: 61_000, fenceDeviceMs: null } })];
+  const promised = (of: Partial<StatusReport>) => view({ nodes, ...of }).nodes[1]?.details.at(-1)?.lines[0]?.text;
+  t.match(promised({ proxmox: 'holdfast' }), /start elsewhere/);
+  t.match(promised({ proxmox: 'proxmox' }), /not in charge/);
+  t.match(promised({ shutdown: 'stopping' }), /is shut down/);
+});
+
+t.test('a lost node is not shown as online while the quorum device decides', async (t) => {
+  const lost = node(3, { lrm: 'unknown', lastHeardAgoMs: 20_000, takeoverInMs: null });
+  const { nodes, story } = view({ nodes: [node(1), lost] });
+  t.match(nodes[1], { phase: 'lost', state: 'No heartbeat for 20 s' });
+  t.match(story.headline, /^node3 is unreachable/);
+  t.notMatch(story.headline, /too few/);
+});

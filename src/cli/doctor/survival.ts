@@ -71,7 +71,7 @@ function nodeFailure({ nodes, losses }: StatusReport): Verdict {
   const recoveryMs = Math.max(...hosts.map((node) => timeOf(node) ?? 0));
   const left = losses.flatMap(({ nowhere, lackingMemory }) => [...nowhere, ...lackingMemory]);
   if (left.length === 0) return ['yes', times, recoveryMs];
-  return ['partly', `${times}, but no other node has room for ${list(left)}`, recoveryMs];
+  return ['partly', `${times}, but no other node can take ${list(left)}`, recoveryMs];
 }
 
 function failoverText(hosts: readonly NodeStatus[]): string {

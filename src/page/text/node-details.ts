@@ -2,6 +2,7 @@
 
 import { durationText, list } from '../../core/text.js';
 import type { FenceDeviceStatus, MonitoredPart, NodeStatus, StatusReport } from '../../status/report.js';
+import { isShutDownOnPurpose } from '../../status/running.js';
 import type { NodeDetail } from '../view.js';
 
 type Line = NodeDetail['lines'][number];
@@ -11,7 +12,7 @@ const line = (tone: Line['tone'], text: string): Line => ({ tone, text });
 export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[] {
   // The last report of a silent node says nothing about the present.
   const isHeard = node.name === status.local.name || (node.lastHeardAgoMs ?? Number.POSITIVE_INFINITY) < silentMs;
-  const unknown = line('plain', isHeard ? 'Unknown: its agent does not report it' : 'Unknown: the node is not heard');
+  const unknown = line('plain', isHeard ? 'Unknown: its agent does not report it' : 'Unknown: the node is unreachable');
   const known = (lines: readonly Line[] | null): readonly Line[] => (isHeard && lines ? lines : [unknown]);
   const load = { title: 'Load', lines: known(loadLines(node)) };
   if (node.isWitness) return [{ title: 'Role', lines: [line('plain', 'A witness votes, and runs nothing')] }, load];
@@ -99,6 +100,9 @@ function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
 
 function failoverLine({ name, failover, quorumLeft, services }: NodeStatus, status: StatusReport): Line | null {
   if (failover === undefined || quorumLeft === null) return null;
+  if (status.proxmox !== undefined && status.proxmox !== 'holdfast')
+    return line('plain', 'Unknown: Holdfast is not in charge');
+  if (isShutDownOnPurpose(status)) return line('plain', 'Nothing fails over, because the cluster is shut down');
   if (status.disarm !== null) return line('notable', 'Nothing fails over, because the cluster is disarmed');
   if (quorumLeft === 'none') return line('bad', 'The other nodes lose quorum, and all resources stop');
   if (services === 0) return line('plain', 'It has no resources that would fail over');
@@ -106,7 +110,7 @@ function failoverLine({ name, failover, quorumLeft, services }: NodeStatus, stat
   if (ms === null) return line('bad', 'Nothing can fence it, so its resources stay down');
   const { nowhere = [], lackingMemory = [] } = status.losses.find(({ node }) => node === name) ?? {};
   const left = [...nowhere, ...lackingMemory];
-  if (left.length > 0) return line('notable', `No other node has room for ${list(left)}`);
+  if (left.length > 0) return line('notable', `No other node can take ${list(left)}`);
   const device = failover.fenceDeviceMs === null ? '' : ', plus the time that its fence device takes';
   return line('plain', `Its resources start elsewhere after ${durationText(ms)}${device}`);
 }

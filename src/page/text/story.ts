@@ -312,6 +312,9 @@ function aboutLost(node: NodeView, view: Facts): Story {
     const story = aboutNoLeader(view);
     return { ...story, headline: `${state}. ${story.headline}` };
   }
+  // The manager has not noticed it yet, which takes some time with a quorum device.
+  if (takeoverInMs === null && node.isUnreachable === false)
+    return plainStory(state, 'The failover has to wait until the quorum is confirmed.');
   if (takeoverInMs === null) {
     return { headline: `${state}, and too few other nodes are left for a failover`, more: '', offer };
   }
