@@ -43,7 +43,7 @@ export function missingFenceDevices({ status }: SetupFacts): Missing[] {
 export function missingChannel({ status, config: { notify }, hasClusterChannel }: SetupFacts): Missing[] {
   if (status === null || hasClusterChannel || notify.command !== null || notify.webhook !== null) return [];
   const remedy = "run 'holdfast notify set webhook', or 'holdfast notify set command PROGRAM'";
-  return [{ ...problem('there is no channel, so nobody is told of a failure', remedy), missing: 'notifications' }];
+  return [{ ...problem('there is no channel, so failures raise no alert', remedy), missing: 'notifications' }];
 }
 
 type Override = readonly ['warning' | 'note', Problem];
