@@ -35,8 +35,8 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
   if (issue.code === 'unrecognized_keys') return `${where} has an unknown field ${quoted(issue.keys[0])}`;
   const given = issue.path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
   if (given === undefined) return `${where} is missing: it ${issue.message}`;
-  // Lists and objects are too long to repeat, and notification channels may be secrets.
-  const isShown = typeof given !== 'object' && first !== 'webhook' && first !== 'command';
+  // Lists and objects are too long to repeat, and notification channels and URIs may be secrets.
+  const isShown = typeof given !== 'object' && !['webhook', 'command', 'migrateUri'].includes(first ?? '');
   return `${where} ${issue.message}${!isShown ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
 }
 

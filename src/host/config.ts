@@ -8,7 +8,7 @@ import { isWebhook, nearestName } from '../core/names.js';
 import type { Problem } from '../core/problem.js';
 import { prefixed, problem } from '../core/problem.js';
 import { type Channels, limits } from '../core/state/cluster-state.js';
-import { clusterOptions } from '../core/state/settings.js';
+import { migrateUriSyntax } from '../core/state/settings.js';
 
 export const defaultConfigFile = '/etc/holdfast/holdfast.conf';
 
@@ -154,11 +154,11 @@ const configTable = z.strictObject({
   heartbeatDiskSocket: socketPath.default('/run/holdfast-disk/socket').describe(socketPathRule),
   migrateUri: z
     .string()
-    .regex(clusterOptions.migrateUri.syntax.pattern)
+    .regex(migrateUriSyntax.pattern)
     .max(maxPathBytes)
     .nullable()
     .default(null)
-    .describe(clusterOptions.migrateUri.syntax.rule),
+    .describe(migrateUriSyntax.rule),
   metricsFile: filePath.endsWith('.prom').nullable().default(null).describe(`${filePathRule} that ends in ".prom"`),
   beacons: z.boolean().default(true).describe('true or false'),
   corosync: corosyncTable.optional().describe('a table: [corosync]'),

@@ -144,10 +144,7 @@ const rows = {
     description: 'changes some of the cluster options',
     subject: null,
     body: z.strictObject(optionalShapeOf(clusterOptions)),
-    check: (_name, changes) => {
-      refuseNoChange('the cluster options', changes, []);
-      refusePassword(changes.migrateUri ?? '');
-    },
+    check: (_name, changes) => refuseNoChange('the cluster options', changes, []),
     plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
   }),
   '/v1/notifications': row({
@@ -287,11 +284,4 @@ function refuseNoChange(what: string, settings: object, unset: readonly string[]
   if (both !== undefined) throw new HoldfastError('HF_ARGUMENT', `"${both}" cannot be both set and unset`);
   if (given.length > 0 || unset.length > 0) return;
   throw new HoldfastError('HF_ARGUMENT', `no change to ${what} was requested: name a setting`);
-}
-
-/** The options are in the status and in the journal. */
-function refusePassword(migrateUri: string): void {
-  if (!/:\/\/[^/@]*:[^/]*@/.test(migrateUri)) return;
-  const text = 'migrate-uri must not contain a password, because every user can read it: use ssh keys or certificates';
-  throw new HoldfastError('HF_ARGUMENT', text);
 }

@@ -43,6 +43,11 @@ interface Syntax {
   readonly rule: string;
 }
 
+export const migrateUriSyntax: Syntax = {
+  pattern: /^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/,
+  rule: 'a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"',
+};
+
 export type ResourceSetting = Setting & {
   /** Name on the command line, without the dashes. */
   readonly flag: string;
@@ -394,8 +399,9 @@ export const clusterOptions = {
     type: 'text',
     default: '',
     syntax: {
-      pattern: /^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/,
-      rule: 'a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"',
+      // Every user can read the options.
+      pattern: new RegExp(`(?![^/]*//[^/@]*:[^/]*@)${migrateUriSyntax.pattern.source}`),
+      rule: `${migrateUriSyntax.rule}, and has no password`,
     },
     pveName: 'migrate-uri',
     since: 3,

@@ -226,6 +226,20 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   );
 });
 
+t.test('a password in migrate-uri is refused, and not repeated', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const apply = (user: string) =>
+    cluster.holdfast(
+      'apply',
+      '--yes',
+      cluster.write('c.toml', `[options]\nmigrate-uri = "qemu+ssh://${user}@{node}:22/system"`),
+    );
+  const refused = await apply('root:hunter2');
+  t.match(refused, { exitCode: 2, stderr: /c\.toml:2: .*no password/ });
+  t.notMatch(refused.stderr, /hunter2/);
+  t.match(await apply('root'), { exitCode: 0 });
+});
+
 t.test('an edit that is stored while the file is being checked is not overwritten', async (t) => {
   let calls = 0;
   const definition = unindented(domainXml({ disk: '/images/overlay.qcow2' }));
