@@ -6,12 +6,13 @@
 import { assert } from '../errors.js';
 import { takeoverMs } from '../fencing/budget.js';
 import { newGrants, newLease } from '../fencing/lease.js';
-import { newWatchdogControl } from '../fencing/watchdog-control.js';
+import { isCounting, newWatchdogControl } from '../fencing/watchdog-control.js';
 import { newAside } from '../links/aside.js';
 import { newDiskLinks, newIsolation } from '../links/heartbeat-disk.js';
 import { newLinks } from '../links/links.js';
 import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
+import { dropSolitaryLog } from '../log/solitary.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
@@ -35,6 +36,18 @@ import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
 export function onConfiguration(node: LocalNode, configuration: Configuration, effects: Effect[]): void {
   const { options } = node;
   const configured = configuredVotes(configuration);
+  // The watchdog stays armed for a moment after the last resource, and its state must not be lost.
+  const isIdle = node.cluster === null || !isCounting(node.cluster.watchdog);
+  if (dropSolitaryLog(node.log, configured, configuration.localNodeId, options.bootId)) {
+    assert(isIdle, 'this host has joined a cluster while its watchdog was armed');
+    node.cluster = null;
+    notice(
+      effects,
+      'cluster',
+      'info',
+      'this host is now part of a cluster, and drops the empty state that it had alone',
+    );
+  }
   const otherIds = configured.nodes.map(({ nodeId }) => nodeId).filter((id) => id !== configuration.localNodeId);
   const electorate = node.log.electorate ?? configured;
   const isSelfWitness = isWitness({ configuration }, configuration.localNodeId);
