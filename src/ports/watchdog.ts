@@ -79,6 +79,8 @@ export interface Watchdog {
    * See `handOverS` in core/fencing/budget.ts.
    */
   handOver(timeoutS: number): Promise<void>;
+  /** Gives an armed device another timeout. If that fails, it keeps the one that it has. */
+  retime(timeoutS: number): Promise<void>;
   /** Resets the node at once, by the method that belongs to the device, and never pets again. */
   reset(reason: string): void;
   stats(): KeeperStats;

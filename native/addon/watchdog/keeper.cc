@@ -313,6 +313,7 @@ Result Keeper::Execute(const Command& command) {
     case CommandType::kRelease: return Release();
     case CommandType::kPark: return Park(command);
     case CommandType::kHandOver: return HandOver(command);
+    case CommandType::kRetime: return Retime(command);
     default: return Finish(EINVAL, Step::kState);
   }
 }
@@ -441,6 +442,28 @@ Result Keeper::HandOver(const Command& command) {
     return Finish(error, Step::kTimeout);
   }
   SetState(KeeperState::kOpen);
+  return Finish(0, Step::kNone);
+}
+
+// Gives an armed device another timeout, because the fence bound changes. Setting a timeout pets, so the lease is
+// checked before each attempt.
+Result Keeper::Retime(const Command& command) {
+  if (!IsArmed() || HasOutlived()) return Finish(EINVAL, Step::kState);
+  if (!LeaseRuns()) {
+    Expire(kLeaseExpired);
+    return Finish(ESHUTDOWN, Step::kState);
+  }
+  int32_t seconds = command.timeoutS;
+  const int error = device_->SetTimeout(&seconds);
+  if (error != 0 || seconds != command.timeoutS) {
+    const Result refused = error != 0 ? Finish(error, Step::kTimeout) : Finish(ERANGE, Step::kRounded);
+    seconds = timeoutS_;
+    if (LeaseRuns()) device_->SetTimeout(&seconds);
+    return refused;
+  }
+  effectiveNs_ = command.timeoutS * (effectiveNs_ / timeoutS_);
+  timeoutS_ = command.timeoutS;
+  NoteWorkingPet();
   return Finish(0, Step::kNone);
 }
 

@@ -31,7 +31,7 @@ enum class KeeperState : int {
   kGone,     // like kFailed, but the node has outlived the watchdog; only arming it again ends this
 };
 
-enum class CommandType : int { kNone, kAdopt, kArm, kRelease, kDescribe, kQuit, kPark, kHandOver };
+enum class CommandType : int { kNone, kAdopt, kArm, kRelease, kDescribe, kQuit, kPark, kHandOver, kRetime };
 
 struct Command {
   CommandType type;
@@ -135,6 +135,7 @@ class Keeper {
   Result Release();
   Result Park(const Command& command);
   Result HandOver(const Command& command);
+  Result Retime(const Command& command);
   Result Finish(int error, Step step);
   void Notify(uint32_t notice);
   void SetState(KeeperState state) { state_.store(state, std::memory_order_release); }

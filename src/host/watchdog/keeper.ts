@@ -225,6 +225,11 @@ class NativeWatchdog implements KeeperWatchdog {
     return this.#inTurn(async () => void (await this.#run('hand over', options)));
   }
 
+  retime(timeoutS: number): Promise<void> {
+    const options = { ...noOptions, timeoutS: checkTimeout(timeoutS) };
+    return this.#inTurn(async () => void (await this.#run('retime', options)));
+  }
+
   reset(reason: string): void {
     this.#keeper.reset(checkReason(reason));
   }
@@ -315,7 +320,7 @@ class NativeWatchdog implements KeeperWatchdog {
 }
 
 /** `CommandType` of native/addon/watchdog/keeper.h. */
-const commandTypes = { adopt: 1, arm: 2, release: 3, describe: 4, park: 6, 'hand over': 7 } as const;
+const commandTypes = { adopt: 1, arm: 2, release: 3, describe: 4, park: 6, 'hand over': 7, retime: 8 } as const;
 
 type CommandName = keyof typeof commandTypes;
 
@@ -399,6 +404,7 @@ const verbs = {
   describe: 'read',
   park: 'give a long timeout to',
   'hand over': 'hand over',
+  retime: 'change the timeout of',
 } as const;
 
 /** Returns the error for a command that failed. */
@@ -409,9 +415,10 @@ async function watchdogError(failure: Failure): Promise<HoldfastError> {
 async function cause(failure: Failure): Promise<string> {
   const name = errnoName(failure.result.error);
   const { timeoutS } = failure.options ?? {};
-  const remedy = 'change fenceBoundMs, from which the timeout is derived, or choose another device';
+  const remedy = 'change the fence bound, from which the timeout is derived, or choose another device';
   switch (steps[failure.result.step]) {
     case 'state':
+      if (name === 'EINVAL') return 'it is not armed';
       return name === 'EALREADY'
         ? 'it is already armed: release it first'
         : 'its lease has expired, and this node is being reset';

@@ -223,6 +223,21 @@ export class SimKeeper implements Watchdog {
     });
   }
 
+  retime(timeoutS: number): Promise<void> {
+    return this.#command(() => {
+      const { device, clock } = this.#world;
+      if (this.#state !== 'armed' || this.#hasOutlived) throw failed('it is not armed');
+      if (this.#deadlineMs <= clock.exactMs()) {
+        this.#expire('lease expired');
+        throw failed('its lease has expired');
+      }
+      if (device.trouble !== null || !this.#reachesDevice) throw failed('it refuses the timeout');
+      device.setTimeout(timeoutS);
+      this.#effectiveMs = device.effectiveMs;
+      this.#lastPetMs = clock.exactMs();
+    });
+  }
+
   reset(reason: string): void {
     this.#resetReason ??= reason;
     if (this.#world.mayRun() && !this.#stalled) this.#expire(this.#resetReason);

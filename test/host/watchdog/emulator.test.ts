@@ -60,6 +60,19 @@ t.test('magic close disarms', async (t) => {
   t.equal(lab.events('magic-close').length, 2);
 });
 
+t.test('an armed watchdog gets another timeout, and is still petted', async (t) => {
+  const lab = await EmulatedNode.start(t);
+  const watchdog = createWatchdog({ emulator: lab.socket });
+  await t.rejects(watchdog.retime(3), { code: 'HF_WATCHDOG' }, 'it is not armed');
+  await watchdog.arm(lease(2, 20_000));
+  await watchdog.retime(6);
+  t.match([watchdog.stats(), await lab.control('status')], [{ state: 'armed' }, { state: 'active', timeoutS: 6 }]);
+  // With the first timeout, the lease would be too short for this.
+  await watchdog.handOver(14);
+  t.match(await lab.control('status'), { timeoutS: 14 });
+  await watchdog.release();
+});
+
 t.test('a watchdog that is handed over has a longer timeout and is not petted', async (t) => {
   const lab = await EmulatedNode.start(t);
   const watchdog = createWatchdog({ emulator: lab.socket });
