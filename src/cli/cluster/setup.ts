@@ -4,12 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
-import { tokenForMs } from '../../core/fencing/budget.js';
 import { loggedNodeNamePattern } from '../../core/names.js';
 import { splitList } from '../../core/state/settings.js';
 import { counted, list } from '../../core/text.js';
 import { firstRecordedVersion } from '../../core/versions.js';
-import { loadConfig } from '../../host/config.js';
 import {
   type ConfNode,
   type CorosyncConf,
@@ -71,7 +69,7 @@ export async function createCluster(
     );
   }
   const nodes = [...typed.map((each) => parseNode(each, false)), ...witnesses.map((each) => parseNode(each, true))];
-  const wanted = newConf(name, nodes, tokenForMs(loadConfig(undefined).fenceBoundMs, nodes.length));
+  const wanted = newConf(name, nodes);
   const self = await findSelf(wanted.nodes);
   if (self === undefined) {
     const message = 'none of these addresses belongs to this host: run this on one of the nodes, and name them all';

@@ -147,11 +147,16 @@ export async function withIds(conf: CorosyncConf, lookUp: (host: string) => Prom
 export type NewNode = Omit<ConfNode, 'nodeId'>;
 
 /**
+ * Corosync drops a lost node after 2.2 tokens. With three nodes that is 3.6 s instead of 8 s, and so before the default
+ * `fence-silence` has passed. A shorter token would gain nothing, and cost CPU time.
+ */
+const newTokenMs = { base: 1_500, perNode: 125 } as const;
+
+/**
  * Returns the configuration of a new cluster.
- * @param tokenMs null for corosync's default, which grows with the number of nodes
  * @throws HF_ARGUMENT
  */
-export function newConf(clusterName: string, nodes: readonly NewNode[], tokenMs: number | null): CorosyncConf {
+export function newConf(clusterName: string, nodes: readonly NewNode[]): CorosyncConf {
   const empty = `# Change the nodes with 'holdfast cluster'. This file is the same on all of them.
 totem {
   version: 2
@@ -160,7 +165,10 @@ totem {
   transport: knet
   crypto_cipher: aes256
   crypto_hash: sha256
-${tokenMs === null ? '' : `  token: ${tokenMs}\n  token_coefficient: 0\n`}}
+  # A failover waits for corosync to drop the lost node. A ring that re-forms by mistake resets no node.
+  token: ${newTokenMs.base}
+  token_coefficient: ${newTokenMs.perNode}
+}
 quorum {
   provider: corosync_votequorum
 }

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { tokenForMs } from '../../../src/core/fencing/budget.js';
+import { defaultOptions } from '../../../src/core/state/settings.js';
 import {
   isDebianDefault,
   newConf,
@@ -186,12 +186,13 @@ t.test("only Debian's stock file counts as no configuration", async (t) => {
   );
 });
 
-t.test('a new cluster has a short token only if the bound needs one', async (t) => {
+t.test('corosync of a new cluster drops a lost node before the default fence-silence has passed', async (t) => {
   const nodes = ['1', '2', '3'].map((id) => ({ name: `n${id}`, addresses: [`10.0.0.${id}`] }));
-  t.equal(tokenForMs(60_000, 3), null);
-  t.equal(tokenForMs(10_000, 2), null);
-  const conf = newConf('lab', nodes, tokenForMs(10_000, 3));
-  t.match(conf, { version: 1, clusterName: 'lab', nodes: { length: 3 }, text: /token: 3100\n/ });
+  const conf = newConf('lab', nodes);
+  t.match(conf, { version: 1, clusterName: 'lab', nodes: { length: 3 } });
+  const numberOf = (key: string): number => Number(new RegExp(`^  ${key}: (\\d+)$`, 'm').exec(conf.text)?.[1]);
+  const tokenAndConsensusMs = 2.2 * (numberOf('token') + numberOf('token_coefficient'));
+  t.ok(tokenAndConsensusMs < defaultOptions.fenceSilenceS * 1_000 - 500, `${tokenAndConsensusMs} ms`);
 });
 
 t.test('a token survives line wrapping, but not truncation', async (t) => {
@@ -211,7 +212,7 @@ t.test('a token of the first release can still be decoded', async (t) => {
 
 t.test('a witness keeps its role through changes of the node list', async (t) => {
   const witness = { name: 'w', addresses: ['192.0.2.9'], isWitness: true } as const;
-  const made = newConf('office', [{ name: 'a', addresses: ['192.0.2.1'] }, witness], null);
+  const made = newConf('office', [{ name: 'a', addresses: ['192.0.2.1'] }, witness]);
   const { text } = withoutNode(withNode(made, { name: 'b', addresses: ['192.0.2.2'] }), 'a');
   t.strictSame(parseConf(text).nodes, [
     { nodeId: 2, ...witness },
