@@ -3,12 +3,12 @@
  */
 
 import { AssertionError, HoldfastError } from '../core/errors.js';
-import { handOverS } from '../core/fencing/budget.js';
+import { handOverS, petIntervalMs } from '../core/fencing/budget.js';
 import type { OperationOutcome } from '../core/lrm/outcome.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown/shutdown.js';
-import { longestLeaseMs } from '../core/node/times.js';
+import { effectiveMsOf, longestLeaseMs } from '../core/node/times.js';
 import type { Effect } from '../core/protocol/effects.js';
 import { isCalledBack, isToBeKilled } from '../core/state/cluster-state.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
@@ -97,7 +97,7 @@ export class WatchdogCommands {
   look(): void {
     const { cluster } = this.#node;
     if (cluster?.watchdog.state !== 'armed' || this.#watchdog.stats().state !== 'gone') return;
-    const limitS = cluster.times.budget.effectiveMs / 1_000;
+    const limitS = effectiveMsOf(cluster.times) / 1_000;
     const detail = `its watchdog cannot be petted, and has not reset it within ${limitS} s`;
     this.#listener.event({ type: 'watchdog', event: { type: 'gone', detail } });
   }
@@ -106,10 +106,10 @@ export class WatchdogCommands {
   async handOver(nowMs: number): Promise<void> {
     const { cluster } = this.#node;
     if (cluster === null || this.#watchdog.stats().state !== 'armed') return;
-    const { budget, budgetInput } = cluster.times;
-    const timeoutS = handOverS(budgetInput, budget, cluster.lease.deadlineMs - nowMs);
+    const { times, lease } = cluster;
+    const timeoutS = handOverS(times.budgetInput, { effectiveMs: effectiveMsOf(times) }, lease.deadlineMs - nowMs);
     const attempt = async (seconds: number): Promise<void> => {
-      if (seconds > budget.timeoutS) await this.#watchdog.handOver(seconds);
+      if (seconds > times.timeoutS) await this.#watchdog.handOver(seconds);
     };
     // The keeper checks the lease a moment later, when it may allow a second less.
     await attempt(timeoutS)
@@ -133,6 +133,9 @@ export class WatchdogCommands {
       case 'watchdog-release':
         this.#queue(() => this.#watchdog.release(), { type: 'released' });
         break;
+      case 'watchdog-retime':
+        this.#last = this.#last.then(() => this.#retime(effect.timeoutS)).catch((error) => this.#failed(error));
+        break;
       case 'watchdog-reset':
         // Not queued, because a hung earlier command must not delay the reset.
         this.#watchdog.reset(effect.reason);
@@ -155,6 +158,14 @@ export class WatchdogCommands {
     }
   }
 
+  async #retime(timeoutS: number): Promise<void> {
+    const problem = await this.#watchdog.retime(timeoutS).then(
+      () => null,
+      (error) => (error instanceof HoldfastError ? error.message : Promise.reject(error)),
+    );
+    this.#listener.event({ type: 'retimed', problem });
+  }
+
   #leaseMs(): number {
     const { cluster } = this.#node;
     if (cluster === null) throw new AssertionError('the watchdog is used before the cluster is known');
@@ -164,7 +175,7 @@ export class WatchdogCommands {
   async #arm(leaseDeadlineMs: number): Promise<void> {
     const { cluster } = this.#node;
     if (cluster === null) throw new AssertionError('the watchdog is being armed before the cluster is known');
-    const { timeoutS, petIntervalMs } = cluster.times.budget;
+    const { timeoutS } = cluster.times;
     try {
       await this.#watchdog.arm({ timeoutS, petIntervalMs, leaseDeadlineMs, leaseMs: this.#leaseMs() });
     } catch (error) {

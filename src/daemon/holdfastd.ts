@@ -262,7 +262,7 @@ async function main(argv: readonly string[]): Promise<void> {
 
   log.info(
     { version, incarnation: options.incarnation, bootId: options.bootId, config: configFile ?? defaultConfigFile },
-    `holdfastd ${version} is starting: fence bound ${config.fenceBoundMs} ms, watchdog ${watchdog.info?.device ?? 'none'}`,
+    `holdfastd ${version} is starting: watchdog ${watchdog.info?.device ?? 'none'}`,
   );
   for (const warning of watchdogWarnings(watchdog, hypervisor)) log.warn({}, warning);
   agent.start();

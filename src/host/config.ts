@@ -14,8 +14,8 @@ export const defaultConfigFile = '/etc/holdfast/holdfast.conf';
 
 /** The configuration of an agent. Every key has a default. Frozen. */
 export interface Config {
-  /** A node without quorum is reset within this time; milliseconds, 10 000 to 600 000. Other times derive from it. */
-  readonly fenceBoundMs: number;
+  /** A node without quorum is reset within this time; null: the cluster's. Other times derive from it. */
+  readonly fenceBoundMs: number | null;
   readonly stateDir: string;
   /** Path of the Unix socket that serves the status. */
   readonly socket: string;
@@ -135,7 +135,8 @@ const configTable = z.strictObject({
     .int()
     .min(limits.shortestFenceBoundMs)
     .max(limits.longestFenceBoundMs)
-    .default(60_000)
+    .nullable()
+    .default(null)
     .describe(`an integer from ${limits.shortestFenceBoundMs} to ${limits.longestFenceBoundMs} (milliseconds)`),
   stateDir: filePath.default('/var/lib/holdfast').describe(filePathRule),
   socket: socketPath.default('/run/holdfast/holdfast.sock').describe(socketPathRule),

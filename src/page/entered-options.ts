@@ -32,6 +32,7 @@ export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = {
   overcommit: 'Start resources even if no node has enough memory',
   maxBooting: 'VMs that may boot at once; 0 is unlimited',
   heartbeatDisk: "Set it with 'holdfast disk set PATH', which also initializes the disk",
+  fenceBoundS: "Seconds within which a lost node resets itself; 'holdfast timing' recommends a value",
   migrateUri: 'The libvirt URI for live migration; empty for ssh',
 };
 

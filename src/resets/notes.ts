@@ -8,6 +8,7 @@ import { isQuorate } from '../core/log/membership.js';
 import { sidPattern } from '../core/names.js';
 import type { ClusterPart, LocalNode, SelfReset } from '../core/node/local-node.js';
 import { recentResets } from '../core/node/shutdown/earlier-resets.js';
+import { configuredBoundMs } from '../core/node/times.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { KeeperState } from '../ports/watchdog.js';
 import { instantSchema, oneLine } from './report.js';
@@ -141,7 +142,7 @@ export class NotesWriter {
       aliveMs,
       armed,
       parked: this.#options.keeper()?.state === 'parked',
-      fenceBoundMs: node.cluster?.times.boundMs ?? node.options.fenceBoundMs,
+      fenceBoundMs: node.cluster?.times.boundMs ?? configuredBoundMs(node),
       trouble: armed ? this.#fault(aliveMs) : null,
       ...this.#selfResets(aliveMs),
       ended: null,

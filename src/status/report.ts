@@ -287,6 +287,8 @@ export interface StatusReport {
   readonly disarm: Pick<Disarm, 'mode' | 'phase'> | null;
   /** The phase of a shutdown of the whole cluster, or of the start after it. Absent while the cluster is running. */
   readonly shutdown?: ClusterShutdown['phase'];
+  /** Absent unless a shorter fence bound than this node's would be safe. */
+  readonly shorterBound?: BoundAdvice;
   readonly options: ClusterOptions;
   /** Rules that are not in force, with the reason. */
   readonly rulesDropped: readonly RuleNote[];
@@ -388,6 +390,18 @@ export interface TimingReport {
   readonly fits: boolean;
   /** Sentences that say what makes a failover late or impossible, and what to change. */
   readonly problems: readonly string[];
+  /** Absent if corosync has not answered yet. */
+  readonly shortestBound?: BoundAdvice;
+}
+
+/** The shortest fence bound that is safe on this cluster. The text says what it gains, or why there is none. */
+export interface BoundAdvice extends Problem {
+  /** Null if nothing shorter than the default is known to be safe. */
+  readonly boundMs: number | null;
+  /** From a node's last sign of life until its resources may start elsewhere, without a fence device. */
+  readonly failoverMs: number | null;
+  /** What the cluster would no longer survive, as sentences. */
+  readonly costs: readonly string[];
 }
 
 /** An event as `/v1/events` sends it. */

@@ -16,6 +16,7 @@ import { managerInput } from '../core/node/manager-turn.js';
 import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { quorumWithout, risksOf } from '../core/node/risks.js';
+import { effectiveMsOf } from '../core/node/times.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
@@ -41,6 +42,7 @@ import type {
   TimingReport,
   WatchdogStatus,
 } from './report.js';
+import { shorterBound, shortestBound } from './shortest-bound.js';
 import { versionStatus } from './upgrade.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
@@ -100,6 +102,7 @@ export function statusSummary(input: ReportInput, staying = blockedIn(input)): S
     warnings: warnings(input, staying),
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
     ...(node.log.committed.shutdown && { shutdown: node.log.committed.shutdown.phase }),
+    ...(cluster && shorterBound(node, cluster)),
     options: node.log.committed.options,
     resourceTypes: input.resourceTypes,
     states: countStates(node.log.committed, electorate),
@@ -145,8 +148,8 @@ function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: Repo
     kind: watchdog?.kind ?? null,
     identity: watchdog?.identity ?? null,
     state: state === 'failed' ? 'failed' : keeperState === 'idle' && refusal !== null ? 'refused' : keeperState,
-    timeoutS: node.cluster?.times.budget.timeoutS ?? null,
-    effectiveMs: node.cluster?.times.budget.effectiveMs ?? null,
+    timeoutS: node.cluster?.times.timeoutS ?? null,
+    effectiveMs: node.cluster && effectiveMsOf(node.cluster.times),
     lastPetAgoMs: keeper === null || keeper.lastPetMs === 0 ? null : Math.round(nowMs - keeper.lastPetMs),
     pets: keeper?.pets ?? 0,
     worstLatenessMs: keeper?.worstLatenessMs ?? 0,
@@ -365,5 +368,6 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
     ],
     fits: problems.length === 0,
     problems,
+    shortestBound: shortestBound(node, cluster),
   };
 }

@@ -127,6 +127,12 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('nodes', 'warning', othersIsolated(node, cluster, nowMs)),
     ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
     ...each('times', 'warning', cluster.times.budget.problems),
+    [
+      'times',
+      'warning',
+      cluster.times.retimeFailure &&
+        prefixed('the new fence bound is not fully in force: ', withMarkedRemedy(cluster.times.retimeFailure.problem)),
+    ],
     ...each('quorum', 'warning', risksOf(node, cluster)),
     ['quorum', 'problem', cluster.leaseWatch.isRunningOut && cutOff === null && runsOut(cluster, nowMs)],
     ...each('disk', 'warning', heartbeatDiskWarnings(heartbeatDiskStatus(cluster))),

@@ -284,6 +284,13 @@ t.test('colours do not change the text', async (t) => {
 });
 
 t.test('timing', async (t) => {
+  const shortestBound = { boundMs: 14_000, failoverMs: 15_015, costs: ['a cost'], text: 'a gain' };
+  t.same(renderTiming({ ...fittingTiming, shortestBound }, plain).slice(-4), [
+    'The shortest safe fence bound:',
+    '  a gain',
+    'What it costs:',
+    '  a cost',
+  ]);
   t.same(renderTiming(fittingTiming, plain), [
     'NAME             VALUE  SOURCE',
     'fenceBoundMs  60000 ms  configuration',

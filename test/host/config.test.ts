@@ -8,7 +8,7 @@ import { type Config, defaultConfigFile, groupIdOf, loadConfig, parseConfig } fr
 import fc from '../fixtures/seeded-fast-check.js';
 
 const defaults: Config = {
-  fenceBoundMs: 60_000,
+  fenceBoundMs: null,
   stateDir: '/var/lib/holdfast',
   socket: '/run/holdfast/holdfast.sock',
   adminGroup: null,
@@ -198,7 +198,8 @@ t.test('any text gives either a valid configuration or a one-line HoldfastError'
     fc.property(fc.array(line, { maxLength: 6 }), fc.constantFrom('\n', '\r\n', ' '), (lines, separator) => {
       try {
         const config = parseConfig(lines.join(separator), 'F');
-        return config.fenceBoundMs >= 12_000 && config.fenceBoundMs <= 600_000 && config.stateDir.startsWith('/');
+        const boundMs = config.fenceBoundMs ?? 12_000;
+        return boundMs >= 12_000 && boundMs <= 600_000 && config.stateDir.startsWith('/');
       } catch (error) {
         return error instanceof HoldfastError && error.code === 'HF_CONFIG' && !error.message.includes('\n');
       }
@@ -215,7 +216,7 @@ const file = join(dir, 'holdfast.conf');
 t.test('a missing default file gives the default values', async (t) => {
   writeFileSync(file, '\uFEFFfenceBoundMs = 20000 # short\n');
   t.equal(loadConfig(file).fenceBoundMs, 20_000);
-  if (!existsSync(defaultConfigFile)) t.equal(loadConfig(undefined).fenceBoundMs, 60_000);
+  if (!existsSync(defaultConfigFile)) t.equal(loadConfig(undefined).fenceBoundMs, null);
 });
 
 t.test('each way in which a file cannot be read has its own error message', async (t) => {

@@ -16,7 +16,7 @@ import { protectionLevel, protectionWarning } from '../../status/warnings.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import type { CorosyncFacts } from './corosync-facts.js';
-import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts } from './setup.js';
+import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts, shorterBound } from './setup.js';
 
 export interface Facts extends CorosyncFacts, SetupFacts {
   /** The name of this node. */
@@ -141,7 +141,12 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
       find: checkSleep,
     },
-    { name: 'times', good: () => 'a failover takes no longer than configured', unknown: withoutCorosync },
+    {
+      name: 'times',
+      good: () => 'a failover takes no longer than configured',
+      unknown: withoutCorosync,
+      find: (facts) => notes(runsResources(facts) ? shorterBound(facts) : []),
+    },
     { name: 'resets', good: () => 'all unexpected resets are acknowledged', unknown: withoutAgent },
   ],
   Cluster: [

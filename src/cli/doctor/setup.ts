@@ -3,8 +3,8 @@
  * fence devices or notifications, so their absence is a note, and does not change the exit code.
  */
 
-import { type Problem, problem } from '../../core/problem.js';
-import { clusterOptions } from '../../core/state/settings.js';
+import { type Problem, problem, withoutRemedy } from '../../core/problem.js';
+import { clusterOptions, defaultOptions } from '../../core/state/settings.js';
 import { list, plural } from '../../core/text.js';
 import type { Config } from '../../host/config.js';
 import type { DiskCandidate, StatusReport } from '../../status/report.js';
@@ -12,7 +12,7 @@ import type { DiskCandidate, StatusReport } from '../../status/report.js';
 export interface SetupFacts {
   /** Null if the agent does not answer. */
   readonly status: StatusReport | null;
-  readonly config: Pick<Config, 'heartbeatDisk' | 'migrateUri' | 'notify'>;
+  readonly config: Pick<Config, 'fenceBoundMs' | 'heartbeatDisk' | 'migrateUri' | 'notify'>;
   readonly hasClusterChannel: boolean;
   /** The most suitable first. */
   readonly diskCandidates: readonly DiskCandidate[];
@@ -46,14 +46,28 @@ export function missingChannel({ status, config: { notify }, hasClusterChannel }
   return [{ ...problem('there is no channel, so failures raise no alert', remedy), missing: 'notifications' }];
 }
 
+export function shorterBound({ status }: SetupFacts): Problem[] {
+  const advice = status?.shorterBound;
+  if (advice === undefined) return [];
+  return [problem(`${withoutRemedy(advice)}, but ${advice.costs.join('; ')}`, `to accept that, ${advice.remedy}`)];
+}
+
 type Override = readonly ['warning' | 'note', Problem];
+
+/** Each key of holdfast.conf with its cluster option, and the option's unit in that of the key. */
+const overridden = [
+  ['fenceBoundMs', 'fenceBoundS', 1_000],
+  ['heartbeatDisk', 'heartbeatDisk', 1],
+  ['migrateUri', 'migrateUri', 1],
+] as const;
 
 export function overrides({ status, config }: SetupFacts): Override[] {
   const ownDisk = status?.pulseDisk?.nodes.find(({ node }) => node === status.local.name);
-  return (['heartbeatDisk', 'migrateUri'] as const).flatMap((key): Override[] => {
-    const [own, common] = [config[key], status?.options[key]];
-    if (own === null || !common || own === common) return [];
-    const text = `holdfast.conf sets ${key} to ${own}, which overrides the cluster option ${clusterOptions[key].pveName}=${common}`;
+  return overridden.flatMap(([key, option, unit]): Override[] => {
+    const [own, common = defaultOptions[option]] = [config[key], status?.options[option]];
+    const isSame = own === (typeof common === 'number' ? common * unit : common);
+    if (own === null || common === defaultOptions[option] || isSame) return [];
+    const text = `holdfast.conf sets ${key} to ${own}, which overrides the cluster option ${clusterOptions[option].pveName}=${common}`;
     // The key exists for a node that has the same disk under another path.
     const others = status?.pulseDisk?.nodes.filter(({ path, state }) => path === common && state === 'ok') ?? [];
     if (key === 'heartbeatDisk' && ownDisk?.state === 'ok' && ownDisk.path === own && others.length > 0) {

@@ -23,5 +23,14 @@ export function renderTiming(report: TimingReport, paint: Paint): readonly strin
     ([name, value, source]) => `${name.padEnd(nameWidth)}  ${value.padStart(valueWidth)}  ${source}`,
   );
   const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Please change this:');
-  return [...table, '', result, ...report.problems.map((problem) => `  ${printable(problem)}`)];
+  const indented = (sentence: string): string => `  ${printable(sentence)}`;
+  const advice = report.shortestBound;
+  return [
+    ...table,
+    '',
+    result,
+    ...report.problems.map(indented),
+    ...(advice === undefined ? [] : ['', 'The shortest safe fence bound:', indented(advice.text)]),
+    ...(advice?.costs.length ? ['What it costs:', ...advice.costs.map(indented)] : []),
+  ];
 }

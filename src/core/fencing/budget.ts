@@ -25,6 +25,8 @@ export interface BudgetInput {
   readonly deviceTimeoutMs?: number;
   /** Time to detect a bad link, one end of which then leaves the ring (§2.5). 0 with two nodes, where neither does. */
   readonly detectLinkMs?: number;
+  /** The bound is the option `fence-bound`, and not from holdfast.conf. */
+  readonly isClusterOption?: boolean;
   /** Pulses do not reach all nodes, so leases may depend on corosync's ring. */
   readonly lacksPulses?: boolean;
 }
@@ -73,7 +75,7 @@ const clockRateFactor = 1.001;
  * Maximum age of the newest heartbeat or pulse that was echoed. They are sent every second, and up to one tick of 250
  * ms late. So the next one can be 1 250 ms younger, and its echo can be due that much later again.
  */
-const echoAgeMs = 2_500;
+export const echoAgeMs = 2_500;
 /** Time for the agent to receive and handle what corosync delivers once its new ring works. */
 const deliveryMs = 500;
 /** Time until the peers' next heartbeat, which carries the echo if no pulse does. */
@@ -92,10 +94,20 @@ export function afterLeaseMs(effectiveMs: number): number {
  * 2. The kernel closes the device just before the new timeout is over, which pets it once more.
  * 3. The new timeout runs out again, no later than `expiriesAfterLease` watchdog periods after the lease has expired.
  */
-export function handOverS({ kappa, maxTimeoutS }: BudgetInput, { effectiveMs }: Budget, leaseLeftMs: number): number {
+export function handOverS(
+  { kappa, maxTimeoutS }: BudgetInput,
+  { effectiveMs }: Pick<Budget, 'effectiveMs'>,
+  leaseLeftMs: number,
+): number {
   const seconds = Math.floor((leaseLeftMs + (expiriesAfterLease - 1) * effectiveMs) / 2 / kappa / 1_000);
   // The next agent must not mistake it for a parked watchdog.
   return Math.min(seconds, parkedTimeoutS(maxTimeoutS) - 1);
+}
+
+/** Returns the least time that the next agent has until it must pet, after a clean exit and after a crash. */
+export function restartTimes(input: BudgetInput, budget: Budget): { cleanMs: number; crashMs: number } {
+  const cleanMs = handOverS(input, budget, budget.leaseMs - echoAgeMs) * input.kappa * 1_000;
+  return { cleanMs, crashMs: budget.effectiveMs - budget.petIntervalMs };
 }
 
 /**
@@ -195,15 +207,6 @@ const consensusFactor = 1.2;
  */
 const shortestTokenMs = 1_000;
 
-/**
- * Returns the token for the corosync.conf of a new cluster. Null: corosync's default, 3 s and 650 ms for each node after the
- * second, is short enough for a new view within the takeover time.
- */
-export function tokenForMs(fenceBoundMs: number, nodeCount: number): number | null {
-  const longestMs = (takeoverMs(fenceBoundMs) - newViewMs) / (1 + consensusFactor);
-  return 3_000 + 650 * Math.max(0, nodeCount - 2) <= longestMs ? null : Math.floor(longestMs / 100) * 100;
-}
-
 function problemsOf(input: BudgetInput, budget: Omit<Budget, 'problems'>): Problem[] {
   const { fenceBoundMs, rideThroughMs, neededLeaseMs: leaseMs } = budget;
   const problems: Problem[] = [];
@@ -239,7 +242,9 @@ function ringTerms({ tokenMs, consensusMs, deviceSyncTimeoutMs }: BudgetInput): 
 /** Returns what to change so that the configured bound holds. */
 function remedy(input: BudgetInput, budget: Omit<Budget, 'problems'>, byWatchdog: boolean): string {
   const { fenceBoundMs: configuredMs, tokenMs, consensusMs } = input;
-  const accept = `set fenceBoundMs to ${budget.fenceBoundMs}`;
+  const accept = input.isClusterOption
+    ? `run 'holdfast options fence-bound=${Math.ceil(budget.fenceBoundMs / 1_000)}'`
+    : `set fenceBoundMs to ${budget.fenceBoundMs}`;
   if (byWatchdog) return `use another watchdog, or ${accept}`;
   const leaseMs = configuredMs - afterLeaseMs(budget.effectiveMs);
   const neededMs = neededLeaseMs({ ...input, detectLinkMs: 0 });
@@ -270,19 +275,20 @@ export interface BudgetLine {
 
 /** Returns the budget for display. Each line names the source of its number. */
 export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: string): BudgetLine[] {
+  const configured = input.isClusterOption ? 'the option fence-bound' : 'fenceBoundMs in holdfast.conf';
   return [
     {
       name: 'fence bound',
       valueMs: budget.fenceBoundMs,
       source:
         budget.fenceBoundMs === input.fenceBoundMs
-          ? 'fenceBoundMs in the configuration'
-          : `needed lease + ${expiriesAfterLease} × T_eff + ${resetTimeMs}, since fenceBoundMs ${input.fenceBoundMs} is too short`,
+          ? configured
+          : `needed lease + ${expiriesAfterLease} × T_eff + ${resetTimeMs}, since ${configured} (${input.fenceBoundMs}) is too short`,
     },
     {
       name: 'watchdog timeout',
       valueMs: budget.timeoutS * 1_000,
-      source: `min(6 s, fenceBoundMs / ${boundToEffective}) / kappa, within the limits of the device`,
+      source: `min(6 s, fence bound / ${boundToEffective}) / kappa, within the limits of the device`,
     },
     {
       name: 'effective reset time (T_eff)',
@@ -296,12 +302,12 @@ export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: str
     },
     {
       name: 'restart of the agent',
-      valueMs: handOverS(input, budget, budget.leaseMs - echoAgeMs) * input.kappa * 1_000,
+      valueMs: restartTimes(input, budget).cleanMs,
       source: `at most half of (lease − ${echoAgeMs} + ${expiriesAfterLease - 1} × T_eff)`,
     },
     {
       name: 'restart after a crash',
-      valueMs: budget.effectiveMs - budget.petIntervalMs,
+      valueMs: restartTimes(input, budget).crashMs,
       source: 'at most T_eff − pet interval',
     },
     { name: 'lease', valueMs: budget.leaseMs, source: `fence bound − ${expiriesAfterLease} × T_eff − ${resetTimeMs}` },

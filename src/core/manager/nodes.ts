@@ -33,11 +33,19 @@ export function decideNodes(input: ManagerInput): Command[] {
   return [...presentNodes(input), ...absentNodes(input)];
 }
 
+/** A watchdog that its agent has not armed may still be counting with the longer timeout of an earlier one. */
+function boundToRegister(known: NodeRecord | undefined, { bootId, fenceBoundMs, lrm }: Heartbeat): number {
+  return known?.bootId !== bootId || lrm.active || lrm.empty
+    ? fenceBoundMs
+    : Math.max(known.fenceBoundMs, fenceBoundMs);
+}
+
 function presentNodes(input: ManagerInput): Command[] {
   const { state, electorate, members } = input;
   return [...members].flatMap(([nodeId, heartbeat]): Command[] => {
-    const { bootId, fenceBoundMs } = heartbeat;
+    const { bootId } = heartbeat;
     const known = state.nodes[nodeId];
+    const fenceBoundMs = boundToRegister(known, heartbeat);
     // A node may join before the electorate in force names it. Rules refer to nodes by name, so it keeps the name that
     // it had before; a new node waits until it has one.
     const name = isVoter(electorate, nodeId) ? nodeName(electorate, nodeId) : known?.name;

@@ -25,6 +25,7 @@ import { prepareEnd } from './shutdown/agent-end.js';
 import { beforeLeaseEndsMs, shutdownDeadlineMs } from './shutdown/cluster-shutdown.js';
 import { hasProbed, isEnding, isLeaving, prepareShutdown, runsNothing } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
+import { effectiveMsOf } from './times.js';
 
 /**
  * The target of a move counts as ready for this long after its heartbeat. No node can reboot within that time (§2.4).
@@ -101,7 +102,7 @@ export function act(turn: Turn): void {
   if (hasStoppedAll && isEnforced(watchdog)) forgetRuns(lrm);
   if (!isEnding(node) && node.end?.isPrepared !== true) {
     const need: WatchdogNeed = {
-      effectiveMs: cluster.times.budget.effectiveMs,
+      effectiveMs: effectiveMsOf(cluster.times),
       leaseDeadlineMs: cluster.lease.deadlineMs,
       needed: needsProtection(lrm) && !hasWithdrawn && !hasStoppedAll,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,

@@ -31,7 +31,7 @@ import {
   newShutdownWatch,
   newTimes,
 } from './memory.js';
-import { budgetInputOf, deviceTimesOf, setBudget } from './times.js';
+import { budgetInputOf, deviceTimesOf, earlierBoundMs, setBudget } from './times.js';
 
 export function onConfiguration(node: LocalNode, configuration: Configuration, effects: Effect[]): void {
   const { options } = node;
@@ -75,7 +75,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   const { deviceVotes, deviceIsVoting = false } = configuration;
   node.membership.counted = deviceVotes > 0 ? { ...configured, deviceVotes: deviceIsVoting ? deviceVotes : 0 } : null;
   const { lacksPulses = false } = node.cluster.times.budgetInput;
-  setBudget(node.cluster.times, budgetInputOf(options, configuration, lacksPulses), effects);
+  setBudget(node.cluster.times, budgetInputOf(node, configuration, lacksPulses), effects);
   if (refusal !== null && refusal !== before && !options.isObserving) {
     notice(effects, 'watchdog', 'error', `nothing is started on this node: ${refusal}`);
   }
@@ -99,7 +99,12 @@ type Derived = Pick<ClusterPart, 'configuration' | 'configured' | 'otherIds' | '
 function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
   const { incarnation, bootId, startedMs } = node.options;
   const selfId = derived.configuration.localNodeId;
-  const times = newTimes(budgetInputOf(node.options, derived.configuration, false), startedMs);
+  const times = newTimes(
+    budgetInputOf(node, derived.configuration, false),
+    earlierBoundMs(node, selfId),
+    node.log.record.bound,
+    startedMs,
+  );
   // V8 gives every object that begins with a spread and then gains a key a shape of its own, which slows down each access.
   return {
     selfId,

@@ -35,6 +35,7 @@ import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
 import { recentResets } from './shutdown/earlier-resets.js';
 import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown/shutdown.js';
+import { effectiveMsOf } from './times.js';
 
 export const heartbeatMs = 1_000;
 /**
@@ -62,6 +63,10 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   effects.push({ type: 'send', message });
 }
 
+export function hastenHeartbeat(heartbeats: Heartbeats): void {
+  heartbeats.isDue = true;
+}
+
 /** Keeps the agent's new report for the next heartbeat. */
 export function onReport(heartbeats: Heartbeats, report: NodeReport): void {
   heartbeats.report = report;
@@ -78,7 +83,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     leadsLast(node, cluster),
     canRun(node, cluster),
     watchdog.state === 'armed',
-    isExposed(watchdog, cluster.times.budget.effectiveMs, nowMs),
+    isExposed(watchdog, effectiveMsOf(cluster.times), nowMs),
     cluster.acting.standing === 'active',
     node.shutdown?.kind,
     isReleased(node, cluster),
@@ -208,7 +213,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     ...(looking === null ? {} : { looking }),
     canRun: canRun(node, cluster),
     active: watchdog.state === 'armed' && isHeld(cluster.lease, nowMs),
-    exposed: isExposed(watchdog, cluster.times.budget.effectiveMs, nowMs),
+    exposed: isExposed(watchdog, effectiveMsOf(cluster.times), nowMs),
     ...(node.end === null ? {} : { isEnded: true }),
     mode: lrmMode(node, cluster),
     leaving: isLeaving(node),

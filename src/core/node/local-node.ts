@@ -52,8 +52,8 @@ export interface NodeOptions {
   /** The newest protocol version that this agent speaks. Only the simulator passes anything but `protocolVersion`. */
   readonly protocol: number;
   readonly startedMs: number;
-  /** The configured bound. The one in force may be longer, see times.ts. */
-  readonly fenceBoundMs: number;
+  /** The bound in holdfast.conf; null if this node follows the option. The one in force may be longer, see times.ts. */
+  readonly fenceBoundMs: number | null;
   /** Null if there is no watchdog. */
   readonly watchdog: WatchdogFacts | null;
   /** A label for how well the watchdog protects this node. */
@@ -225,8 +225,8 @@ export interface AgentEnd {
 }
 
 export type NodeEvent =
-  /** Time has passed. */
-  | { readonly type: 'tick' }
+  /** Time has passed. `isEarly`: the pulses are sent now, although they are not due yet. */
+  | { readonly type: 'tick'; readonly isEarly?: true }
   /** `isRemembered`: it does not come from corosync, but was saved before this node left the ring. */
   | { readonly type: 'configuration'; readonly configuration: Configuration; readonly isRemembered?: boolean }
   /** From corosync's quorum service. */
@@ -243,6 +243,8 @@ export type NodeEvent =
   | { readonly type: 'message'; readonly fromId: number; readonly message: Message }
   /** A message could not be decoded; `detail` says why. */
   | { readonly type: 'malformed'; readonly fromId: number; readonly detail: string }
+  /** The answer to `watchdog-retime`. `problem` is null if the device has the new timeout. */
+  | { readonly type: 'retimed'; readonly problem: string | null }
   | { readonly type: 'pulse'; readonly fromId: number; readonly pulse: Pulse }
   /** A node has written a new pulse into its slot on the heartbeat disk. */
   | { readonly type: 'disk-pulse'; readonly fromId: number; readonly pulse: DiskPulse }

@@ -6,10 +6,11 @@
  * which would be an import cycle.
  */
 
-import { type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
+import { armedTimeoutS, type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import type { Standing } from '../lrm/standing.js';
 import { type ManagerMemory, newManagerMemory } from '../manager/round.js';
 import type { CompiledRules } from '../placement/rules.js';
+import type { DurableRecord } from '../protocol/durable-record.js';
 import type { NodeReport } from '../protocol/messages.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import type { ServiceLoad } from '../state/load.js';
@@ -55,17 +56,36 @@ export interface Times {
   budget: Budget;
   /** The fence bound that this node announces. It follows the budget as `followTimes` allows. */
   boundMs: number;
+  /** The timeout with which the watchdog is armed, or will be. While it is being changed, the longer of the two. */
+  timeoutS: number;
+  /** The change of that timeout that is in progress; null if there is none. */
+  retiming: { readonly fromS: number; readonly toS: number } | null;
+  /** Why the last such change has failed, and when it is retried; null if it has not. */
+  retimeFailure: { readonly problem: string; readonly retryMs: number } | null;
+  /** `bound` in the last record that the disk has confirmed. */
+  storedBound: DurableRecord['bound'];
   /** When this node last checked whether pulses are blocked, and since when the answer differs from `budgetInput`. */
   readonly pulseWatch: { checkedMs: number; sinceMs: number };
 }
 
-export function newTimes(budgetInput: BudgetInput, startedMs: number): Times {
+/** @param earlierBoundMs the bound of the previous agent in this boot, which this one continues with; null if there was none */
+export function newTimes(
+  budgetInput: BudgetInput,
+  earlierBoundMs: number | null,
+  storedBound: Times['storedBound'],
+  startedMs: number,
+): Times {
   const budget = deriveBudget(budgetInput);
+  const boundMs = earlierBoundMs ?? budget.fenceBoundMs;
   return {
     budgetInput,
     // `setBudget` logs only problems that are new, and has to log the first ones too.
     budget: { ...budget, problems: [] },
-    boundMs: budget.fenceBoundMs,
+    boundMs,
+    timeoutS: Math.min(budget.timeoutS, armedTimeoutS(budgetInput, boundMs)),
+    retiming: null,
+    retimeFailure: null,
+    storedBound,
     pulseWatch: { checkedMs: startedMs, sinceMs: startedMs },
   };
 }

@@ -39,7 +39,7 @@ import { onEnd } from './shutdown/agent-end.js';
 import { followClusterShutdown } from './shutdown/cluster-shutdown.js';
 import { resetIfUnstoppable } from './shutdown/self-reset.js';
 import { onShutdown } from './shutdown/shutdown.js';
-import { followTimes } from './times.js';
+import { followTimes, noteStoredBound, onRetimed } from './times.js';
 
 /**
  * The core of one node. It applies one event to the node's state, and returns the effects for the agent to carry out.
@@ -217,6 +217,7 @@ function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-p
       return;
     case 'saved':
       onSaved(cluster.replica, event.record, nowMs, effects);
+      noteStoredBound(cluster.times, event.record);
       break;
     case 'save-failed':
       onSaveFailed(cluster.replica, event.detail, nowMs, effects);
@@ -232,6 +233,9 @@ function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-p
       break;
     case 'watchdog':
       onWatchdog(cluster.watchdog, event.event, nowMs, effects);
+      break;
+    case 'retimed':
+      onRetimed(cluster.times, event.problem, nowMs, effects);
       break;
     case 'powered':
       onPowered(cluster.power, event.callId, event.answer);

@@ -19,6 +19,8 @@ export interface DurableRecord {
    * A forced quorum that this node heard of while its log lacked it, and the node that reported it (forced-quorum.ts).
    */
   readonly lastForced?: { readonly index: number; readonly nodeId: number };
+  /** The fence bound that an agent of this boot may use before it has caught up in a view (node/times.ts). */
+  readonly bound?: { readonly bootId: string; readonly boundMs: number };
   /** This node still has everything that it ever acknowledged. */
   readonly valid: boolean;
   /**

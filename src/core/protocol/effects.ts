@@ -48,6 +48,8 @@ export type Effect =
   | { readonly type: 'watchdog-arm'; readonly leaseDeadlineMs: number }
   | { readonly type: 'watchdog-extend'; readonly leaseDeadlineMs: number }
   | { readonly type: 'watchdog-release' }
+  /** Give the armed watchdog another timeout, and then report `retimed`. */
+  | { readonly type: 'watchdog-retime'; readonly timeoutS: number }
   /** Have a fence device power a node off or on, or read its power state. Then report `powered`. */
   | {
       readonly type: 'power';

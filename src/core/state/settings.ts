@@ -364,11 +364,13 @@ export const clusterOptions = {
    * resources, so that the others can start them, or keeps them running.
    */
   isolated: { type: 'choice', words: ['stop', 'keep'], default: 'stop', pveName: 'isolated', since: 2 },
+  /** The fence bound (§2.3) in seconds, for the nodes whose holdfast.conf has none. */
+  fenceBoundS: { type: 'integer', min: 12, max: 600, default: 60, pveName: 'fence-bound', since: 3 },
   /**
-   * Seconds without any sign of life from a lost node, after which its fence devices power it off. A healthy node sends
-   * pulses every second, so this has to outlast the network interruptions that nodes should survive.
+   * Seconds without any sign of life from a lost node, after which its fence devices power it off. A node survives a
+   * network interruption that is 1.5 s shorter. Before version 3, the minimum was the default.
    */
-  fenceSilenceS: { type: 'number', min: 4.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
+  fenceSilenceS: { type: 'number', min: 2.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
   /**
    * For VMs on a degraded node, which is up but has lost their storage or network. `warn`: only warns. `migrate`: live-migrates
    * them where that works. `restart`: also kills those whose storage is hung, and restarts them elsewhere.

@@ -43,6 +43,7 @@ const logSchema = z.strictObject({
   lost: z.boolean(),
   storingIds: z.array(z.int().nonnegative()).exactOptional(),
   lastForced: z.strictObject({ index: z.int().nonnegative(), nodeId: z.int().nonnegative() }).exactOptional(),
+  bound: z.strictObject({ bootId: z.string(), boundMs: z.int().positive() }).exactOptional(),
   commitIndex: z.int().nonnegative(),
   snapshot: z.string().regex(/^snapshot-\d+-[0-9a-f]{16}$/),
   entries: entriesSchema,

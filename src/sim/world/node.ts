@@ -445,7 +445,7 @@ export class SimNode implements Machine {
       bootId: this.bootId,
       protocol: this.protocol,
       startedMs: this.clock.bootMs(),
-      fenceBoundMs: this.fenceBoundMs,
+      fenceBoundMs: this.options.followsBoundOption ? null : this.fenceBoundMs,
       watchdog: this.watchdog === null ? null : { kappa: isKappaLogged, minTimeoutS, maxTimeoutS, active },
       protectionLabel: this.watchdog === null ? 'UNPROTECTED (no watchdog)' : 'protected',
       refusal: this.watchdog === null ? 'there is no watchdog' : null,

@@ -102,6 +102,8 @@ export interface SimNodeOptions {
   readonly nowayout?: boolean;
   /** It uses the world's heartbeat disk only while the cluster option names one. */
   readonly followsDiskOption?: true;
+  /** Its holdfast.conf has no fence bound. `fenceBoundMs` is then the longest that the cluster option will be. */
+  readonly followsBoundOption?: true;
 }
 
 /** What a node gets from its world. */

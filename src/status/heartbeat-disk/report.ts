@@ -52,6 +52,11 @@ const slowMs = 1_000;
 /** Up to this many consecutive writes pass before a node has read the echo of its pulse. */
 const writesInRenewal = 5;
 
+/** Returns the lease that survives a total network outage with such writes, and with any that cause no warning. */
+export function leaseForWritesMs(tookMs: number): number {
+  return heartbeatMs + writesInRenewal * Math.max(slowMs, tookMs);
+}
+
 /** Returns the times that depend on the heartbeat disk; none if this node has no disk. */
 export function heartbeatDiskTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
   if (!hasHeartbeatDisk(node)) return [];

@@ -240,6 +240,30 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     /^remove migrateUri/,
   ],
   [
+    'an overridden fence bound',
+    {
+      status: { ...status, options: { ...status.options, fenceBoundS: 14 } },
+      config: { ...healthy.config, fenceBoundMs: 60_000 },
+    },
+    'configuration',
+    'warning',
+    /sets fenceBoundMs to 60000.* option fence-bound=14/,
+    /^remove fenceBoundMs/,
+  ],
+  [
+    'a shorter fence bound that would be safe',
+    {
+      status: {
+        ...status,
+        shorterBound: { boundMs: 14_000, failoverMs: 15_015, costs: ['x', 'y'], text: 'faster: do', remedy: 'do' },
+      },
+    },
+    'times',
+    'note',
+    /^faster, but x; y$/,
+    /^to accept that, do$/,
+  ],
+  [
     'a remark on a watchdog, which arrives as one sentence',
     { watchdogs: { ...healthy.watchdogs, notes: ['/w cannot be read (EIO: i/o error): repair it (see: dmesg)'] } },
     'watchdog',
